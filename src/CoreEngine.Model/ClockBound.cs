@@ -2,8 +2,8 @@ using System;
 
 namespace CoreEngine.Model;
 
-/// <summary>How far a monotonic clock may be wrong about a duration: the one thing that a lease trusts clocks for
-/// (requirements S1-14, S2-35).</summary>
+/// <summary>How far a monotonic clock may be wrong about a duration: the one thing that a lease trusts clocks
+/// for.</summary>
 /// <remarks>
 /// Interval arithmetic on durations, never on dates: a measured duration stands for an interval of true ones, the
 /// holder of a lease takes its long end and the successor its short end. A clock that stands still while the machine is

@@ -58,8 +58,7 @@ public enum AuthorityRegime : byte
 }
 
 /// <summary>
-/// Under which faults, media, network and clocks a group's promises hold, and what its acknowledgement means (S0 1.4,
-/// 5.5).
+/// Under which faults, media, network and clocks a group's promises hold, and what its acknowledgement means.
 /// </summary>
 /// <remarks>
 /// Part of every certificate by its <see cref="Fingerprint"/>: a proof counted under another contract proves nothing

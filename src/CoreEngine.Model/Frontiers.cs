@@ -1,7 +1,7 @@
 namespace CoreEngine.Model;
 
 /// <summary>
-/// The boundaries of a Line history (S0 2.5): Appended E, Durable D, Applied A of this replica; Committed C, Trimmed
+/// The boundaries of a Line history: Appended E, Durable D, Applied A of this replica; Committed C, Trimmed
 /// T of the group.
 /// </summary>
 public enum Frontier : byte

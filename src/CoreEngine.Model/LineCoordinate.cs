@@ -4,7 +4,7 @@ using System.Globalization;
 namespace CoreEngine.Model;
 
 /// <summary>
-/// A place on a Line history (S0 2.3): which group, under which configuration, under which leader, at which index.
+/// A place on a Line history: which group, under which configuration, under which leader, at which index.
 /// </summary>
 /// <remarks>
 /// Coordinates of one group are totally ordered by (config epoch, leader epoch, index); across groups they do not

@@ -209,7 +209,7 @@ public enum RefusalCode : byte
     RightsExpired = 102,
 }
 
-/// <summary>A typed no that names the missing evidence (S2-04); its text is rendered only when somebody asks.</summary>
+/// <summary>A typed no that names the missing evidence; its text is rendered only when somebody asks.</summary>
 /// <param name="Code">Which refusal.</param>
 /// <param name="First">First argument, by code.</param>
 /// <param name="Second">Second argument, by code.</param>

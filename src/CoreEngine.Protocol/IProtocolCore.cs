@@ -38,7 +38,7 @@ internal enum ReceiveResult : byte
     Contradiction,
 
     /// <summary>The group has gone on to formats that this build does not speak: it must stop here, and go on with a
-    /// newer build (raft.md S57).</summary>
+    /// newer build (Raft S57).</summary>
     NewerLevel,
 }
 

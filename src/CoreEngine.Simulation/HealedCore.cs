@@ -325,7 +325,7 @@ internal sealed class HealedCore
     }
 
     /// <summary>It holds data in every configuration, and those whose logs are not ahead of its own elect it: a witness
-    /// that alone holds the newest entries elects nobody (raft.md S33).</summary>
+    /// that alone holds the newest entries elects nobody (Raft S33).</summary>
     private bool MayBeElected(SimulatedReplica replica)
     {
         (ulong term, ulong index) = LastOf(replica);
@@ -342,7 +342,7 @@ internal sealed class HealedCore
     }
 
     /// <summary>It can read all of its log, or another one with data brings it what it cannot read: who is damaged does
-    /// not lead (raft.md S18), and a witness holds no data.</summary>
+    /// not lead (Raft S18), and a witness holds no data.</summary>
     private bool MayBecomeWhole(SimulatedReplica replica)
     {
         if (!IsDamaged(replica))

@@ -9,7 +9,7 @@ using CoreEngine.Simulation.Monitoring;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// A quorum is lost for good, and an operator begins again with one survivor (raft.md S58): what it held stays, the
+/// A quorum is lost for good, and an operator begins again with one survivor (Raft S58): what it held stays, the
 /// rest may be lost and nothing else; those who were given up are of no account when they turn up; formatted anew they
 /// are added, and the group is whole again.
 /// </summary>

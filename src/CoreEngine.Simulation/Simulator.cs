@@ -306,7 +306,7 @@ internal sealed class Simulator : IDisposable
     }
 
     /// <summary>Those who were drawn may have gone on since: when by now only a witness holds the newest entries, one
-    /// more is healed (raft.md S33).</summary>
+    /// more is healed (Raft S33).</summary>
     /// <returns>False when nobody is left who would help: the contract has been left.</returns>
     private bool MayElect(bool[] core)
     {

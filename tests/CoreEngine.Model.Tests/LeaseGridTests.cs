@@ -50,7 +50,7 @@ public sealed class LeaseGridTests
     [Fact]
     public void A_bound_taken_with_the_wrong_sign_shows_an_overlap_within_it()
     {
-        // the holder goes on until the latest end, the successor starts at the earliest.
+        // The holder goes on until the latest end, the successor starts at the earliest.
         foreach (ClockBound bound in Bounds.Where(bound => bound != default))
         {
             Assert.Contains(Grid(bound, beyond: 0), point => point.OverlapInverted(bound) > 0);

@@ -1,4 +1,4 @@
-// Goal: the consensus matrix is complete, rises in what it allows and promises, and keeps what X-09 demands.
+// Goal: the consensus matrix is complete, rises in what it allows and promises, and keeps safety in every mode.
 // Method: the data is walked row by row.
 using System;
 using System.Collections.Generic;

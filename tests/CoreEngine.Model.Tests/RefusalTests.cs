@@ -1,4 +1,4 @@
-// Goal: every refusal names what is missing, what cannot be known, what is at risk and what to do (S2-04).
+// Goal: every refusal names what is missing, what cannot be known, what is at risk and what to do.
 // Method: every code is walked; a code added without its row fails.
 using System;
 using System.Linq;

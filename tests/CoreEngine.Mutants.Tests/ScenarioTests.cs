@@ -8,7 +8,7 @@ using Xunit.Abstractions;
 namespace CoreEngine.Mutants.Tests;
 
 /// <summary>
-/// Goal: each scenario of raft.md section 8 fails under the mistake that it was written against. Method: the scenarios
+/// Goal: each scenario of the Raft scenarios fails under the mistake that it was written against. Method: the scenarios
 /// of the woven build, with the mutant active and without any.
 /// </summary>
 public sealed class ScenarioTests(ITestOutputHelper output)

@@ -95,7 +95,7 @@ public sealed class DocumentScenarioTests
         script.Until(() => HeldBackBy(script, 1) == 0 && HeldBackBy(script, 2) == 0, "nobody is waited for");
     }
 
-    /// <summary>FOUND.md, C3: it asked anew while its first number was not on the medium yet, and took the answer for
+    /// <summary>Regression: it asked anew while its first number was not on the medium yet, and took the answer for
     /// a sign that its document had been lost.</summary>
     [Fact]
     public void AReplicaWhoseMediumIsSlow_WritesUnderItsFirstNumber()

@@ -69,7 +69,7 @@ public sealed class DocumentWorldTests
         Assert.InRange(world.Monitors.Documents.Cuts.Cuts, 3, long.MaxValue);
     }
 
-    /// <summary>Each found a bug: tests/FOUND.md tells what was wrong.</summary>
+    /// <summary>Each found a bug.</summary>
     [Theory]
     [InlineData(2, 10)]
     [InlineData(6, 10)]

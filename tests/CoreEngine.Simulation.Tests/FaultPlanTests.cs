@@ -97,7 +97,7 @@ public sealed class FaultPlanTests
     }
 
     /// <summary>
-    /// FOUND.md, 4, as it was shrunk: replica 2 is down from the first instant and has met nobody when replica 1 comes
+    /// Regression: replica 2 is down from the first instant and has met nobody when replica 1 comes
     /// back wiped. Nothing is acknowledged before all founders have named their lives to each other.
     /// </summary>
     [Fact]

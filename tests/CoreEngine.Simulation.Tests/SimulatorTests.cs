@@ -32,7 +32,7 @@ public sealed class SimulatorTests
         Assert.True(totals.Reads > (long)Seeds * 20, $"only {totals.Reads} reads granted");
     }
 
-    /// <summary>Every seed that found a bug stays: tests/FOUND.md tells what was wrong.</summary>
+    /// <summary>Every seed that found a bug stays.</summary>
     [Theory]
     [InlineData(186, 10)]
     [InlineData(589, 10)]

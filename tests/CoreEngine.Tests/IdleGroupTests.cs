@@ -1,4 +1,4 @@
-// Goal: a group in which nothing happens costs no more memory than io.md allows, and thousands that start at once are
+// Goal: a group in which nothing happens costs no more memory than its budget, and thousands that start at once are
 // led soon; both are lost unnoticed otherwise, a field at a time. Method: three engines in this process, hundreds of
 // groups each, all at rest; the heap before and after, collected.
 using System;

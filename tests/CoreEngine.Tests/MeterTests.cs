@@ -1,4 +1,4 @@
-// Goal: every figure that requirements S4-21 names can be collected, with values that move. Method: one engine and a
+// Goal: every metric can be collected, with values that move. Method: one engine and a
 // listener of the runtime's own metrics; the list below is the promise.
 using System;
 using System.Collections.Concurrent;

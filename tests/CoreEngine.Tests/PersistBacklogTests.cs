@@ -6,7 +6,7 @@ namespace CoreEngine.Tests;
 
 /// <summary>
 /// Goal: what is staged from a backlog is a log that recovery accepts. Method: items as cores ask for them, taken out
-/// one by one (tests/FOUND.md, 3).
+/// one by one.
 /// </summary>
 public sealed class PersistBacklogTests
 {
@@ -46,7 +46,7 @@ public sealed class PersistBacklogTests
     [Fact]
     public void WhatIsStaged_BecomesDurable_HoweverMuchComesMeanwhile()
     {
-        // FOUND.md, B1. Every turn brings a piece, and the log takes a piece less than has come: never is it empty.
+        // Every turn brings a piece, and the log takes a piece less than has come: never is it empty.
         const ulong PieceEntries = 100;
         const long PieceBytes = 64 * 1024;
         var backlog = new PersistBacklog();

@@ -48,7 +48,7 @@ public sealed class ReceiptTests
         Assert.Equal(default, proven.Refusal);
     }
 
-    /// <summary>Up to 128 bytes the compiler copies a structure in registers (bench/RESULTS.md, 23 December).</summary>
+    /// <summary>Up to 128 bytes the compiler copies a structure in registers.</summary>
     [Fact]
     public void A_receipt_that_is_awaited_is_copied_in_registers()
     {

@@ -7,7 +7,7 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 namespace CoreEngine.Tidy;
 
 /// <summary>
-/// The engine measures by one clock, which counts suspended time and which nobody sets (requirements S1-05): leases,
+/// The engine measures by one clock, which counts suspended time and which nobody sets: leases,
 /// ages and timeouts by any other would be wrong after a night, or after an operator's correction.
 /// </summary>
 internal static class ClockRules

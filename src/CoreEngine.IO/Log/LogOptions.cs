@@ -30,7 +30,7 @@ internal sealed record LogOptions
     internal int BatchBytes { get; init; } = 256 * 1024;
 
     /// <summary>
-    /// With a write in flight another one starts only when so many bytes wait (hotpath.md: small writes cut the load
+    /// With a write in flight another one starts only when so many bytes wait (small writes cut the load
     /// into crumbs).
     /// </summary>
     internal int SubmitBytesMin { get; init; } = 64 * 1024;

@@ -36,7 +36,8 @@ internal sealed class SegmentMap
 }
 
 /// <summary>
-/// Walks a log from its oldest segment and finds its end, by the recovery table of io.md, 5.3. Reads only.
+/// Walks a log from its oldest segment and finds its end, by the recovery table of docs/internals/storage-format.md.
+/// Reads only.
 /// </summary>
 /// <remarks>
 /// V is the greatest LSN below which everything is known to have been durable. A bad page below V is damage. At or

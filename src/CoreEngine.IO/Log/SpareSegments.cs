@@ -9,7 +9,7 @@ namespace CoreEngine.IO.Log;
 /// </summary>
 /// <remarks>
 /// Shard's thread only; one step under way at a time. Overwriting what was written before is what makes durable writes
-/// fast and even (io.md, 1.4). Of a used file only the header is zeroed and what lies behind the last batch, so that
+/// fast and even. Of a used file only the header is zeroed and what lies behind the last batch, so that
 /// every page is either zero or the life's before, which the next header names (<see cref="SegmentLife"/>).
 /// A medium that takes zeroes as fast as it can makes small writes wait twenty times as long. So they are written in
 /// pieces: while the log writes, four bytes for each of its own; else one after the other; and as fast as it goes when

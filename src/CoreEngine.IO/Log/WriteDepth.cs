@@ -12,7 +12,7 @@ namespace CoreEngine.IO.Log;
 /// </remarks>
 internal sealed class WriteDepth
 {
-    /// <summary>Where the search begins: hotpath.md found nothing deeper on one disk.</summary>
+    /// <summary>Where the search begins: a deeper queue gained nothing on a single disk.</summary>
     private const int First = 4;
     private const int WindowBatches = 64;
     private const int WindowsPerTrial = 8;

@@ -10,9 +10,8 @@ namespace CoreEngine.IO.Ring;
 /// <summary>The ring that needs nothing but Linux: a few disk threads, each blocked in its own system call.</summary>
 /// <remarks>
 /// Reads and durable writes go to the foreground threads, operations marked <see cref="IoFlags.Background"/> to one
-/// thread of their own.
-/// Nothing is allocated per operation on any thread. Parking: store the flag, full fence, recheck, sleep
-/// (architecture.md, section 6).
+/// thread of their own. Nothing is allocated per operation on any thread. Parking: store the flag, full fence, recheck,
+/// sleep.
 /// </remarks>
 internal sealed class PortableIoRing : IIoRing
 {

@@ -57,7 +57,7 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
 
     /// <summary>True: what a socket takes at once is sent by a call of its own when it is flushed, and only the rest by
     /// the ring. False: all of a turn's sends leave with the turn's writes, in one system call.</summary>
-    /// <remarks>The call of its own is quicker and cheaper (bench/RESULTS.md): frames leave before the turn's other
+    /// <remarks>The call of its own is quicker and cheaper: frames leave before the turn's other
     /// work, and no completion is to be taken for them.</remarks>
     internal bool SendsFirst { get; init; } = true;
 

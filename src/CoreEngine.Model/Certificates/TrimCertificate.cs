@@ -2,11 +2,11 @@ namespace CoreEngine.Model.Certificates;
 
 /// <summary>
 /// Proves that the log may be given up to <see cref="Index"/>: everything up to <see cref="SnapshotIndex"/> is
-/// committed and stands in a durable snapshot of this replica (S0 3.2, 4.4).
+/// committed and stands in a durable snapshot of this replica.
 /// </summary>
 /// <remarks>
 /// <see cref="Needed"/> is what the slowest member has certified to hold. T may pass it, when policy bounds how long a
-/// dead member pins the log: that member then needs the snapshot (raft.md S42). <c>default</c> is no certificate.
+/// dead member pins the log: that member then needs the snapshot (Raft S42). <c>default</c> is no certificate.
 /// </remarks>
 /// <param name="Index">The new T. At most <see cref="SnapshotIndex"/>.</param>
 /// <param name="SnapshotIndex">Last index that the snapshot covers.</param>

@@ -53,9 +53,7 @@ public sealed record ModeRow(
 /// </summary>
 /// <remarks>
 /// Agreement and uniqueness hold in every mode, and so do the places Idempotence and Auth of what is decided: below
-/// Target a Line
-/// group loses reads by lease, below Degraded it loses decisions; it never decides differently (X-09 of the
-/// requirements).
+/// Target a Line group loses reads by lease, below Degraded it loses decisions; it never decides differently.
 /// </remarks>
 public sealed class ModeMatrix
 {

@@ -48,7 +48,7 @@ internal sealed class Configuration
     /// <summary>Joint: the leader ends it by itself as soon as it is committed.</summary>
     internal bool IsAutomatic { get; init; }
 
-    /// <summary>The formats that the group uses: every member speaks them (raft.md S57).</summary>
+    /// <summary>The formats that the group uses: every member speaks them (Raft S57).</summary>
     internal int Level { get; init; } = FeatureLevels.Newest;
 
     /// <summary>Weight that elects; 0: more than half.</summary>

@@ -4,7 +4,7 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Membership;
 
 /// <summary>The configurations that a log holds: each is in effect from its append on, committed or not, and goes when
-/// its entry is truncated (Raft thesis, 4.1; raft.md S27).</summary>
+/// its entry is truncated (Raft thesis, 4.1; Raft S27).</summary>
 /// <remarks>Belongs to the log, which tells it of every append and truncation. Never empty; short, because older ones
 /// are forgotten when a newer one is committed.</remarks>
 internal sealed class ConfigurationLog
@@ -49,7 +49,7 @@ internal sealed class ConfigurationLog
         _items = [.. _items, configuration];
     }
 
-    /// <summary>The entry of a configuration can be read again that could not (raft.md S18).</summary>
+    /// <summary>The entry of a configuration can be read again that could not (Raft S18).</summary>
     internal void Insert(Configuration configuration)
     {
         int place = 0;

@@ -8,7 +8,7 @@ internal sealed record ConfigurationMember
     /// <summary>Its number; not 0.</summary>
     internal required uint Replica { get; init; }
 
-    /// <summary>The life of the data directory whose word counts (raft.md S31); 0: any, for cores without
+    /// <summary>The life of the data directory whose word counts (Raft S31); 0: any, for cores without
     /// media.</summary>
     internal ulong Incarnation { get; init; }
 

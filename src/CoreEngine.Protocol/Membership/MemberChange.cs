@@ -5,7 +5,7 @@ namespace CoreEngine.Protocol.Membership;
 /// <summary>What an operator asks of a configuration.</summary>
 internal sealed record MemberChange
 {
-    /// <summary>The configuration that the caller has seen; another one in effect refuses the change (raft.md S34). 0:
+    /// <summary>The configuration that the caller has seen; another one in effect refuses the change (Raft S34). 0:
     /// whatever is in effect.</summary>
     internal ulong ExpectedEpoch { get; init; }
 

@@ -4,7 +4,7 @@ namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
 /// A leader whose own medium stands still, or has no room, leaves by itself: its heartbeats would keep everybody else
-/// from serving what it cannot (raft.md S20: hashicorp/raft#503, ravendb#13406).
+/// from serving what it cannot (Raft S20: hashicorp/raft#503, ravendb#13406).
 /// </summary>
 /// <remarks>Pure: knows the medium by tickets and by what the loop tells of its room, the time by ticks.</remarks>
 internal static class Abdication

@@ -36,7 +36,7 @@ internal sealed class AppendTickets
     }
 
     /// <summary>Everything above <paramref name="index"/> is void: a late completion must not vouch for what stands
-    /// there later (raft.md S16).</summary>
+    /// there later (Raft S16).</summary>
     internal void CapTo(ulong index)
     {
         for (int i = 0; i < _count; i++)

@@ -3,7 +3,7 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// The trim cliff (S0 4.4): whoever holds everything up to x can go on from the log exactly when x is at or above T;
+/// The trim cliff: whoever holds everything up to x can go on from the log exactly when x is at or above T;
 /// below it only a snapshot helps.
 /// </summary>
 internal static class Cliff

@@ -10,7 +10,7 @@ namespace CoreEngine.Protocol.Raft;
 internal static class ConfigurationRule
 {
     /// <summary>Takes over the newest configuration of the log, at append and at truncation: a replica that waited
-    /// until it has applied one would count with voters who are none any more (raft.md S27).</summary>
+    /// until it has applied one would count with voters who are none any more (Raft S27).</summary>
     internal static void Follow(RaftState state)
     {
         Configuration latest = state.Log.Configurations.Latest;
@@ -31,7 +31,7 @@ internal static class ConfigurationRule
     }
 
     /// <summary>What a leader knows of each member, by the places of a configuration: of who stays, all that it knew;
-    /// of who is new, or back in another life, nothing (raft.md S30, S31).</summary>
+    /// of who is new, or back in another life, nothing (Raft S30, S31).</summary>
     internal static Progress[] TableFor(RaftState state, Configuration configuration)
     {
         var peers = new Progress[configuration.Members.Length];
@@ -75,7 +75,7 @@ internal static class ConfigurationRule
     }
 
     /// <summary>Messages that may come from a replica that we do not know as a member: its promotion may not have
-    /// reached us (raft.md S11).</summary>
+    /// reached us (Raft S11).</summary>
     internal static bool IsHeardFromAnybody(MessageType type) => type is MessageType.PreVoteRequest
         or MessageType.VoteRequest
         or MessageType.AppendEntries
@@ -85,7 +85,7 @@ internal static class ConfigurationRule
         or MessageType.FoundRequest
         or MessageType.FoundReply;
 
-    /// <summary>We vote, and hold data: a learner, a witness and who was removed never lead (raft.md S32,
+    /// <summary>We vote, and hold data: a learner, a witness and who was removed never lead (Raft S32,
     /// S33).</summary>
     internal static bool MayCampaign(RaftState state) =>
         state.RemovedAt <= state.ConfigEpoch

@@ -25,7 +25,7 @@ internal enum DigestVerdict : byte
 /// <param name="Majority">The digest of most voters, if there is one.</param>
 internal readonly record struct DigestFinding(DigestVerdict Verdict, bool Differs, ulong Majority);
 
-/// <summary>Replicas compare the digests of their states (raft.md S59): the value of more than half of the voters that
+/// <summary>Replicas compare the digests of their states (Raft S59): the value of more than half of the voters that
 /// hold data rules.</summary>
 /// <remarks>
 /// A deterministic machine on the same log gives the same digest at the same index, so one difference proves a broken

@@ -94,7 +94,7 @@ internal static class Following
             return ReceiveResult.Accepted;
         }
 
-        // We hold it all (raft.md S40); what is committed is in every leader's log.
+        // We hold it all (Raft S40); what is committed is in every leader's log.
         state.Matched = ulong.Max(state.Matched, state.CommitIndex);
         Reply(state, header.From, AppendVerdict.Fits, 0, outputs);
         return ReceiveResult.Stale;

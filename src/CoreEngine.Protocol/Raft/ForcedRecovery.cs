@@ -5,7 +5,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// Begins again with one survivor when a quorum is lost for good, by an operator's word (raft.md S58): what the lost
+/// Begins again with one survivor when a quorum is lost for good, by an operator's word (Raft S58): what the lost
 /// ones alone had acknowledged is lost, and the log says so.
 /// </summary>
 /// <remarks>

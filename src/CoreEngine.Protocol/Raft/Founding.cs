@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
 /// How a group begins: every founder hears from every other one which life of its directory takes part, and notes all
-/// of them before it votes or acknowledges anything (raft.md S31).
+/// of them before it votes or acknowledges anything (Raft S31).
 /// </summary>
 /// <remarks>
 /// The reason: of three founders the first two agree on something, and one of them loses its disk. If it comes back as

@@ -17,7 +17,7 @@ internal static class LeaderTransfer
 
     /// <summary>
     /// A lease may count: no replica may be told to campaign, or may have been told, before the lease's holder is out
-    /// of the way (raft.md S37). After an abort it counts again once an entry behind the target's log is committed:
+    /// of the way (Raft S37). After an abort it counts again once an entry behind the target's log is committed:
     /// then the target cannot win by that word any more.
     /// </summary>
     internal static bool AllowsLease(RaftState state)
@@ -54,7 +54,7 @@ internal static class LeaderTransfer
             Open(state, target, withinNs);
             ref OutboundMessage message = ref outputs.Send();
 
-            // It may be a member that we do not know of yet (raft.md S11).
+            // It may be a member that we do not know of yet (Raft S11).
             message.Header = state.HeaderTo(MessageType.Transfer, state.Leader, correlation: id);
             new TransferBody(target, (ulong)withinNs, default).Write(message.Body);
             message.BodyLength = TransferBody.Bytes;

@@ -10,7 +10,7 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>Changes the members of a group (Raft thesis, chapter 4): in one step where every quorum of the one
 /// configuration meets every quorum of the other, else through a joint one.</summary>
 /// <remarks>Cold: allocates. One change at a time, and none before the leader has committed in its own term: else two
-/// leaders could each take a step from the same configuration, and their majorities need not meet (raft.md S23 to
+/// leaders could each take a step from the same configuration, and their majorities need not meet (Raft S23 to
 /// S25).</remarks>
 internal static class MembershipChange
 {
@@ -61,7 +61,7 @@ internal static class MembershipChange
 
         if (!ConfigurationRule.MayCampaign(state))
         {
-            // The others learn first that the change is committed: it may be them who lead next (raft.md S28).
+            // The others learn first that the change is committed: it may be them who lead next (Raft S28).
             Replication.Heartbeat(state, outputs);
             Election.LeaveLeadership(state, new Refusal(RefusalCode.NotLeader), outputs);
             return true;

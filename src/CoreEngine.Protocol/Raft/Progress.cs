@@ -50,7 +50,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
     /// <summary>Newest read round that it has echoed in our term.</summary>
     internal ulong RoundEchoed;
 
-    /// <summary>Whose acknowledgements count; 0 before the first one in our term. Another life's do not (raft.md S30,
+    /// <summary>Whose acknowledgements count; 0 before the first one in our term. Another life's do not (Raft S30,
     /// S31).</summary>
     internal ulong Incarnation;
 

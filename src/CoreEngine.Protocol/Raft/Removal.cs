@@ -4,13 +4,13 @@ using CoreEngine.Protocol.Membership;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>How a replica learns that it was removed: nobody sends it entries any more, so it asks for votes, and a
-/// member tells it (raft.md S29).</summary>
+/// member tells it (Raft S29).</summary>
 internal static class Removal
 {
     private const int NoticeBytes = 8;
 
     /// <summary>Tells an asker whose log is behind ours that it is no member, when a committed configuration says so.
-    /// One whose log is not behind may know more than we do (raft.md S11).</summary>
+    /// One whose log is not behind may know more than we do (Raft S11).</summary>
     internal static void TellIfRemoved(RaftState state, uint replica, ulong incarnation, Outputs outputs)
     {
         Configuration configuration = state.Configuration;

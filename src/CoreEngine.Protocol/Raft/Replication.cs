@@ -356,7 +356,7 @@ internal static class Replication
         peer.Level = connected ? peer.Level : 0;
 
         // Of a member that has not answered in this term nothing is known: it is asked at the log's beginning before it
-        // is taken for one that needs a snapshot (the cliff theorem, S0 4.4).
+        // is taken for one that needs a snapshot (the cliff theorem).
         peer.BecomeProbe(ulong.Max(peer.Match, state.Log.BaseIndex) + 1, state.NowNs);
         if (connected)
         {

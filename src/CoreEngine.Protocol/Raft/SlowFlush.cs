@@ -5,7 +5,7 @@ namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
 /// A leader whose medium works, but far slower than its peers', hands leadership over: a gray failure that no timeout
-/// sees (raft.md S20; Huang and others, Gray Failure, 2017).
+/// sees (Raft S20; Huang and others, Gray Failure, 2017).
 /// </summary>
 /// <remarks>
 /// Followers say in their acknowledgements how long their writes take. The leader compares itself with the slower half

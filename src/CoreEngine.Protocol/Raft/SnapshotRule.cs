@@ -25,7 +25,7 @@ internal static class SnapshotRule
         Write(state, PersistKind.Trim, proof.Index, term, outputs);
     }
 
-    /// <summary>The log holds the snapshot's last entry: what comes before it is the same, so it is committed (raft.md
+    /// <summary>The log holds the snapshot's last entry: what comes before it is the same, so it is committed (Raft
     /// S40).</summary>
     /// <returns>False when the log ends before it or has another entry there.</returns>
     internal static bool TryFastForward(RaftState state, in TrimCertificate proof, Outputs outputs)
@@ -50,7 +50,7 @@ internal static class SnapshotRule
     }
 
     /// <summary>The machine stands at the snapshot. A log that ends before it, or contradicts it, is replaced
-    /// (raft.md S38).</summary>
+    /// (Raft S38).</summary>
     internal static bool Install(
         RaftState state, in TrimCertificate proof, ReadOnlyMemory<byte> section, Outputs outputs)
     {

@@ -171,7 +171,7 @@ internal static class Lease
     }
 
     /// <summary>
-    /// Gives the lease up before leadership is handed over (raft.md S37): from now on no read is answered by it, and an
+    /// Gives the lease up before leadership is handed over (Raft S37): from now on no read is answered by it, and an
     /// entry says so, after which a successor need not wait. Call it when no more entries are to follow;
     /// <see cref="Resume"/> when the handing over has failed.
     /// </summary>

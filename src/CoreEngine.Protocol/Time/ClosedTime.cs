@@ -6,7 +6,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Time;
 
 /// <summary>
-/// Closed timestamps (requirements S1-06): the stamp of a committed entry is closed, nothing with that stamp or a
+/// Closed timestamps: the stamp of a committed entry is closed, nothing with that stamp or a
 /// lower one will ever be committed after it. Where nobody proposes, empty entries keep it moving.
 /// </summary>
 /// <remarks>

@@ -6,7 +6,7 @@ namespace CoreEngine.Simulation.Documents;
 /// <summary>A replica loses its number for a reason only: while no process has ended, no medium was harmed and no
 /// member has left, nobody can have copied or forgotten anything.</summary>
 /// <remarks>A number that is retired costs its writer a new one, and its last changes are made again: no promise
-/// breaks, so no other check sees it (tests/FOUND.md, D3, D6 and C3).</remarks>
+/// breaks, so no other check sees it.</remarks>
 internal sealed class NumberChecker(World world)
 {
     private bool _isExcused;

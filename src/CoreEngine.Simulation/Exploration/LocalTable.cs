@@ -221,7 +221,7 @@ internal sealed class LocalTable
             !isStarted && replica.State.NextTicket != ticket);
     }
 
-    /// <summary>In effect is the newest configuration in the log, in a snapshot or before it (raft.md S27, S40).
+    /// <summary>In effect is the newest configuration in the log, in a snapshot or before it (Raft S27, S40).
     /// </summary>
     private string? WrongConfiguration(LocalReplica replica)
     {

@@ -26,13 +26,13 @@ internal sealed record MemberPlan(string Name, int Replicas, uint[] Voters, para
     internal static MemberPlan GrowApart { get; } = new(
         "grow-apart", 3, [1, 2], Change([], 3) with { IsExplicit = true }, new MemberChange { IsLeave = true });
 
-    /// <summary>Three become two; the one who leaves may lead (raft.md S28).</summary>
+    /// <summary>Three become two; the one who leaves may lead (Raft S28).</summary>
     internal static MemberPlan Shrink { get; } = new("shrink", 3, [1, 2, 3], Change([3]));
 
     /// <summary>Two become one; the one who leaves may lead.</summary>
     internal static MemberPlan ShrinkToOne { get; } = new("shrink-to-one", 2, [1, 2], Change([2]));
 
-    /// <summary>Two removals by two leaders, whose majorities need not meet (raft.md S25).</summary>
+    /// <summary>Two removals by two leaders, whose majorities need not meet (Raft S25).</summary>
     internal static MemberPlan TwoRemovals { get; } =
         new("two-removals", 4, [1, 2, 3, 4], Change([4]), Change([3]));
 

@@ -188,7 +188,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
         return null;
     }
 
-    /// <summary>S0-12: no reachable state loses an entry for which a commit certificate exists.</summary>
+    /// <summary>No reachable state loses an entry for which a commit certificate exists.</summary>
     private string? CheckMedia(GlobalState state)
     {
         ulong holders = 0;

@@ -24,7 +24,7 @@ internal sealed class DurableQuorum(World world)
 
     /// <summary>
     /// A replica has turned. After its disk has failed D stands still; after a truncation D is compared with the
-    /// medium, where a late completion would vouch for entries that are no longer there (raft.md S16).
+    /// medium, where a late completion would vouch for entries that are no longer there (Raft S16).
     /// </summary>
     internal void Observe(SimulatedReplica replica, bool isTruncated)
     {

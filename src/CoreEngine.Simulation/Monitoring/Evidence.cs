@@ -8,7 +8,7 @@ namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
 /// The recorded history of what replicas have said and flushed, and nothing else: certificates are checked again from
-/// it alone, without asking any replica (requirements S0-21 to S0-23).
+/// it alone, without asking any replica.
 /// </summary>
 /// <remarks>A word counts for the life of the directory that gave it. The voters of a certificate are judged by the
 /// configuration that it names; see <see cref="ConfigurationHistory"/>.</remarks>

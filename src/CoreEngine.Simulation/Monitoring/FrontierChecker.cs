@@ -53,7 +53,7 @@ internal sealed class FrontierChecker(World world)
     /// <param name="isInDoubt">Damage has hidden where the log ended, and the replica knows that it has: it gives no
     /// vote.</param>
     /// <param name="isReplaced">A snapshot that had arrived replaces a tail of another branch, which was not committed
-    /// (raft.md S38); the log was to say so next.</param>
+    /// (Raft S38); the log was to say so next.</param>
     internal void Restarted(SimulatedReplica replica, ulong recovered, bool isInDoubt, bool isReplaced)
     {
         FrontierValues before = _seen[replica.Number].Values;

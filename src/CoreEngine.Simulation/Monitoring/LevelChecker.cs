@@ -91,7 +91,7 @@ internal sealed class LevelChecker(World world)
             $"replica {replica.Number} says {ageNs} ns, but lacks what was applied before that");
     }
 
-    /// <summary>S1-14, S2-35: the holder has stopped before the successor starts.</summary>
+    /// <summary>The holder has stopped before the successor starts.</summary>
     private void CheckLeases(SimulatedReplica leader)
     {
         foreach (SimulatedReplica other in world.Replicas)

@@ -8,7 +8,7 @@ namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
 /// What members may do, whatever they were: nobody leads who holds no data as a voter of the life that is named, and
-/// who was removed leads no later term (raft.md S29, S32, S33).
+/// who was removed leads no later term (Raft S29, S32, S33).
 /// </summary>
 internal sealed class MemberChecker(World world)
 {

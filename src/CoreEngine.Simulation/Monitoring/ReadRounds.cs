@@ -6,7 +6,7 @@ using CoreEngine.Protocol.Raft;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// A read is confirmed by a round that began after it was asked, never by an older one (raft.md S48).
+/// A read is confirmed by a round that began after it was asked, never by an older one (Raft S48).
 /// </summary>
 internal sealed class ReadRounds(World world)
 {

@@ -5,7 +5,7 @@ using CoreEngine.Recovery;
 namespace CoreEngine.Simulation.Monitoring;
 
 /// <summary>
-/// What a replica with a damaged medium may do (raft.md S18, S19): it leads only when it is whole, its machine is given
+/// What a replica with a damaged medium may do (Raft S18, S19): it leads only when it is whole, its machine is given
 /// nothing beyond what it can read, and it forgets no claim while it is in no doubt.
 /// </summary>
 internal sealed class RepairChecker(World world)

@@ -3,7 +3,7 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>One scenario of raft.md section 8 as code.</summary>
+/// <summary>One scenario of the Raft scenarios as code.</summary>
 /// <param name="Number">The catalogue's number.</param>
 /// <param name="Name">What is done.</param>
 /// <param name="Run">Runs it under a seed; throws what did not hold.</param>

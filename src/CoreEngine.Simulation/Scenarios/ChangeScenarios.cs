@@ -8,7 +8,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, membership: when members may change, and by whom a change is decided. S23 to S28 and
+/// <summary>Raft scenarios, membership: when members may change, and by whom a change is decided. S23 to S28 and
 /// S34.</summary>
 internal static class ChangeScenarios
 {

@@ -11,7 +11,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, commit and durability: what recovery makes of damaged and of foreign bytes. S18, S19,
+/// <summary>Raft scenarios, commit and durability: what recovery makes of damaged and of foreign bytes. S18, S19,
 /// S22.</summary>
 /// <remarks>
 /// Damaged entries are fetched from peers (CTRL, FAST'18): a replica opens with what it claims, votes by it, and leads

@@ -7,7 +7,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, S59: replicas compare the digests of their states.</summary>
+/// <summary>Raft S59: replicas compare the digests of their states.</summary>
 internal static class DigestScenarios
 {
     private const int Every = 8;

@@ -10,7 +10,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, commit and durability: what counts as committed and as durable. S13 to S17.</summary>
+/// <summary>Raft scenarios, commit and durability: what counts as committed and as durable. S13 to S17.</summary>
 internal static class DurabilityScenarios
 {
     /// <summary>S13, majority of membership: of five voters three are known, at 10, 10 and 6 entries; 6 are committed,

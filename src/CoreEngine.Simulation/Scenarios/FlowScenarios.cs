@@ -9,7 +9,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, transfer, snapshots and flow: windows, slow followers, limits. S43 to S45.</summary>
+/// <summary>Raft scenarios, transfer, snapshots and flow: windows, slow followers, limits. S43 to S45.</summary>
 internal static class FlowScenarios
 {
     private const int WindowMessages = 8;

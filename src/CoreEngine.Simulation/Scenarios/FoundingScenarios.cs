@@ -2,7 +2,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, S31, before a group has begun: with which lives of its founders it does.</summary>
+/// <summary>Raft S31, before a group has begun: with which lives of its founders it does.</summary>
 internal static class FoundingScenarios
 {
     /// <summary>One of three founders loses its disk after the second has met it and before the third has. Each of the

@@ -9,7 +9,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, commit and durability: a leader that half works. S20 and S21.</summary>
+/// <summary>Raft scenarios, commit and durability: a leader that half works. S20 and S21.</summary>
 internal static class GrayScenarios
 {
     /// <summary>S20: the leader's disk completes nothing. It leaves in bounded time, does not come back while its disk

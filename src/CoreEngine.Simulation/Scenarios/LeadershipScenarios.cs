@@ -10,7 +10,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, elections: who keeps leadership and who loses it. S7 to S10 and S12.</summary>
+/// <summary>Raft scenarios, elections: who keeps leadership and who loses it. S7 to S10 and S12.</summary>
 internal static class LeadershipScenarios
 {
     /// <summary>S7, pre-vote keeps terms flat: an isolated replica returns after long; no term has risen, the leader is

@@ -9,7 +9,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, reads by lease, by age and by token. S50 to S53 and S56.</summary>
+/// <summary>Raft scenarios, reads by lease, by age and by token. S50 to S53 and S56.</summary>
 /// <remarks>The world's monitors compare every granted read with what was acknowledged before it, every label with the
 /// simulated time, and every held lease with later leaders.</remarks>
 internal static class LeaseScenarios
@@ -159,7 +159,7 @@ internal static class LeaseScenarios
         script.Holds(waits.Result.Point.Token.Index >= token.Index, $"monotonic reads would go back");
     }
 
-    /// <summary>S2-22, S2-43, X-05: the age of a state lies between the truth and the truth plus two heartbeats; cut
+    /// <summary>The age of a state lies between the truth and the truth plus two heartbeats; cut
     /// off, it grows with the time until the read is refused.</summary>
     internal static void AgeIsTrue(ulong seed)
     {
@@ -206,7 +206,7 @@ internal static class LeaseScenarios
         script.Holds(last.Point.IsGranted, $"no read was granted after the cut");
     }
 
-    /// <summary>S1-06: closed time follows the clock while nobody proposes, and stamps never fall behind it, across a
+    /// <summary>Closed time follows the clock while nobody proposes, and stamps never fall behind it, across a
     /// change of leaders whose wall clock is far behind.</summary>
     internal static void ClosedTimeFollows(ulong seed)
     {

@@ -6,7 +6,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, S31: replicas that begin anew under an old number, and members that were away
+/// <summary>Raft S31: replicas that begin anew under an old number, and members that were away
 /// meanwhile.</summary>
 internal static class LifeScenarios
 {

@@ -8,7 +8,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, elections: which log wins, and how the others follow it. S1 to S3.</summary>
+/// <summary>Raft scenarios, elections: which log wins, and how the others follow it. S1 to S3.</summary>
 internal static class LogScenarios
 {
     private const uint Scale = 20;

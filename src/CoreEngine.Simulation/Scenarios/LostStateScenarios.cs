@@ -11,7 +11,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md S39, at home: a replica whose own snapshot cannot be read.</summary>
+/// <summary>Raft S39, at home: a replica whose own snapshot cannot be read.</summary>
 internal static class LostStateScenarios
 {
     private const int Many = 60;

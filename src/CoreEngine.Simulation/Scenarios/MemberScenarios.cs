@@ -8,7 +8,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, membership: what each member may do, and what becomes of who is none any more. S11, S29
+/// <summary>Raft scenarios, membership: what each member may do, and what becomes of who is none any more. S11, S29
 /// to S33 and S58.</summary>
 internal static class MemberScenarios
 {

@@ -5,7 +5,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, S61: the power of all replicas fails in mid write.</summary>
+/// <summary>Raft S61: the power of all replicas fails in mid write.</summary>
 internal static class PowerScenarios
 {
     private const int Cuts = 10;

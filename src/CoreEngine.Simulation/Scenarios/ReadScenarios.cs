@@ -7,7 +7,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, reads and clients. S47 to S49, S54 and S56.</summary>
+/// <summary>Raft scenarios, reads and clients. S47 to S49, S54 and S56.</summary>
 /// <remarks>Every granted read is compared with what was acknowledged before it by the world's read monitor.</remarks>
 internal static class ReadScenarios
 {

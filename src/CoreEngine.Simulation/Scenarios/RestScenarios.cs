@@ -7,7 +7,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, many groups: idle ones send nothing and wake at once. S60.</summary>
+/// <summary>Raft scenarios, many groups: idle ones send nothing and wake at once. S60.</summary>
 internal static class RestScenarios
 {
     private const int Groups = 100;

@@ -5,7 +5,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md S18, where nobody reads: a slow look at everything finds rot while others still have what was
+/// <summary>Raft S18, where nobody reads: a slow look at everything finds rot while others still have what was
 /// lost.</summary>
 internal static class ScrubScenarios
 {

@@ -5,7 +5,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, client sessions: S54 and S55.</summary>
+/// <summary>Raft scenarios, client sessions: S54 and S55.</summary>
 internal static class SessionScenarios
 {
     private const ulong TimeoutMs = 5000;

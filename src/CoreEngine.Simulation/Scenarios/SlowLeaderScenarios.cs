@@ -3,7 +3,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md S20, a sibling of the stalled disk: the leader's disk works, far slower than the others'.</summary>
+/// <summary>Raft S20, a sibling of the stalled disk: the leader's disk works, far slower than the others'.</summary>
 internal static class SlowLeaderScenarios
 {
     private static readonly DiskTiming Slow = new(40 * Script.Millisecond, 60 * Script.Millisecond);

@@ -4,7 +4,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md S40, the configuration: it travels in the snapshot with the state, and no import moves it
+/// <summary>Raft S40, the configuration: it travels in the snapshot with the state, and no import moves it
 /// back.</summary>
 internal static class SnapshotMemberScenarios
 {

@@ -8,7 +8,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, snapshots and trim: S38 to S42 and S46, and what a restart owes to a snapshot.</summary>
+/// <summary>Raft scenarios, snapshots and trim: S38 to S42 and S46, and what a restart owes to a snapshot.</summary>
 internal static class SnapshotScenarios
 {
     private const int Many = 60;

@@ -8,7 +8,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8: leadership is handed over. S8's last clause, S35, S36 and S37.</summary>
+/// <summary>Raft scenarios: leadership is handed over. S8's last clause, S35, S36 and S37.</summary>
 internal static class TransferScenarios
 {
     /// <summary>S35, up to date: the target leads after three round trips, long before anybody's timeout, and every

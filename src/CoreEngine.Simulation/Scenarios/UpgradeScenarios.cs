@@ -3,7 +3,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md S57: builds of feature level n and n+1 in one group.</summary>
+/// <summary>Raft S57: builds of feature level n and n+1 in one group.</summary>
 /// <remarks>An older build is this one, told to speak an older level: it writes the older formats, names its level, and
 /// refuses the newer ones as an older build does.</remarks>
 internal static class UpgradeScenarios

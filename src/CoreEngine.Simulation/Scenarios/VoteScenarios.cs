@@ -8,7 +8,7 @@ using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
 
-/// <summary>raft.md section 8, elections: what a vote is worth through crashes and slow disks. S4 to S6.</summary>
+/// <summary>Raft scenarios, elections: what a vote is worth through crashes and slow disks. S4 to S6.</summary>
 internal static class VoteScenarios
 {
     private const ulong TearsPerWrite = 6;

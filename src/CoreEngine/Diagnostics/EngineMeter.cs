@@ -11,7 +11,7 @@ using CoreEngine.Protocol.Time;
 namespace CoreEngine.Diagnostics;
 
 /// <summary>
-/// An engine's figures (requirements S4-21) through <see cref="System.Diagnostics.Metrics"/>: the shard counts plainly,
+/// An engine's figures through <see cref="System.Diagnostics.Metrics"/>: the shard counts plainly,
 /// and is looked at when a collector asks. Groups are summed, or the worst is told: the number of series does not grow
 /// with the number of groups.
 /// </summary>

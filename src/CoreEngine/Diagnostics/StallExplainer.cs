@@ -22,7 +22,7 @@ internal readonly record struct StallPatience(long HearNs, long LeadNs, long App
 }
 
 /// <summary>
-/// Names which of the five conditions of progress fails (S0-44): authority, quorum, medium, apply, room. Looks at what
+/// Names which of the five conditions of progress fails: authority, quorum, medium, apply, room. Looks at what
 /// the shard noted last, from any thread, so that it can also tell of a shard that is stuck in its host's machine.
 /// </summary>
 /// <remarks>

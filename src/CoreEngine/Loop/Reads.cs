@@ -188,7 +188,7 @@ internal sealed class Reads(ClockBound clock, long heartbeatNs, long patienceNs)
 
     /// <summary>
     /// Looks at reads that have run with the clock as it is now: a process that stood still in between must not answer
-    /// by a lease that is over, nor call an old state young (raft.md S50).
+    /// by a lease that is over, nor call an old state young (Raft S50).
     /// </summary>
     internal void CheckAgain(EngineLoop loop, GroupRuntime group, in ReadyRead read)
     {

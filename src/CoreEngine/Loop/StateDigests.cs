@@ -11,7 +11,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Loop;
 
 /// <summary>Replicas tell each other the digest of their state, every so many entries; who finds itself in the minority
-/// stops its group and names the index (raft.md S59).</summary>
+/// stops its group and names the index (Raft S59).</summary>
 /// <remarks>A notice that is lost costs nothing but time: who hears a digest that differs from its own answers, and a
 /// state that has diverged differs at the next point too.</remarks>
 internal sealed class StateDigests(GroupRuntime group)

@@ -35,7 +35,7 @@ internal static class SnapshotJoin
             return;
         }
 
-        // The snapshot became durable before the log could follow it, or it replaces another branch (raft.md S38).
+        // The snapshot became durable before the log could follow it, or it replaces another branch (Raft S38).
         bool isHeld = suffix.LastIndex >= manifest.Index
             && (suffix.BaseIndex == manifest.Index || suffix.TermAt(manifest.Index) == manifest.Term);
         if (!isHeld)

@@ -12,7 +12,7 @@ namespace CoreEngine.Snapshots;
 /// <summary>A snapshot on its way from a leader to this replica's disk.</summary>
 /// <remarks>
 /// Pieces are taken in order; each chunk is checked before it is written, and the file gets its name only when all of
-/// them together are what the manifest says (raft.md S39). Another leader that has the very same snapshot goes on where
+/// them together are what the manifest says (Raft S39). Another leader that has the very same snapshot goes on where
 /// the last one stopped; any other begins anew (S41).
 /// </remarks>
 internal sealed class SnapshotReceiving

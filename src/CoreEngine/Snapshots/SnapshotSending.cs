@@ -11,7 +11,7 @@ namespace CoreEngine.Snapshots;
 /// is.</summary>
 /// <remarks>
 /// At most a window is under way and unwritten at the member; the byte rate is capped, so that replication and the
-/// other members keep the link and the disk (raft.md S46). What is lost is sent again from where the member says that
+/// other members keep the link and the disk (Raft S46). What is lost is sent again from where the member says that
 /// it stands.
 /// </remarks>
 internal sealed class SnapshotSending

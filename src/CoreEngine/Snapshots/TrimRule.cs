@@ -9,7 +9,7 @@ internal static class TrimRule
 {
     /// <summary>
     /// T: not beyond the snapshot, not beyond what the slowest member has certified to hold; but a member that is too
-    /// far behind pins the kept bytes of log at most, and will need the snapshot (raft.md S42). While it takes one in,
+    /// far behind pins the kept bytes of log at most, and will need the snapshot (Raft S42). While it takes one in,
     /// what follows that one stays, as many bytes as the snapshot has or a segment: where snapshots are made faster
     /// than they travel, it would never catch up.
     /// </summary>

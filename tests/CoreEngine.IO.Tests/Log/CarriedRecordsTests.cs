@@ -16,7 +16,7 @@ public class CarriedRecordsTests
 
     private readonly CarriedRecords _records = new();
 
-    /// <summary>Bug 45 of tests/FOUND.md: the older hard state, without the vote, counted as the last one.</summary>
+    /// <summary>Regression: the older hard state, without the vote, counted as the last one.</summary>
     [Fact]
     public void Io_ALostHardState_IsWrittenForwardAsItsNeighbourNamesIt()
     {

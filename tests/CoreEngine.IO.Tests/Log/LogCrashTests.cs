@@ -1,7 +1,6 @@
-// Goal: the recovery table of io.md 5.3 for writes that never completed. Method: four batches in flight on a disk in
-// memory, a power cut
-// at every sector, then: all that was acknowledged is there, the tear is cut, a fresh segment goes on, and nothing
-// counts as damage.
+// Goal: the recovery table of docs/internals/storage-format.md for writes that never completed. Method: four batches in
+// flight on a disk in memory, a power cut at every sector, then: all that was acknowledged is there, the tear is cut, a
+// fresh segment goes on, and nothing counts as damage.
 using System;
 using System.Collections.Generic;
 using System.Linq;

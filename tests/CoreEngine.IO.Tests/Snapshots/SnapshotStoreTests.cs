@@ -14,7 +14,7 @@ public sealed class SnapshotStoreTests
 {
     private const string Five = "snap-00000001-0000000000000005";
 
-    /// <summary>Bug 52 of tests/FOUND.md: while an outdated file was being removed a new one took its name. The new one
+    /// <summary>Regression: while an outdated file was being removed a new one took its name. The new one
     /// was removed instead, and the shard stopped.</summary>
     [Theory]
     [InlineData(false)]

@@ -6,7 +6,7 @@ using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Membership;
 
-/// <summary>Changes of members: raft.md S11, S23 to S34.</summary>
+/// <summary>Changes of members: Raft S11, S23 to S34.</summary>
 public sealed class ChangeTests
 {
     // Goal: each row's expected outcome. Method: bare cores with the harness's safety oracles after every turn.

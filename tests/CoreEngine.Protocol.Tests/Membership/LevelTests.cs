@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Tests.Membership;
 
 /// <summary>
 /// Goal: a group goes on to newer formats when all members speak them, once, and a build that does not speak them says
-/// so (raft.md S57). Method: real cores told to speak older levels; bytes of a configuration of each level.
+/// so (Raft S57). Method: real cores told to speak older levels; bytes of a configuration of each level.
 /// </summary>
 public sealed class LevelTests
 {

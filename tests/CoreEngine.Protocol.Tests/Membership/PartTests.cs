@@ -7,7 +7,7 @@ using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Membership;
 
-/// <summary>Learners, witnesses, weights, domains, founding and forced recovery: raft.md S31 to S33, S58.</summary>
+/// <summary>Learners, witnesses, weights, domains, founding and forced recovery: Raft S31 to S33, S58.</summary>
 public sealed class PartTests
 {
     // Goal: each part does what its row says and no more. Method: bare cores; quorum systems against all subsets.
@@ -240,7 +240,7 @@ public sealed class PartTests
         Assert.Equal([1001ul, 1002ul, 1003ul], rows.Select(m => m.Incarnation));
     }
 
-    /// <summary>Bug 42 of tests/FOUND.md: of three founders the first loses its disk after the second has heard of it
+    /// <summary>Regression: of three founders the first loses its disk after the second has heard of it
     /// and before the third has. Each of the two would have begun the group with another life of it.</summary>
     [Fact]
     public void Raft_S31_FoundersThatKnowDifferentLivesOfOneDoNotBegin()

@@ -6,12 +6,12 @@ using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Raft;
 
-/// <summary>A leader whose own medium stalls or is full gives way: S20 of raft.md section 8.</summary>
+/// <summary>A leader whose own medium stalls or is full gives way: S20 of the Raft scenarios.</summary>
 public sealed class AbdicationTests
 {
     private const long Millisecond = 1_000_000;
 
-    // Goal: the Expected column of S20, and what must not happen. Method: replicas moved by hand; the medium of one of
+    // Goal: the expected results of S20, and what must not happen. Method: replicas moved by hand; the medium of one of
     // them completes nothing, or the loop says that it has no room.
     [Fact]
     public void Raft_S20_LeaderWhoseMediumStallsLeavesInBoundedTimeAndAnotherOneTakesOver()

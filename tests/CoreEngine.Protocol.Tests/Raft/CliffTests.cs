@@ -10,7 +10,7 @@ using Xunit;
 namespace CoreEngine.Protocol.Tests.Raft;
 
 /// <summary>
-/// Goal: the cliff theorem (S0 4.4): a member that agrees with the group up to x goes on from the log exactly when x is
+/// Goal: the cliff theorem: a member that agrees with the group up to x goes on from the log exactly when x is
 /// at or above T; below it is given nothing but a snapshot, and whoever asks is told so. Method: FsCheck makes logs, T,
 /// and what the member holds beyond x; each at x = T-1, T and T+1, with real cores that find x out by themselves.
 /// </summary>

@@ -6,10 +6,10 @@ using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Raft;
 
-/// <summary>Commit and durability of raft.md section 8.</summary>
+/// <summary>Commit and durability of the Raft scenarios.</summary>
 public sealed class CommitTests
 {
-    // Goal: the Expected column of S2, S14-S16, S45, S54. Method: replicas moved by hand; writes complete when the
+    // Goal: the expected results of S2, S14-S16, S45, S54. Method: replicas moved by hand; writes complete when the
     // test says so.
     [Fact]
     public void Raft_S2_EntryOfAnEarlierTermIsNotCommittedByCounting()

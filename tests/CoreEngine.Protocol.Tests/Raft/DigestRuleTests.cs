@@ -10,7 +10,7 @@ using Xunit;
 namespace CoreEngine.Protocol.Tests.Raft;
 
 /// <summary>
-/// Goal: who stops when states differ (raft.md S59). Method: a table of counts, against a plain second statement over
+/// Goal: who stops when states differ (Raft S59). Method: a table of counts, against a plain second statement over
 /// all small cases; points and bodies by example.
 /// </summary>
 public sealed class DigestRuleTests

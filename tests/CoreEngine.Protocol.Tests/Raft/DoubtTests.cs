@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Tests.Raft;
 /// <summary>A log whose end was lost to damage, and nobody knows where it was.</summary>
 public sealed class DoubtTests
 {
-    /// <summary>Bug 41 of tests/FOUND.md: the last hard state said that three entries were committed, and of the third
+    /// <summary>Regression: the last hard state said that three entries were committed, and of the third
     /// only the version was left that a leader had replaced before. A sound leader seemed to contradict it.</summary>
     [Fact]
     public void Raft_OlderVersionsUnderALostEnd_GiveWayToTheLeader()
@@ -55,7 +55,7 @@ public sealed class DoubtTests
         Assert.Equal(1UL << place, leader.Core.SnapshotPeers);
     }
 
-    /// <summary>Bug 53 of tests/FOUND.md: the machine waits for no entry that it has taken in, and what it does wait
+    /// <summary>Regression: the machine waits for no entry that it has taken in, and what it does wait
     /// for is asked for first.</summary>
     [Theory]
     [InlineData(5, 9, 10)]

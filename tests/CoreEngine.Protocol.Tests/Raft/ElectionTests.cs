@@ -7,10 +7,10 @@ using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Raft;
 
-/// <summary>Elections, votes and leadership of raft.md section 8.</summary>
+/// <summary>Elections, votes and leadership of the Raft scenarios.</summary>
 public sealed class ElectionTests
 {
-    // Goal: the Expected column of S3-S7, S9, S12. Method: a few replicas, moved by hand, with writes that complete
+    // Goal: the expected results of S3-S7, S9, S12. Method: a few replicas, moved by hand, with writes that complete
     // when told.
     [Fact]
     public void Raft_S3_ShorterLogWithNewerLastTermGetsTheVote()

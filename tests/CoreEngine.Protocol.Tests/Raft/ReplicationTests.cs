@@ -7,10 +7,10 @@ using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Raft;
 
-/// <summary>Repair, flow control and loading of raft.md section 8.</summary>
+/// <summary>Repair, flow control and loading of the Raft scenarios.</summary>
 public sealed class ReplicationTests
 {
-    // Goal: the Expected column of S1, S43, S44, and what is done with bad input. Method: planted logs, dropped and
+    // Goal: the expected results of S1, S43, S44, and what is done with bad input. Method: planted logs, dropped and
     // counted messages.
     public static TheoryData<ulong[]> Figure7 => new()
     {

@@ -82,7 +82,7 @@ public static class ExplorerTests
         Assert.InRange(plain.States, renamed.States + 1, renamed.States * renamings);
     }
 
-    /// <summary>Raft.md S23 to S29: election safety, leader completeness, nothing committed lost, the majorities of
+    /// <summary>Raft S23 to S29: election safety, leader completeness, nothing committed lost, the majorities of
     /// both halves, one change at a time, for every order of events while the members change; with crashes, lost
     /// messages and some that come twice.</summary>
     [Theory]
@@ -111,7 +111,7 @@ public static class ExplorerTests
             $"a leader was in a joint configuration in {report.StatesJoint} states");
     }
 
-    /// <summary>Raft.md S38 to S41: a snapshot that arrives late, twice, while entries come and leaders change, at a
+    /// <summary>Raft S38 to S41: a snapshot that arrives late, twice, while entries come and leaders change, at a
     /// member that holds nothing, less, the same or another branch; also at one who has just been added.</summary>
     [Theory]
     [InlineData("fixed", 1, 0, 0, 4)]

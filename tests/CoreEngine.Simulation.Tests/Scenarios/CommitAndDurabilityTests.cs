@@ -4,8 +4,8 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md section 8, "Commit and durability", on whole replicas. Method: scripted worlds
-/// with real loops, logs, recovery and cores over simulated disks and network.
+/// Goal: the expected results of the Raft scenarios, "Commit and durability", on whole replicas. Method: scripted
+/// worlds with real loops, logs, recovery and cores over simulated disks and network.
 /// </summary>
 public sealed class CommitAndDurabilityTests
 {

@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md S59 on whole replicas. Method: machines that diverge from an index on, at
+/// Goal: the expected results of Raft S59 on whole replicas. Method: machines that diverge from an index on, at
 /// replicas that the script chooses; and sound ones through snapshots and restarts, which must raise no alarm.
 /// </summary>
 public sealed class DigestTests

@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md section 8, "Transfer, snapshots and flow", on whole replicas.
+/// Goal: the expected results of the Raft scenarios, "Transfer, snapshots and flow", on whole replicas.
 /// Method: scripted worlds with real loops, logs, recovery and cores over simulated disks and network.
 /// </summary>
 public sealed class FlowTests

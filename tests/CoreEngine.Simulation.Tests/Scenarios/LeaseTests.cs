@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md section 8 for reads by lease, by age and by token, on whole replicas. Method:
+/// Goal: the expected results of the Raft scenarios for reads by lease, by age and by token, on whole replicas. Method:
 /// scripted worlds with drifting clocks, stopped processes and restarts.
 /// </summary>
 public sealed class LeaseTests

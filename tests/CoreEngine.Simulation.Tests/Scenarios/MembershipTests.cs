@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md section 8 for membership, S11, S23 to S34 and S58, on whole replicas. Method:
+/// Goal: the expected results of the Raft scenarios for membership, S11, S23 to S34 and S58, on whole replicas. Method:
 /// scripted worlds with real loops, logs, recovery and cores, changed by the host's own calls.
 /// </summary>
 public sealed class MembershipTests

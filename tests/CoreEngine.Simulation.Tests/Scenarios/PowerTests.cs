@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: S61 of raft.md section 8. Method: a thousand power cuts of all replicas at random points of their writes, in
+/// Goal: S61 of the Raft scenarios. Method: a thousand power cuts of all replicas at random points of their writes, in
 /// four blocks, so that they run beside each other.
 /// </summary>
 public sealed class PowerTests

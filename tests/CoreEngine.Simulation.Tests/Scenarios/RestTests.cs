@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md section 8, S60: idle groups cost nothing and wake at once.
+/// Goal: the expected results of Raft S60: idle groups cost nothing and wake at once.
 /// Method: scripted worlds with real loops, logs, recovery and cores, up to a hundred groups at each replica.
 /// </summary>
 public sealed class RestTests

@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md section 8 for client sessions, on whole replicas. Method: scripted worlds;
+/// Goal: the expected results of the Raft scenarios for client sessions, on whole replicas. Method: scripted worlds;
 /// every monitor watches, among them that a sequence takes effect once and that all hold the same table.
 /// </summary>
 public sealed class SessionTests

@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md section 8 for snapshots and trim, on whole replicas. Method: scripted worlds
+/// Goal: the expected results of the Raft scenarios for snapshots and trim, on whole replicas. Method: scripted worlds
 /// with real loops, logs, recovery and cores over simulated disks and network.
 /// </summary>
 public sealed class SnapshotTests

@@ -13,7 +13,7 @@ namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
 /// Goal: the README's table of what survives which crash at which level is what happens. Method: every blow at every
-/// level, at the instant of an acknowledgement, in many worlds; S14 and S15 of raft.md section 8 for the weak levels.
+/// level, at the instant of an acknowledgement, in many worlds; S14 and S15 of the Raft scenarios for the weak levels.
 /// </summary>
 public sealed class SurvivalTests(ITestOutputHelper output)
 {

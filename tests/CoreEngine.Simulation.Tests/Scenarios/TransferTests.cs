@@ -3,7 +3,7 @@ using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
-/// <summary>raft.md section 8, leadership handed over: the Expected column of S35 to S37, of S8's last clause and of
+/// <summary>Raft scenarios, leadership handed over: the expected results of S35 to S37, of S8's last clause and of
 /// S20's sibling.</summary>
 public sealed class TransferTests
 {

@@ -4,7 +4,7 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the Expected column of raft.md S57, on whole replicas. Method: scripted worlds in which replicas are restarted
+/// Goal: the expected results of Raft S57, on whole replicas. Method: scripted worlds in which replicas are restarted
 /// with another feature level, while old and new builds lead in turn.
 /// </summary>
 public sealed class UpgradeTests

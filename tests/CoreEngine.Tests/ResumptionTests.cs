@@ -92,11 +92,11 @@ public sealed class ResumptionTests : IAsyncLifetime
     {
         using var inside = new ManualResetEventSlim();
         using var release = new ManualResetEventSlim();
-        Task host = Task.Run(async () =>
+        Task host = OnShardAsync(() =>
         {
-            await ReachShardAsync();
             inside.Set();
             release.Wait();
+            return ValueTask.CompletedTask;
         });
         Assert.True(inside.Wait(Cluster.Patience));
         ValueTask<Receipt> held = Group.ProposeAsync(RecordingMachine.Command(2));
@@ -118,11 +118,7 @@ public sealed class ResumptionTests : IAsyncLifetime
     public async Task An_inline_host_may_dispose_the_engine()
     {
         Engine engine = _cluster.Engine(1);
-        await Task.Run(async () =>
-        {
-            await ReachShardAsync();
-            await engine.DisposeAsync();
-        }).WaitAsync(Cluster.Patience);
+        await OnShardAsync(engine.DisposeAsync).WaitAsync(Cluster.Patience);
         Receipt late = await Group.ProposeAsync(RecordingMachine.Command(2), Resumption.Inline);
         Assert.Equal(Outcome.Refused, late.Outcome);
     }
@@ -135,11 +131,11 @@ public sealed class ResumptionTests : IAsyncLifetime
         using var release = new ManualResetEventSlim();
 
         // The shard is held, so that no answer comes before the cancellation.
-        Task holder = Task.Run(async () =>
+        Task holder = OnShardAsync(() =>
         {
-            await ReachShardAsync();
             inside.Set();
             release.Wait();
+            return ValueTask.CompletedTask;
         });
         Assert.True(inside.Wait(Cluster.Patience));
         int cancelling = 0;
@@ -166,16 +162,17 @@ public sealed class ResumptionTests : IAsyncLifetime
         Assert.Equal(0, await host);
     }
 
-    /// <summary>The caller goes on on the shard's thread. An answer that is there before somebody waits for it resumes
-    /// nobody: then it takes another one.</summary>
-    private async Task ReachShardAsync()
+    /// <summary>Runs work on the shard's thread. An await that finds its result ready stays on its thread, so this
+    /// proposes until one does not, and no other await may come between that one and the work.</summary>
+    private Task OnShardAsync(Func<ValueTask> work) => Task.Run(async () =>
     {
         do
         {
             _ = await Group.ProposeAsync(RecordingMachine.Command(1), Resumption.Inline);
         }
         while (Thread.CurrentThread.Name != ShardThread);
-    }
+        await work();
+    });
 
     private static void CancelHere(CancellationTokenSource source, ref int cancelling)
     {

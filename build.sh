@@ -95,7 +95,6 @@ want() {
 want_compiler() {
     want "no native library, the portable ring calls libc directly" \
         cmake:cmake make:make cc:gcc /usr/include/stdio.h:libc6-dev
-    want "snapshots are written uncompressed" /usr/include/lz4.h:liblz4-dev
     want "no transport through libfabric" /usr/include/rdma/fi_rma.h:libfabric-dev
 }
 

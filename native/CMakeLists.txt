@@ -11,26 +11,9 @@ set(sources coreengine_native.c ring.c bell.c fabric.c)
 add_library(coreengine_native SHARED ${sources})
 target_compile_options(coreengine_native PRIVATE -Wall -Wextra -Werror -fvisibility=hidden)
 
-# LZ4 is linked in, so that nobody has to install it where the library is used, and hidden: only ce_* leaves.
+# Only ce_* is exported.
 set(exports ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
 set_target_properties(coreengine_native PROPERTIES LINK_FLAGS "-Wl,--version-script=${exports}" LINK_DEPENDS ${exports})
-find_path(LZ4_INCLUDE lz4.h)
-find_library(LZ4_STATIC liblz4.a)
-if(LZ4_INCLUDE AND LZ4_STATIC)
-  file(WRITE ${CMAKE_BINARY_DIR}/lz4_probe.c
-    "#include <lz4.h>\nint probe(void);\nint probe(void) { return LZ4_compress_default(\"\", (char *)0, 0, 0); }\n")
-  # The archive's code must be position independent; where it is not, the library is built without it.
-  try_compile(LZ4_LINKS ${CMAKE_BINARY_DIR}/lz4_probe SOURCES ${CMAKE_BINARY_DIR}/lz4_probe.c
-    LINK_LIBRARIES -shared ${LZ4_STATIC} CMAKE_FLAGS -DINCLUDE_DIRECTORIES=${LZ4_INCLUDE}
-    COMPILE_DEFINITIONS -fPIC)
-endif()
-if(LZ4_LINKS)
-  target_compile_definitions(coreengine_native PRIVATE CE_HAS_LZ4)
-  target_include_directories(coreengine_native PRIVATE ${LZ4_INCLUDE})
-  target_link_libraries(coreengine_native PRIVATE ${LZ4_STATIC})
-else()
-  message(STATUS "liblz4.a and lz4.h not found or not usable: snapshots are written uncompressed")
-endif()
 
 # libfabric's headers are needed here only: the library itself is loaded at run time, where it is asked for.
 find_path(FABRIC_INCLUDE rdma/fi_rma.h)
@@ -56,11 +39,6 @@ if(CE_TEST)
   target_compile_options(test_native PRIVATE -Wall -Wextra -Werror -g
     -fsanitize=address,undefined -fno-sanitize-recover=all)
   target_link_libraries(test_native PRIVATE -fsanitize=address,undefined)
-  if(LZ4_LINKS)
-    target_compile_definitions(test_native PRIVATE CE_HAS_LZ4)
-    target_include_directories(test_native PRIVATE ${LZ4_INCLUDE})
-    target_link_libraries(test_native PRIVATE ${LZ4_STATIC})
-  endif()
   if(FABRIC_INCLUDE)
     target_compile_definitions(test_native PRIVATE CE_HAS_FABRIC)
     target_include_directories(test_native SYSTEM PRIVATE ${FABRIC_INCLUDE})

@@ -131,40 +131,6 @@ static void test_ring(const char *path, void *page) {
     ce_ring_destroy(&ring);
 }
 
-static void test_blocks(void) {
-#ifdef CE_HAS_LZ4
-    enum { LENGTH = 10000 };
-    unsigned char *source = malloc(LENGTH), *packed = malloc(2 * LENGTH), *back = malloc(LENGTH);
-    for (int i = 0; i < LENGTH; i++) {
-        source[i] = (unsigned char)(i / 50);
-    }
-    int length = ce_lz4_compress(source, LENGTH, packed, 2 * LENGTH);
-    CHECK(length > 0 && length < LENGTH);
-    CHECK(ce_lz4_compress(source, LENGTH, packed + LENGTH, 10) == 0);
-    CHECK(ce_lz4_restore(packed, length, back, LENGTH) == LENGTH && memcmp(source, back, LENGTH) == 0);
-
-    /* Hostile blocks: cut off, changed, of another length; the sanitizer sees what goes beyond the buffers. */
-    unsigned seed = 1;
-    for (int i = 0; i < 20000; i++) {
-        unsigned char *hostile = malloc((size_t)length);
-        memcpy(hostile, packed, (size_t)length);
-        for (int flips = rand_r(&seed) % 4; flips >= 0; flips--) {
-            hostile[rand_r(&seed) % length] = (unsigned char)rand_r(&seed);
-        }
-        int cut = 1 + rand_r(&seed) % length;
-        unsigned char *exact = malloc((size_t)cut);
-        memcpy(exact, hostile, (size_t)cut);
-        int restored = ce_lz4_restore(exact, cut, back, LENGTH);
-        CHECK(restored == LENGTH || restored == -EBADMSG);
-        free(exact);
-        free(hostile);
-    }
-    free(source);
-    free(packed);
-    free(back);
-#endif
-}
-
 int main(int argc, char **argv) {
     if (argc != 2) {
         fprintf(stderr, "usage: test_native FILE\n");
@@ -173,7 +139,6 @@ int main(int argc, char **argv) {
     void *page = aligned_alloc(PAGE, PAGE);
     test_files(argv[1], page);
     test_ring(argv[1], page);
-    test_blocks();
     test_bell();
     test_fabric();
     free(page);

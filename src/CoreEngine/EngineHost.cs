@@ -15,7 +15,6 @@ using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Recovery;
-using CoreEngine.Snapshots;
 
 namespace CoreEngine;
 
@@ -88,7 +87,7 @@ internal sealed class EngineHost
 
     internal string Backends =>
         string.Join("; ", _shards.Select(static shard => shard.Description)) + "; "
-        + $"{Loop.Transport.Description}; {ChunkCodec.Description}";
+        + $"{Loop.Transport.Description}; snapshots by LZ4";
 
     /// <summary>Any thread. Why the first of the shards stopped that has; null while all run.</summary>
     internal EngineFault? Fault

@@ -131,8 +131,8 @@ public sealed record EngineOptions
     /// <summary>
     /// Bytes of a shard's log that stay as they were written, from its end back. Sealed segments before them, which
     /// only stand where snapshots are rare, are compressed with LZ4 in the background: they take less of the disk, and
-    /// where a bit of them rots up to 64 KiB are to be repaired in place of 4. Where the native library cannot
-    /// compress, as <see cref="Engine.Backends"/> says, they stay as they are. <see cref="long.MaxValue"/>: never.
+    /// where a bit of them rots up to 64 KiB are to be repaired in place of 4.
+    /// <see cref="long.MaxValue"/>: never.
     /// Default 1 GiB.
     /// </summary>
     public long UncompressedLogBytes { get; init; } = 1024L * 1024 * 1024;
@@ -191,8 +191,7 @@ public sealed record SnapshotOptions
     public long SendBytesPerSecond { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
-    /// How the chunks of a snapshot are stored. Default LZ4; where the native library cannot do it the log and
-    /// <see cref="Engine.Backends"/> say so, and snapshots are stored uncompressed. Replicas may differ: all read both.
+    /// How the chunks of a snapshot are stored. Default LZ4. Replicas may differ: all read both.
     /// </summary>
     public SnapshotCompression Compression { get; init; } = SnapshotCompression.Lz4;
 }
@@ -259,8 +258,8 @@ public sealed record GroupOptions
 
     /// <summary>
     /// Commands of 4 KiB and more are stored and sent as LZ4 blocks where that saves an eighth. The thread that
-    /// proposes compresses; machines see every command as it was proposed. Default true; where the native library is
-    /// missing, or a member runs an older build, commands stay as they are. Replicas may differ: all read both.
+    /// proposes compresses; machines see every command as it was proposed. Default true; while
+    /// a member runs an older build, commands stay as they are. Replicas may differ: all read both.
     /// </summary>
     public bool CompressCommands { get; init; } = true;
 

@@ -116,9 +116,6 @@ public class ConsumerTests(Feed feed)
         // Where no compiler was present the package holds no library, and the engine says that it does without.
         var packed = PackageFile.Open(feed.PackageOf("CoreEngine.IO")).Names;
         bool isPacked = packed.Any(static name => name.EndsWith("/libcoreengine_native.so", StringComparison.Ordinal));
-
-        // What is linked into the library may only be handed on with its licence.
-        Assert.Equal(isPacked, packed.Contains("THIRD-PARTY-NOTICES.txt"));
         string way = isPacked ? "native library" : "libc (native library not found)";
         Assert.Contains($", {way}", run.Output, StringComparison.Ordinal);
     }

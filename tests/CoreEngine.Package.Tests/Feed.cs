@@ -18,8 +18,8 @@ public sealed class Feed : IDisposable
     private static readonly string[] Projects =
         ["CoreEngine.Model", "CoreEngine.Protocol", "CoreEngine.IO", "CoreEngine", "CoreEngine.Simulation"];
 
-    /// <summary>The one package that ours need beside the base library: it lies in the feed too.</summary>
-    internal const string Dependency = "Microsoft.Extensions.ObjectPool";
+    /// <summary>The packages that ours depend on. They are copied into the feed.</summary>
+    internal static readonly string[] Dependencies = ["K4os.Compression.LZ4", "Microsoft.Extensions.ObjectPool"];
 
     private static readonly string[] Settings =
         ["Directory.Build.props", "Directory.Build.targets", "Directory.Packages.props"];
@@ -89,13 +89,13 @@ public sealed class Feed : IDisposable
     public void Dispose() => Directory.Delete(_home, recursive: true);
 
     /// <summary>The dependency as this tree was built with it, from where the build has put it.</summary>
-    private void CopyDependency()
+    private void CopyDependency(string dependency)
     {
         string packages = Environment.GetEnvironmentVariable("NUGET_PACKAGES") ?? Path.Combine(
             Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
         string version = XDocument.Load(Path.Combine(Root, "Directory.Packages.props")).Descendants("PackageVersion")
-            .Single(static item => item.Attribute("Include")!.Value == Dependency).Attribute("Version")!.Value;
-        string name = Dependency.ToLowerInvariant();
+            .Single(item => item.Attribute("Include")!.Value == dependency).Attribute("Version")!.Value;
+        string name = dependency.ToLowerInvariant();
         File.Copy(
             Path.Combine(packages, name, version, $"{name}.{version}.nupkg"),
             Path.Combine(Packages, $"{name}.{version}.nupkg"));
@@ -104,7 +104,7 @@ public sealed class Feed : IDisposable
     private async Task PackAllAsync()
     {
         Directory.CreateDirectory(Packages);
-        CopyDependency();
+        Array.ForEach(Dependencies, CopyDependency);
         string configuration = typeof(Feed).Assembly
             .GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
         foreach (string project in Projects)

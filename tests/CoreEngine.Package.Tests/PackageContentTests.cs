@@ -34,7 +34,7 @@ public class PackageContentTests(Feed feed)
         Assert.All(
             metadata.Descendants().Where(static element => element.Name.LocalName == "dependency"),
             static dependency => Assert.True(
-                dependency.Attribute("id")!.Value is Feed.Dependency or "CoreEngine"
+                Feed.Dependencies.Append("CoreEngine").Contains(dependency.Attribute("id")!.Value)
                 || dependency.Attribute("id")!.Value.StartsWith("CoreEngine.", StringComparison.Ordinal)));
         XElement description = metadata.Elements().Single(static element => element.Name.LocalName == "description");
         Assert.Contains("CoreEngine", description.Value, StringComparison.Ordinal);

@@ -28,9 +28,6 @@ public class RunLengthBlockTests
             Assert.InRange(stored, 1, target.Length);
             compressed += stored < raw.Length ? 1 : 0;
             byte[] back = new byte[raw.Length];
-            Assert.True(Lz4Block.TryRestoreManaged(target.AsSpan(0, stored), back), $"round {round}");
-            Assert.Equal(raw, back);
-            back.AsSpan().Clear();
             Assert.True(Lz4Block.TryRestore(target.AsSpan(0, stored), back), $"round {round}");
             Assert.Equal(raw, back);
 

@@ -5,7 +5,6 @@ using System.Buffers.Binary;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -17,7 +16,7 @@ namespace CoreEngine.Tests;
 
 public sealed class CommandPackingTests
 {
-    [NeedsFact(Need.Compression)]
+    [Fact]
     public async Task Large_commands_are_stored_compressed_and_machines_see_them_as_proposed()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -59,15 +58,14 @@ public sealed class CommandPackingTests
             1, options => options with { FeatureLevel = level }, group: group);
         await cluster.LeaderAsync();
         Receipt receipt = await cluster.Group(1).ProposeAsync(Text(20_000, 1));
-        byte expected = Lz4Block.MissingReason.Length == 0 ? codec : (byte)0;
-        Assert.Equal(expected, HeaderOf(cluster, 1, receipt.Coordinate.Index).Codec);
+        Assert.Equal(codec, HeaderOf(cluster, 1, receipt.Coordinate.Index).Codec);
         byte[] noise = new byte[20_000];
         new Random(1).NextBytes(noise);
         receipt = await cluster.Group(1).ProposeAsync(noise);
         Assert.Equal(0, HeaderOf(cluster, 1, receipt.Coordinate.Index).Codec);
     }
 
-    [NeedsFact(Need.Compression)]
+    [Fact]
     public async Task A_compressed_command_that_comes_back_from_a_leader_which_gives_way_is_still_the_same()
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
@@ -85,7 +83,7 @@ public sealed class CommandPackingTests
         Assert.True((await Task.WhenAll(hosts)).Sum() > 0);
     }
 
-    [NeedsFact(Need.Compression)]
+    [Fact]
     public void All_commands_of_a_batch_stay_while_it_does_and_nothing_is_allocated_for_them()
     {
         byte[][] commands = [.. Enumerable.Range(1, 12).Select(i => Text(5000 * i, (uint)i))];
@@ -123,7 +121,7 @@ public sealed class CommandPackingTests
         Assert.NotEqual(0, bytes);
     }
 
-    [NeedsFact(Need.Compression)]
+    [Fact]
     public void A_changed_block_is_never_shown()
     {
         byte[] record = RecordOf(1, Text(50_000, 1));

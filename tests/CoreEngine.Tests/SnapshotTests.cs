@@ -28,7 +28,7 @@ public sealed class SnapshotTests
 
         // 300 heads of 16 bytes, nearly all of them equal but for a few bits.
         const int RawBytes = Commands * 16;
-        bool isShorter = compression == SnapshotCompression.Lz4 && SnapshotCodecs.MissingReason.Length == 0;
+        bool isShorter = compression == SnapshotCompression.Lz4;
         Assert.Equal(isShorter, taken.Bytes < SnapshotFormat.FirstChunk + (RawBytes * 3 / 4));
         FileInfo file = Assert.Single(new DirectoryInfo(cluster.Directory(1)).GetFiles("snap-*"));
         Assert.Equal(taken.Bytes, file.Length);
@@ -64,10 +64,7 @@ public sealed class SnapshotTests
     public async Task The_engine_says_how_snapshots_are_stored_here()
     {
         await using Cluster cluster = await OpenAsync(SnapshotCompression.Lz4);
-        string expected = SnapshotCodecs.MissingReason.Length == 0
-            ? "; snapshots by LZ4"
-            : $"; snapshots uncompressed ({SnapshotCodecs.MissingReason})";
-        Assert.EndsWith(expected, cluster.Engine(1).Backends, StringComparison.Ordinal);
+        Assert.EndsWith("; snapshots by LZ4", cluster.Engine(1).Backends, StringComparison.Ordinal);
     }
 
     private static Task<Cluster> OpenAsync(SnapshotCompression compression) => Cluster.OpenAsync(

@@ -2,7 +2,6 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Model;
 
 namespace CoreEngine.Fuzz.Targets;
 
@@ -20,8 +19,7 @@ internal static class SnapshotTargets
 
     private static bool Chunk(ReadOnlySpan<byte> bytes) => SnapshotChunk.TryRead(bytes, out _, out _);
 
-    /// <summary>How long the restored block is stands in the first two bytes. The library and the code that takes its
-    /// place restore the same.</summary>
+    /// <summary>How long the restored block is stands in the first two bytes.</summary>
     private static bool Lz4(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length < 2)
@@ -30,11 +28,7 @@ internal static class SnapshotTargets
         }
 
         byte[] raw = new byte[BinaryPrimitives.ReadUInt16LittleEndian(bytes)];
-        byte[] other = new byte[raw.Length];
-        bool isRestored = Lz4Block.TryRestoreManaged(bytes[2..], raw);
-        bool isAgain = Lz4Block.TryRestore(bytes[2..], other);
-        Invariant.Holds(!isRestored || !isAgain || raw.AsSpan().SequenceEqual(other));
-        return isRestored;
+        return Lz4Block.TryRestore(bytes[2..], raw);
     }
 
     private static byte[] ManifestBytes()

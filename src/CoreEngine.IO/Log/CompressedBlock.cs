@@ -79,7 +79,7 @@ internal static class CompressedBlock
         {
             // Pages before the damaged place may be whole: their own checksums tell.
             block.Fill(Lost);
-            _ = Lz4Block.TryRestoreManaged(stored, block);
+            _ = Lz4Block.TryRestore(stored, block);
         }
     }
 }

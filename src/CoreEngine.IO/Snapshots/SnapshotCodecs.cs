@@ -9,9 +9,6 @@ internal static class SnapshotCodecs
     /// <summary>A chunk that does not shrink by one part of so many is stored as it is: it is read faster.</summary>
     private const int GainMin = 32;
 
-    /// <summary>Why chunks are stored as they are though compression is asked for; empty when they are not.</summary>
-    internal static string MissingReason => Lz4Block.MissingReason;
-
     /// <summary>Stores a chunk's contents.</summary>
     /// <param name="wanted">How, if it gains anything.</param>
     /// <param name="raw">At most <see cref="SnapshotFormat.ChunkBytesMax"/> bytes.</param>

@@ -28,7 +28,7 @@ internal sealed class CommandPacking(bool isWanted)
     internal void Agreed(Configuration configuration)
     {
         if (isWanted && !_isAgreed && configuration.Members.Length > 0
-            && configuration.Level >= FeatureLevels.PackedCommands && Lz4Block.MissingReason.Length == 0)
+            && configuration.Level >= FeatureLevels.PackedCommands)
         {
             Volatile.Write(ref _isAgreed, true);
         }

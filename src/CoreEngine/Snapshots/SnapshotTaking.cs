@@ -69,7 +69,8 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             pauseWriterThreshold: PauseBytes,
             resumeWriterThreshold: PauseBytes / 2,
             useSynchronizationContext: false));
-        _encoder = new ChunkEncoder(_pipe.Reader, ChunkCodec.Choose(loop, group));
+        bool isCompressed = group.Options.Snapshots.Compression != SnapshotCompression.None;
+        _encoder = new ChunkEncoder(_pipe.Reader, isCompressed ? SnapshotCodec.Lz4 : SnapshotCodec.None);
         if (group.Machine.InlineSafe)
         {
             TryCapture();

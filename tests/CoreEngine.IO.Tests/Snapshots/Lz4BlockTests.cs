@@ -1,10 +1,8 @@
-// Goal: compressed chunks come back byte for byte by either decoder, and no damaged or made-up one is ever taken, read
+// Goal: compressed chunks come back byte for byte, and no damaged or made-up one is ever taken, read
 // beyond or written beyond. Method: seeded contents of many kinds and lengths; every flip and cut of sealed chunks;
-// blocks written by hand, valid and not; the library and the managed decoder are each other's oracle.
+// blocks written by hand, valid and not.
 using System;
-using System.IO;
 using System.Linq;
-using System.Runtime.InteropServices;
 using CoreEngine.IO.Snapshots;
 using Xunit;
 
@@ -12,9 +10,6 @@ namespace CoreEngine.IO.Tests.Snapshots;
 
 public class Lz4BlockTests
 {
-    /// <summary>The library is optional: where it is missing, what it makes cannot be tested.</summary>
-    private static bool HasLibrary => SnapshotCodecs.MissingReason.Length == 0;
-
     [Fact]
     public void Chunks_come_back_whatever_they_hold()
     {
@@ -25,16 +20,9 @@ public class Lz4BlockTests
             byte[] target = new byte[raw.Length];
             SnapshotCodec codec = SnapshotCodecs.Compress(SnapshotCodec.Lz4, raw, target, out int stored);
             Assert.Equal(codec == SnapshotCodec.None, stored == raw.Length);
-            Assert.True(HasLibrary || codec == SnapshotCodec.None);
             byte[] back = new byte[raw.Length];
             Assert.True(SnapshotCodecs.TryRestore(codec, target.AsSpan(0, stored), back), $"round {round}");
             Assert.Equal(raw, back);
-            if (codec == SnapshotCodec.Lz4)
-            {
-                byte[] managed = new byte[raw.Length];
-                Assert.True(Lz4Block.TryRestoreManaged(target.AsSpan(0, stored), managed), $"round {round}");
-                Assert.Equal(raw, managed);
-            }
         }
     }
 
@@ -47,8 +35,8 @@ public class Lz4BlockTests
         Assert.Equal(4096, stored);
         byte[] zeroes = new byte[4096];
         SnapshotCodec codec = SnapshotCodecs.Compress(SnapshotCodec.Lz4, zeroes, target, out stored);
-        Assert.Equal(HasLibrary, codec == SnapshotCodec.Lz4);
-        Assert.Equal(HasLibrary, stored < 100);
+        Assert.Equal(SnapshotCodec.Lz4, codec);
+        Assert.InRange(stored, 1, 99);
     }
 
     [Fact]
@@ -97,13 +85,13 @@ public class Lz4BlockTests
 
     [Theory]
     [InlineData("10-61", 1, "a")]
-    [InlineData("14-61-01-00-10-62", 10, "aaaaaaaaab")]
-    [InlineData("24-61-62-02-00-10-63", 11, "abababababc")]
-    [InlineData("1F-61-01-00-00-10-62", 21, "aaaaaaaaaaaaaaaaaaaab")]
+    [InlineData("14-61-01-00-50-62-63-64-65-66", 14, "aaaaaaaaabcdef")]
+    [InlineData("24-61-62-02-00-50-63-64-65-66-67", 15, "abababababcdefg")]
+    [InlineData("1F-61-01-00-00-50-62-63-64-65-66", 25, "aaaaaaaaaaaaaaaaaaaabcdef")]
     public void Blocks_by_hand_are_read_as_the_format_says(string block, int length, string expected)
     {
         byte[] raw = new byte[length];
-        Assert.True(Lz4Block.TryRestoreManaged(Hex(block), raw));
+        Assert.True(Lz4Block.TryRestore(Hex(block), raw));
         Assert.Equal(expected, System.Text.Encoding.ASCII.GetString(raw));
     }
 
@@ -115,21 +103,17 @@ public class Lz4BlockTests
     [InlineData("F0-FF-FF-FF", 64)]
     [InlineData("14-61-00-00-10-62", 10)]
     [InlineData("14-61-02-00-10-62", 10)]
+    [InlineData("14-61-02-00-50-62-63-64-65-66", 14)]
     [InlineData("14-61-01", 10)]
     [InlineData("14-61-01-00", 9)]
     [InlineData("1F-61-01-00", 64)]
     [InlineData("1F-61-01-00-FF-FF-FF-00-10-62", 64)]
     public void Blocks_that_lie_are_refused(string block, int length) =>
-        Assert.False(Lz4Block.TryRestoreManaged(Hex(block), new byte[length]));
+        Assert.False(Lz4Block.TryRestore(Hex(block), new byte[length]));
 
     [Fact]
-    public void Damaged_blocks_never_leave_their_bounds_and_both_decoders_agree_on_what_they_take()
+    public void Damaged_blocks_never_leave_their_bounds()
     {
-        if (!HasLibrary)
-        {
-            return;
-        }
-
         var random = new Random(4);
         int taken = 0;
         for (int round = 0; round < 4000; round++)
@@ -140,39 +124,14 @@ public class Lz4BlockTests
             block[random.Next(int.Max(stored, 1))] ^= (byte)(1 << random.Next(8));
             int cut = random.Next(4) == 0 ? random.Next(stored + 1) : stored;
 
-            // Guards behind both buffers: the decoders are told the lengths, not where the arrays end.
-            byte[] native = Guarded(raw.Length);
-            byte[] managed = Guarded(raw.Length);
-            bool byNative = Lz4Block.TryRestore(block.AsSpan(0, cut), native.AsSpan(0, raw.Length));
-            bool byManaged = Lz4Block.TryRestoreManaged(block.AsSpan(0, cut), managed.AsSpan(0, raw.Length));
-            Assert.All(native[raw.Length..], static guard => Assert.Equal(0xA5, guard));
-            Assert.All(managed[raw.Length..], static guard => Assert.Equal(0xA5, guard));
-            if (byNative && byManaged)
-            {
-                taken++;
-                Assert.Equal(native, managed);
-            }
+            // The decoder is told the length, not where the array ends.
+            byte[] back = Guarded(raw.Length);
+            taken += Lz4Block.TryRestore(block.AsSpan(0, cut), back.AsSpan(0, raw.Length)) ? 1 : 0;
+            Assert.All(back[raw.Length..], static guard => Assert.Equal(0xA5, guard));
         }
 
         // A flipped literal is a valid block of other bytes: only the chunk's checksum can tell.
         Assert.InRange(taken, 100, 3900);
-    }
-
-    [Fact]
-    public void The_library_shows_nothing_of_what_is_linked_into_it()
-    {
-        string built = Path.Combine(
-            AppContext.BaseDirectory, "runtimes", "linux-x64", "native", "libcoreengine_native.so");
-        if (!HasLibrary || !File.Exists(built))
-        {
-            return;
-        }
-
-        // Another LZ4 in the host's process must neither take our calls nor give way to ours.
-        nint library = NativeLibrary.Load(built);
-        Assert.True(NativeLibrary.TryGetExport(library, "ce_lz4_compress", out _));
-        Assert.False(NativeLibrary.TryGetExport(library, "LZ4_compress_default", out _));
-        NativeLibrary.Free(library);
     }
 
     private static byte[] Guarded(int length)

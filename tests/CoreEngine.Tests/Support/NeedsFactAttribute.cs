@@ -2,7 +2,6 @@ using System;
 using System.ComponentModel;
 using System.Diagnostics;
 using System.IO;
-using CoreEngine.IO.Snapshots;
 using Xunit;
 
 namespace CoreEngine.Tests.Support;
@@ -16,8 +15,8 @@ public enum Need
     /// <summary>The right to mount a small file system.</summary>
     Mount,
 
-    /// <summary>The native library with LZ4.</summary>
-    Compression,
+    /// <summary>faketime, to set the wall clock of a process.</summary>
+    FakeTime,
 }
 
 /// <summary>
@@ -35,7 +34,7 @@ public sealed class NeedsFactAttribute : FactAttribute
         Skip = need switch
         {
             Need.Strace => CanTrace.Value ? null : "strace is not installed or may not trace (apt-get install strace)",
-            Need.Compression => Lz4Block.MissingReason.Length == 0 ? null : Lz4Block.MissingReason,
+            Need.FakeTime => Works("faketime", "now", "true") ? null : "faketime is not installed",
             _ => CanMount.Value ? null : "mounting a tmpfs is not permitted here (needs root)",
         };
     }

@@ -22,12 +22,17 @@ int32_t ce_abi_version(void) {
     return CE_ABI_VERSION;
 }
 
+/* A raw system call: musl has no pwritev2 before 1.2.5, and its loader would refuse the whole library. */
+static ssize_t write_dsync(int32_t fd, const struct iovec *part, int64_t offset) {
+    return syscall(SYS_pwritev2, (long)fd, part, 1L, (long)offset, 0L, (long)RWF_DSYNC);
+}
+
 int32_t ce_probe(int32_t fd, struct ce_caps *caps) {
     memset(caps, 0, sizeof *caps);
     caps->abi_version = CE_ABI_VERSION;
     /* A write of no bytes tells whether the flag is known, and changes nothing. */
     struct iovec none = {0, 0};
-    caps->has_write_sync = pwritev2(fd, &none, 1, 0, RWF_DSYNC) == 0;
+    caps->has_write_sync = write_dsync(fd, &none, 0) == 0;
 #ifdef STATX_DIOALIGN
     /* Past the C library, whose statx came with 2.28 only. */
     struct statx status;
@@ -41,7 +46,7 @@ int32_t ce_probe(int32_t fd, struct ce_caps *caps) {
 
 int64_t ce_pwritev2_dsync(int32_t fd, const void *buffer, size_t length, int64_t offset) {
     struct iovec part = {(void *)buffer, length};
-    ssize_t written = pwritev2(fd, &part, 1, offset, RWF_DSYNC);
+    ssize_t written = write_dsync(fd, &part, offset);
     if (written < 0) {
         return -errno;
     }

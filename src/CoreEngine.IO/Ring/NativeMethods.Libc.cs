@@ -48,6 +48,10 @@ internal static partial class NativeMethods
     internal static void FutexWake(nint word, int count) =>
         _ = FutexPlain(FutexCall, word, FutexWakePrivate, count, 0);
 
+    /// <summary>pwritev2 as a raw system call, because musl has no wrapper before 1.2.5.</summary>
+    internal static nint PWriteV2(int file, in IoVector vector, int count, long offset, int flags) =>
+        PWriteV2Call(IsArm64 ? 287 : 328, file, in vector, count, offset, 0, flags);
+
     /// <summary>Reads a clock of the kernel without entering it.</summary>
     [LibraryImport(Libc, EntryPoint = "clock_gettime")]
     [SuppressGCTransition]
@@ -68,8 +72,9 @@ internal static partial class NativeMethods
     [LibraryImport(Libc, EntryPoint = "pwrite", SetLastError = true)]
     internal static partial nint PWrite(int file, nint buffer, nuint length, long offset);
 
-    [LibraryImport(Libc, EntryPoint = "pwritev2", SetLastError = true)]
-    internal static partial nint PWriteV2(int file, in IoVector vector, int count, long offset, int flags);
+    [LibraryImport(Libc, EntryPoint = "syscall", SetLastError = true)]
+    private static partial nint PWriteV2Call(
+        long number, long file, in IoVector vector, long count, long offset, long offsetHigh, long flags);
 
     [LibraryImport(Libc, EntryPoint = "fdatasync", SetLastError = true)]
     internal static partial int FDataSync(int file);

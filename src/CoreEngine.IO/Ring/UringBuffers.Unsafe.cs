@@ -23,12 +23,14 @@ internal sealed unsafe class UringBuffers : IDisposable
     private readonly byte[] _memory;
     private readonly bool[] _isOut;
     private readonly int _bytes;
+    private readonly int _ringOffset;
     private ushort _tail;
 
     /// <param name="group">Its number in the ring.</param>
     /// <param name="count">Buffers: a power of two.</param>
     /// <param name="bytes">Of each.</param>
-    internal UringBuffers(ushort group, int count, int bytes)
+    /// <param name="pageBytes">The page size; null for that of this system.</param>
+    internal UringBuffers(ushort group, int count, int bytes, int? pageBytes = null)
     {
         Invariant.Holds(int.IsPow2(count));
         Invariant.Holds(count * EntryBytes <= AlignedSlab.Alignment);
@@ -36,8 +38,15 @@ internal sealed unsafe class UringBuffers : IDisposable
         _bytes = bytes;
         _isOut = new bool[count];
         _memory = GC.AllocateUninitializedArray<byte>(count * bytes, pinned: true);
-        _entries = new AlignedSlab(AlignedSlab.Alignment);
+
+        // The kernel pins a whole page for the ring. On arm64 a page can be 16 or 64 KiB, above the slab's alignment.
+        int page = pageBytes ?? Environment.SystemPageSize;
+        _entries = new AlignedSlab((2 * page) - AlignedSlab.Alignment);
+        _ringOffset = (int)(-_entries.Address & (page - 1));
     }
+
+    /// <summary>The address of the ring of entries, aligned to a page.</summary>
+    internal nint RingAddress => _entries.Address + _ringOffset;
 
     internal ushort Group { get; }
 
@@ -52,7 +61,7 @@ internal sealed unsafe class UringBuffers : IDisposable
     {
         _entries.GetSpan().Clear();
         _tail = 0;
-        int result = queues.RegisterBuffers(Group, _entries.Address, (uint)Count);
+        int result = queues.RegisterBuffers(Group, RingAddress, (uint)Count);
         Free = 0;
         Array.Fill(_isOut, value: true);
         for (int i = 0; i < Count && result >= 0; i++)
@@ -87,13 +96,13 @@ internal sealed unsafe class UringBuffers : IDisposable
         Free++;
 
         // In bounds by the mask. The fields one by one: the last two bytes of entry 0 are the tail.
-        byte* entry = (byte*)_entries.Address + ((_tail & (Count - 1)) * EntryBytes);
+        byte* entry = (byte*)RingAddress + ((_tail & (Count - 1)) * EntryBytes);
         nint address = Marshal.UnsafeAddrOfPinnedArrayElement(_memory, buffer * _bytes);
         Unsafe.WriteUnaligned(entry, (ulong)address);
         Unsafe.WriteUnaligned(entry + 8, (uint)_bytes);
         Unsafe.WriteUnaligned(entry + 12, (ushort)buffer);
         _tail = unchecked((ushort)(_tail + 1));
-        Volatile.Write(ref Unsafe.AsRef<ushort>((byte*)_entries.Address + TailAt), _tail);
+        Volatile.Write(ref Unsafe.AsRef<ushort>((byte*)RingAddress + TailAt), _tail);
     }
 
     /// <summary>After the ring is gone: nobody receives any more.</summary>

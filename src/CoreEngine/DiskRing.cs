@@ -20,6 +20,26 @@ public enum DiskRing
 /// <summary>Opens the ring that the host chose.</summary>
 internal static class DiskRingChoice
 {
+    /// <summary>Opens the ring of one shard.</summary>
+    internal static IIoRing Open(EngineOptions options, string directory)
+    {
+        if (options.CounterStart != 0)
+        {
+            options.Log?.Invoke(
+                $"test mode ({WrappingCounters.Variable}): 32-bit counters start at {options.CounterStart}");
+        }
+
+        if (options.UringFailure is { } reason)
+        {
+            options.Log?.Invoke(FallbackMessage(directory, reason));
+            return PortableIoRing.Open(directory);
+        }
+
+        IIoRing ring = Open(options.DiskRing, directory, options.Log);
+        (ring as UringIoRing)?.StartCountersAt(options.CounterStart);
+        return ring;
+    }
+
     /// <param name="kind">What the host chose.</param>
     /// <param name="directory">Exists.</param>
     /// <param name="note">Told why the best is not used; may be null.</param>
@@ -37,7 +57,7 @@ internal static class DiskRingChoice
             IIoRing ring = DiskRings.OpenBest(directory, out string why);
             if (why.Length > 0)
             {
-                note?.Invoke($"disk: the portable ring serves {directory}, io_uring is not used: {why}");
+                note?.Invoke(FallbackMessage(directory, why));
             }
 
             return ring;
@@ -48,4 +68,7 @@ internal static class DiskRingChoice
             + $"Set {nameof(EngineOptions)}.{nameof(EngineOptions.DiskRing)} to {nameof(DiskRing.Auto)}, or allow it "
             + "(kernel.io_uring_disabled = 0, no sandbox that forbids io_uring_setup)");
     }
+
+    private static string FallbackMessage(string directory, string reason) =>
+        $"disk: the portable ring serves {directory}, io_uring is not used: {reason}";
 }

@@ -75,6 +75,12 @@ public sealed record EngineOptions
     /// <summary>Set while the protocol is traced; null otherwise.</summary>
     internal EngineTaps? Taps { get; init; }
 
+    /// <summary>The initial value of the 32-bit counters that wrap. Zero except in tests.</summary>
+    internal uint CounterStart { get; init; } = IO.Ring.WrappingCounters.DefaultStart;
+
+    /// <summary>Why io_uring failed in the first attempt to open the engine; null during that attempt.</summary>
+    internal string? UringFailure { get; init; }
+
     /// <summary>After this an undecided proposal ends as Unknown. Default 10 s.</summary>
     public TimeSpan ProposalTimeout { get; init; } = TimeSpan.FromSeconds(10);
 

@@ -82,8 +82,7 @@ internal sealed class WriteDepth
         ref long known = ref _rates[Limit];
         known = known == 0 ? rate : ((3 * known) + rate) / 4;
         Choose();
-        _windows++;
-        int trial = _windows % WindowsPerTrial;
+        int trial = _windows = (_windows + 1) % WindowsPerTrial;
         Limit = trial == 0 ? int.Min(_best + 1, _max)
             : trial == WindowsPerTrial / 2 ? int.Max(_best - 1, _min)
             : _best;

@@ -42,6 +42,7 @@ internal sealed class UringIoRing : IIoRing
     private bool _isArmed;
     private bool _isDisposed;
     private int _word;
+    private uint _counterStart;
 
     private UringIoRing(RingDirectory directory, int wake, string method)
     {
@@ -95,6 +96,22 @@ internal sealed class UringIoRing : IIoRing
         reason = UringNetworkProbe.Reason;
         _network = reason.Length == 0 ? new UringNetwork(this, groups()) : null;
         return _network;
+    }
+
+    /// <summary>Sets the initial value of the ring counters and slot generations, before the first operation.</summary>
+    internal void StartCountersAt(uint start)
+    {
+        Invariant.Holds(_queues is null);
+        _counterStart = start;
+        _slots.StartGenerationsAt(start);
+    }
+
+    /// <summary>Acquires everything that the calling thread needs from the kernel to use the ring.</summary>
+    /// <exception cref="UringUnavailableException">The kernel refuses.</exception>
+    internal void AttachThread()
+    {
+        _ = Own();
+        _network?.Bind();
     }
 
     /// <summary>Queues an entry for a socket; it leaves with the next system call.</summary>
@@ -212,9 +229,10 @@ internal sealed class UringIoRing : IIoRing
         Invariant.Holds(_underWay == 0);
         Invariant.Holds(_network is null || _network.Attached == 0);
         _queues?.Dispose();
+        _queues = null;
         _isArmed = false;
         _owner = Thread.CurrentThread;
-        _queues = UringQueues.TryCreate(Entries, out int result) ?? throw new IOException(
+        _queues = UringQueues.TryCreate(Entries, out int result, _counterStart) ?? throw new UringUnavailableException(
             $"The kernel no longer grants an io_uring ({Errno.Text(-result)}); the ring of {_directory.Path} had one.");
         return _queues;
     }

@@ -1,5 +1,4 @@
 using System;
-using System.IO;
 using System.Runtime.InteropServices;
 using CoreEngine.Model;
 
@@ -256,7 +255,7 @@ internal sealed class UringNetwork
     private static bool HasEnough(UringBuffers buffers) => 4 * buffers.Free >= buffers.Count;
 
     /// <summary>Registers the table of files and the buffers with a ring that was set up since.</summary>
-    private void Bind()
+    internal void Bind()
     {
         UringQueues queues = _ring.Own();
         if (ReferenceEquals(queues, _bound))
@@ -273,7 +272,7 @@ internal sealed class UringNetwork
 
         if (result < 0)
         {
-            throw new IOException(
+            throw new UringUnavailableException(
                 $"The io_uring takes no table of files or no buffers ({Errno.Text(-result)}); a trial took both.");
         }
 

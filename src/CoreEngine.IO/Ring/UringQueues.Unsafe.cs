@@ -24,15 +24,20 @@ internal sealed unsafe class UringQueues : IDisposable
 
     private readonly uint _submissionMask;
     private readonly uint _completionMask;
+
+    /// <summary>Added to the kernel's head and tail counters, which always start at zero. All of them count modulo
+    /// 2^32. Zero except in tests.</summary>
+    private readonly uint _offset;
     private NativeMethods.MappedRing _ring;
     private uint _tail;
 
-    private UringQueues(in NativeMethods.MappedRing ring)
+    private UringQueues(in NativeMethods.MappedRing ring, uint counterStart)
     {
         _ring = ring;
+        _offset = counterStart;
         _submissionMask = ring.SubmissionEntries - 1;
         _completionMask = ring.CompletionEntries - 1;
-        _tail = Volatile.Read(ref Word(ring.SubmissionTail));
+        _tail = ReadCounter(ring.SubmissionTail);
     }
 
     /// <summary>How the kernel runs what completes here, for logs.</summary>
@@ -44,7 +49,10 @@ internal sealed unsafe class UringQueues : IDisposable
     internal bool HasRoom => Unsubmitted <= _submissionMask;
 
     /// <summary>Entries that the kernel has not taken yet.</summary>
-    internal uint Unsubmitted => _tail - Volatile.Read(ref Word(_ring.SubmissionHead));
+    internal uint Unsubmitted => unchecked(_tail - ReadCounter(_ring.SubmissionHead));
+
+    /// <summary>The counters that this side advances.</summary>
+    internal (uint SubmissionTail, uint CompletionHead) Counters => (_tail, ReadCounter(_ring.CompletionHead));
 
     /// <summary>True when the kernel has work to run on this thread before completions can be seen.</summary>
     internal bool NeedsLook =>
@@ -54,10 +62,10 @@ internal sealed unsafe class UringQueues : IDisposable
         Volatile.Read(ref Word(_ring.CompletionTail)) != Word(_ring.CompletionHead);
 
     /// <summary>Sets up and maps; null with a negative errno when the kernel or a sandbox refuses.</summary>
-    internal static UringQueues? TryCreate(uint entries, out int result)
+    internal static UringQueues? TryCreate(uint entries, out int result, uint counterStart = 0)
     {
         result = NativeMethods.RingCreate(entries, out NativeMethods.MappedRing ring);
-        return result < 0 ? null : new UringQueues(in ring);
+        return result < 0 ? null : new UringQueues(in ring, counterStart);
     }
 
     /// <summary>Writes an entry; there must be room: the caller counts what is under way.</summary>
@@ -66,9 +74,9 @@ internal sealed unsafe class UringQueues : IDisposable
         Invariant.Holds(HasRoom);
 
         // In bounds by the mask; the kernel reads the place only behind the tail, which is published after it.
-        ((UringEntry*)_ring.Submissions)[_tail & _submissionMask] = entry;
-        _tail++;
-        Volatile.Write(ref Word(_ring.SubmissionTail), _tail);
+        ((UringEntry*)_ring.Submissions)[KernelValue(_tail) & _submissionMask] = entry;
+        _tail = unchecked(_tail + 1);
+        Volatile.Write(ref Word(_ring.SubmissionTail), KernelValue(_tail));
     }
 
     /// <summary>Starts what was pushed, and waits.</summary>
@@ -114,8 +122,8 @@ internal sealed unsafe class UringQueues : IDisposable
     /// <summary>Takes the oldest completion.</summary>
     internal bool TryPop(out ulong userData, out int result, out uint flags)
     {
-        uint head = Word(_ring.CompletionHead);
-        if (head == Volatile.Read(ref Word(_ring.CompletionTail)))
+        uint head = ReadCounter(_ring.CompletionHead);
+        if (head == ReadCounter(_ring.CompletionTail))
         {
             userData = 0;
             result = 0;
@@ -124,15 +132,19 @@ internal sealed unsafe class UringQueues : IDisposable
         }
 
         // In bounds by the mask; the kernel does not write the place again before the head has passed it.
-        byte* completion = (byte*)_ring.Completions + ((head & _completionMask) * CompletionBytes);
+        byte* completion = (byte*)_ring.Completions + ((KernelValue(head) & _completionMask) * CompletionBytes);
         userData = Unsafe.ReadUnaligned<ulong>(completion);
         result = Unsafe.ReadUnaligned<int>(completion + sizeof(ulong));
         flags = Unsafe.ReadUnaligned<uint>(completion + sizeof(ulong) + sizeof(int));
-        Volatile.Write(ref Word(_ring.CompletionHead), head + 1);
+        Volatile.Write(ref Word(_ring.CompletionHead), KernelValue(unchecked(head + 1)));
         return true;
     }
 
     public void Dispose() => NativeMethods.RingDestroy(ref _ring);
+
+    private uint ReadCounter(nint address) => unchecked(Volatile.Read(ref Word(address)) + _offset);
+
+    private uint KernelValue(uint counter) => unchecked(counter - _offset);
 
     // The words stay mapped until the ring is destroyed.
     private static ref uint Word(nint address) => ref Unsafe.AsRef<uint>((void*)address);

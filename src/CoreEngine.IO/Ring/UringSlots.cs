@@ -41,6 +41,9 @@ internal sealed class UringSlots : IDisposable
         }
     }
 
+    /// <summary>Sets the initial generation of every slot, before any is in use.</summary>
+    internal void StartGenerationsAt(uint start) => Array.Fill(_slots, new Slot { Generation = start });
+
     /// <summary>Takes a slot; false when all are under way.</summary>
     internal bool TryTake(in IoOp op, ulong token)
     {

@@ -28,7 +28,7 @@ internal sealed partial class LogSuffix
     {
         ref SuffixChunk chunk = ref ChunkAt(_newest);
         _terms.Append(term);
-        _places[LastIndex & (ulong)(_places.Length - 1)] = new SuffixPlace(_newest, chunk.Used);
+        _places[LastIndex & (ulong)(_places.Length - 1)] = new SuffixPlace(NewestSerial, chunk.Used);
         chunk.Used += size;
     }
 
@@ -146,7 +146,7 @@ internal sealed partial class LogSuffix
     private void GrowChunks()
     {
         var grown = new SuffixChunk[_chunks.Length * 2];
-        for (int i = _oldest; i <= _newest; i++)
+        for (long i = _oldest; i <= _newest; i++)
         {
             grown[i & (grown.Length - 1)] = ChunkAt(i);
         }

@@ -38,7 +38,7 @@ internal sealed partial class LogSuffix
 
             ulong index = first + (ulong)count;
             EntryCodec.WriteCommand(room[..size], _group, index, term, clock.NextAtOnce(), command);
-            _places[index & (ulong)(_places.Length - 1)] = new SuffixPlace(_newest, used);
+            _places[index & (ulong)(_places.Length - 1)] = new SuffixPlace(NewestSerial, used);
             proposals.Pass(command.Length);
             room = room[size..];
             used += size;
@@ -69,7 +69,7 @@ internal sealed partial class LogSuffix
         {
             count++;
             _places[(last.Index + (ulong)count) & (ulong)(_places.Length - 1)] =
-                new SuffixPlace(_newest, chunk.Used + at);
+                new SuffixPlace(NewestSerial, chunk.Used + at);
             at += RecordHeader.SizeOf(body);
         }
 

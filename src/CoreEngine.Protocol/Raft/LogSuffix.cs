@@ -30,8 +30,10 @@ internal sealed partial class LogSuffix
 
     /// <summary>By serial modulo the length; live are _oldest to _newest, none when _oldest &gt; _newest.</summary>
     private SuffixChunk[] _chunks = new SuffixChunk[1];
-    private int _oldest;
-    private int _newest = -1;
+
+    // Serials are stored in 31 bits. They start just below the wrap, so that every run exercises it.
+    private long _oldest = int.MaxValue;
+    private long _newest = int.MaxValue - 1;
     private byte[][] _spares = [];
     private int _spareCount;
 
@@ -358,7 +360,10 @@ internal sealed partial class LogSuffix
     private int EndOf(ulong index, int serial) =>
         index == ChunkLast(serial) ? ChunkAt(serial).Used : PlaceOf(index + 1).Offset;
 
-    private ulong ChunkLast(int serial) => serial == _newest ? LastIndex : ChunkAt(serial + 1).First - 1;
+    private ulong ChunkLast(long serial) =>
+        (serial & int.MaxValue) == NewestSerial ? LastIndex : ChunkAt(serial + 1).First - 1;
 
-    private ref SuffixChunk ChunkAt(int serial) => ref _chunks[serial & (_chunks.Length - 1)];
+    private int NewestSerial => (int)(_newest & int.MaxValue);
+
+    private ref SuffixChunk ChunkAt(long serial) => ref _chunks[serial & (_chunks.Length - 1)];
 }

@@ -86,6 +86,7 @@ internal sealed partial class EngineLoop
         Unknown = setup.Unknown;
         Doubts = setup.Doubts;
         Life = setup.Life;
+        Places = new ProposalPlaces(Options.CounterStart);
         CoreTap = setup.CoreTap;
         _clock = setup.Clock;
         LinksChangedNs = _clock();
@@ -172,7 +173,7 @@ internal sealed partial class EngineLoop
     internal ApplyMemoryPool ApplyMemory { get; } = new();
 
     /// <summary>Any thread: the places for proposals, of all groups.</summary>
-    internal ProposalPlaces Places { get; } = new();
+    internal ProposalPlaces Places { get; }
 
     /// <summary>Any thread: the memory of the groups' queues.</summary>
     internal RingMemory RingMemory { get; } = new();

@@ -14,7 +14,7 @@ namespace CoreEngine.Loop;
 /// hands them out in the order in which they came back; once that was mixed, every proposal waited for memory, and the
 /// same load cost up to twice the processor time.) Any thread.
 /// </remarks>
-internal sealed class ProposalPlaces
+internal sealed class ProposalPlaces(uint firstGeneration = 0)
 {
     private const int WordPlaces = 64;
     private const int ChunkLength = 1024;
@@ -122,6 +122,7 @@ internal sealed class ProposalPlaces
             for (int slot = first; slot < first + WordPlaces; slot++)
             {
                 places[slot % ChunkLength] = new ProposalSource(slot, cells, slot % ChunkLength);
+                cells[slot % ChunkLength].Generation = firstGeneration;
             }
 
             ulong[] free = _free[chunk] ?? new ulong[ChunkWords];

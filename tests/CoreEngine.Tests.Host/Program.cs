@@ -5,6 +5,7 @@ using System.Globalization;
 using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Tests.Host.Sample;
 
 namespace CoreEngine.Tests.Host;
 
@@ -19,7 +20,14 @@ internal static class Program
 {
     private static ulong _next;
 
-    private static async Task Main(string[] args)
+    private static Task Main(string[] args) => args switch
+    {
+        ["write-sample", string kind, string directory] => SampleDirectory.WriteAsync(directory, kind == "snapshot"),
+        ["check-sample", string directory] => SampleDirectory.CheckAsync(directory),
+        _ => ServeAsync(args),
+    };
+
+    private static async Task ServeAsync(string[] args)
     {
         await using Engine engine = await Engine.OpenAsync(new EngineOptions
         {

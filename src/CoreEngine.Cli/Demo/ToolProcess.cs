@@ -49,10 +49,15 @@ internal sealed class ToolProcess : IDisposable
     /// A program with its arguments that becomes the tool by exec, such as one that enters a namespace; null starts the
     /// tool itself.
     /// </param>
+    /// <param name="tool">The executable of another build of the tool; null for this build.</param>
     internal static ToolProcess Start(
-        IEnumerable<string> arguments, string log, Action<string> onLine, IReadOnlyList<string>? through = null)
+        IEnumerable<string> arguments,
+        string log,
+        Action<string> onLine,
+        IReadOnlyList<string>? through = null,
+        string? tool = null)
     {
-        string tool = Environment.ProcessPath ?? throw new DemoException("the path of this program is not known");
+        tool ??= Environment.ProcessPath ?? throw new DemoException("the path of this program is not known");
         string[] words = [.. through ?? [], tool];
         var start = new ProcessStartInfo(words[0], words[1..])
         {

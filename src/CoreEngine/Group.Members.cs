@@ -29,7 +29,7 @@ public sealed partial class Group
                     Priority = row.Priority,
                     Weight = row.Weight,
                     Domain = row.Domain,
-                    Address = IPEndPoint.TryParse(row.Address, out IPEndPoint? address) ? address : null,
+                    Address = MemberAddress.Parse(row.Address),
                     IsPromoted = row.IsPromoted,
                     IsOutgoing = row.IsOutgoingVoter,
                 });
@@ -147,6 +147,14 @@ public sealed partial class Group
     {
         foreach (Member member in members)
         {
+            if (member.Address is { } address && MemberAddress.IsWildcard(address))
+            {
+                throw new ArgumentException(
+                    $"Replica {member.Replica} has the wildcard address {address}. Use an address that the other "
+                    + "replicas can connect to.",
+                    nameof(members));
+            }
+
             bool votes = member.Kind is MemberKind.Voter or MemberKind.Witness;
             yield return new ConfigurationMember
             {

@@ -29,7 +29,8 @@ internal sealed partial class EngineLoop
         {
             bool isTouched = Array.IndexOf(change.Remove, member.Replica) >= 0
                 || rows.Exists(row => row.Replica == member.Replica);
-            if (!isTouched && member.Address.Length == 0 && AddressOf(member.Replica) is { } address)
+            if (!isTouched && MemberAddress.Parse(member.Address) is null
+                && AddressOf(member.Replica) is { } address && !MemberAddress.IsWildcard(address))
             {
                 rows.Add(member with { Address = address.ToString() });
             }

@@ -114,8 +114,7 @@ internal sealed class Reaching(EngineLoop loop)
         }
     }
 
-    private static IPEndPoint? AddressIn(ConfigurationMember member) =>
-        IPEndPoint.TryParse(member.Address, out IPEndPoint? address) ? address : null;
+    private static IPEndPoint? AddressIn(ConfigurationMember member) => MemberAddress.Parse(member.Address);
 
     private void Leave(Configuration configuration, uint replica)
     {

@@ -108,7 +108,7 @@ internal sealed class FabricTransport : ITransport
         FabricWatcher? watcher = null;
         try
         {
-            watcher = new FabricWatcher(endpoint, _options.Wake, _options.Log);
+            watcher = new FabricWatcher(endpoint, _options.Wake, _control.Log);
 #pragma warning restore CA2000
             _control.Start();
             _shared = new FabricShared(_fabric, _options, endpoint, watcher, _control);

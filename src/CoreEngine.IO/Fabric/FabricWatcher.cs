@@ -40,7 +40,7 @@ internal sealed class FabricWatcher : IDisposable
                 $"the fabric transport gets no event descriptor ({Errno.Text(-_stopFile)}); raise the limit of files");
         }
 
-        _thread = new Thread(Bell is null ? WatchQueue : WatchBell, StackBytes)
+        _thread = new Thread(Run, StackBytes)
         {
             IsBackground = true,
             Name = "coreengine-fabric",
@@ -109,6 +109,19 @@ internal sealed class FabricWatcher : IDisposable
         _ = NativeMethods.EventSignal(_stopFile);
         Interlocked.Exchange(ref _armed.Word, 1);
         _armed.Wake(1);
+    }
+
+    private void Run()
+    {
+        try
+        {
+            Action watch = Bell is null ? WatchQueue : WatchBell;
+            watch();
+        }
+        catch (Exception error)
+        {
+            _log($"the fabric's watcher thread failed, so frames are noticed only at the shard's timers: {error}");
+        }
     }
 
     private void WatchBell()

@@ -59,7 +59,15 @@ internal sealed class Acceptor : IDisposable
     internal long Refused => _state.Counters.RefusedHellosInAll;
 
     /// <summary>From now on connections are accepted.</summary>
-    internal void Start() => _ = _state.TryStartThread("coreengine-accept", Run);
+    /// <exception cref="InvalidOperationException">The process cannot create a thread.</exception>
+    internal void Start()
+    {
+        if (!_state.TryStartThread("coreengine-accept", Run) && !_state.Stopping)
+        {
+            throw new InvalidOperationException(
+                $"cannot start a thread to listen on {BoundEndpoint}; raise the limits on open files and threads");
+        }
+    }
 
     /// <summary>A shard's transport has started. Any thread.</summary>
     internal void Open(Doorway door) => Volatile.Write(ref _doors[door.State.Options.Shard], door);
@@ -79,19 +87,22 @@ internal sealed class Acceptor : IDisposable
         }
 
         state.Counters.Count(refusal);
-        state.Log($"connection from {remote} refused: {refusal}{detail}");
+        state.Throttled.Write(refusal.ToString(), $"connection from {remote} refused: {refusal}{detail}");
     }
 
     private void Run()
     {
         while (!_state.Stopping)
         {
+            Socket? socket = null;
             try
             {
-                Take(_listener.Accept());
+                socket = _listener.Accept();
+                Take(socket);
             }
-            catch (Exception error) when (error is SocketException or ObjectDisposedException)
+            catch (Exception error)
             {
+                socket?.Dispose();
                 if (_state.Stopping)
                 {
                     return;
@@ -99,7 +110,7 @@ internal sealed class Acceptor : IDisposable
 
                 // For example no file descriptors left: the next attempt may succeed, but not at once.
                 Interlocked.Increment(ref _state.Counters.AcceptsFailed);
-                _state.Log($"a connection to {BoundEndpoint} could not be accepted: {error.Message}");
+                _state.LogFailure("accepting a peer connection", error);
                 _state.WaitStopping(FailurePause);
             }
         }
@@ -156,6 +167,10 @@ internal sealed class Acceptor : IDisposable
         catch (SocketException error)
         {
             Refuse(HelloRefusal.Closed, remote, $" ({error.Message})");
+        }
+        catch (Exception error)
+        {
+            _state.LogFailure("a handshake", error);
         }
         finally
         {

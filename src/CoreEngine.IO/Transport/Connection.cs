@@ -24,8 +24,6 @@ internal readonly record struct ConnectionIdentity(
 /// </remarks>
 internal sealed class Connection : IConnection
 {
-    private const int ThreadStackBytes = 256 * 1024;
-
     private readonly TransportState _state;
     private readonly PeerLink _link;
     private readonly LanePipes _pipes;
@@ -101,12 +99,15 @@ internal sealed class Connection : IConnection
     /// <inheritdoc/>
     public void Run()
     {
-        Thread sender = new(RunSender, ThreadStackBytes)
+        Thread? sender = _state.StartThread($"coreengine-send-{Identity.Replica}-{Identity.Lane}", RunSender);
+        if (sender is null)
         {
-            IsBackground = true,
-            Name = $"coreengine-send-{Identity.Replica}-{Identity.Lane}",
-        };
-        sender.Start();
+            Close(_state.Stopping ? "the transport is closing" : "its send thread could not be started");
+
+            // The shard may be sending: this returns once it has left the socket.
+            RunSender();
+        }
+
         if (_state.Options.Credentials is { } store && store.Current.Generation != Generation)
         {
             // They changed between the handshake and the moment at which this connection could be found.
@@ -127,10 +128,11 @@ internal sealed class Connection : IConnection
         {
             // The outermost frame of the thread: a fault of one connection, or of the host's callback, ends that
             // connection only.
-            Close($"receive thread failed: {error}");
+            _state.LogFailure("receive thread", error);
+            Close("receive failed");
         }
 
-        sender.Join();
+        sender?.Join();
         ReleasePorts();
         Interlocked.Increment(ref _state.Counters.ConnectionsClosed);
     }
@@ -254,7 +256,7 @@ internal sealed class Connection : IConnection
     }
 
     private string EndText() =>
-        _port.Tls?.Failure is { } failure ? $"TLS ended it: {failure}" : "ended by the other side";
+        _port.Tls?.Failure is { } failure ? $"TLS ended it: {failure}" : "the peer closed it or stopped responding";
 
     private void RunSender()
     {
@@ -265,7 +267,8 @@ internal sealed class Connection : IConnection
         catch (Exception error)
         {
             // As in Run.
-            Close($"send thread failed: {error}");
+            _state.LogFailure("send thread", error);
+            Close("send failed");
         }
     }
 }

@@ -36,7 +36,10 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             // hammered.
             bool stood = carried && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
             pause = stood ? state.Options.BackoffMin : pause;
-            if (state.WaitStopping(Jittered(pause)))
+
+            // An attempt that timed out has waited long enough already.
+            bool wasSlow = !carried && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
+            if (state.WaitStopping(Jittered(wasSlow ? state.Options.BackoffMin : pause)))
             {
                 return;
             }
@@ -50,11 +53,12 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     internal bool TryMove(IConnection standing)
     {
         bool isTaken = false;
-#pragma warning disable CA2000 // The port takes the socket over, and the connection the port.
-        SocketPort port = new(new Socket(link.Peer.Address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
-#pragma warning restore CA2000
+        SocketPort? port = null;
         try
         {
+#pragma warning disable CA2000 // Released below, unless the connection takes it.
+            port = NewPort();
+#pragma warning restore CA2000
             if (state.TryAdd(port))
             {
                 port.Connect(link.Peer.Address);
@@ -64,14 +68,13 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
                     && standing.TryMoveTo(port, answer: null);
             }
         }
-        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        catch (Exception error)
         {
-            Interlocked.Increment(ref state.Counters.DialsFailed);
-            Tell($"replica {link.Peer.Replica} ({lane}) cannot be reached at {link.Peer.Address}: {error.Message}");
+            Failed(error);
         }
         finally
         {
-            if (!isTaken)
+            if (!isTaken && port is not null)
             {
                 state.Release(port);
             }
@@ -82,29 +85,49 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
     private TimeSpan Jittered(TimeSpan pause) => TimeSpan.FromTicks(_chance.Between(pause.Ticks / 2, pause.Ticks + 1));
 
+#pragma warning disable CA2000 // The port owns the socket.
+    private SocketPort NewPort() =>
+        new(new Socket(link.Peer.Address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
+#pragma warning restore CA2000
+
     private bool DialOnce()
     {
-        using Socket socket = new(link.Peer.Address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-        using SocketPort port = new(socket);
-        if (!state.TryAdd(port))
-        {
-            return false;
-        }
-
         try
         {
-            port.Connect(link.Peer.Address);
-            return Carry(port);
+            using SocketPort port = NewPort();
+            try
+            {
+                if (!state.TryAdd(port))
+                {
+                    return false;
+                }
+
+                port.Connect(link.Peer.Address);
+                return Carry(port);
+            }
+            finally
+            {
+                state.Remove(port);
+            }
         }
-        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        catch (Exception error)
         {
-            Interlocked.Increment(ref state.Counters.DialsFailed);
-            Tell($"replica {link.Peer.Replica} ({lane}) cannot be reached at {link.Peer.Address}: {error.Message}");
+            // No other thread dials this lane, so this one must survive every failure.
+            Failed(error);
             return false;
         }
-        finally
+    }
+
+    private void Failed(Exception error)
+    {
+        Interlocked.Increment(ref state.Counters.DialsFailed);
+        if (error is SocketException or ObjectDisposedException)
         {
-            state.Remove(port);
+            Tell($"replica {link.Peer.Replica} ({lane}) cannot be reached at {link.Peer.Address}: {error.Message}");
+        }
+        else
+        {
+            state.LogFailure("connecting to a replica", error);
         }
     }
 
@@ -221,7 +244,9 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         }
 
         _lastRefusal = refusal;
-        state.Log($"hello of replica {link.Peer.Replica} ({lane}) at {link.Peer.Address} refused: {refusal}{detail}");
+        state.Throttled.Write(
+            $"dial {refusal}",
+            $"handshake with replica {link.Peer.Replica} ({lane}) at {link.Peer.Address} refused: {refusal}{detail}");
     }
 
     /// <summary>Says once per outage that nobody answers, not once per attempt.</summary>

@@ -82,6 +82,9 @@ internal sealed class PipeTransport : ITransport
     /// <summary>There is a link to the replica, up or not. Shard's thread only.</summary>
     internal bool Knows(uint peer) => Find(peer) is not null;
 
+    /// <summary>Logs a line; never throws. Any thread.</summary>
+    internal void Log(string line) => _state.Log(line);
+
     /// <summary>Counts a bad frame that came another way than this one. Any thread.</summary>
     internal void Count(FrameFault fault) => _state.Counters.Count(fault);
 
@@ -149,7 +152,11 @@ internal sealed class PipeTransport : ITransport
     public void CallPeer(uint peer)
     {
         PeerLink? link = _links.Find(peer);
-        if (link is { IsUp: false, IsPassing: false } && link.Peer.Address.Port != 0 && link.TryBecomeDialer())
+
+        // If one lane is connected, the peer is dialing the other: taking over would close the first again.
+        if (link is { IsPassing: false, Peer.Address.Port: not 0 }
+            && (link.Standing(Lane.Control) ?? link.Standing(Lane.Bulk)) is null
+            && link.TryBecomeDialer())
         {
             StartDialers(link);
         }
@@ -231,6 +238,7 @@ internal sealed class PipeTransport : ITransport
     /// <inheritdoc/>
     public bool TryReceiveEvent(out LinkEvent change)
     {
+        _state.RetryDeferredThreads();
         foreach (PeerLink link in _links.All)
         {
             LinkLanes? before = link.Adopted;
@@ -298,7 +306,7 @@ internal sealed class PipeTransport : ITransport
     private void StartDialer(PeerLink link, Lane lane, ulong seed)
     {
         Dialer dialer = new(_state, link, lane, link.Dialers, seed);
-        _state.TryStartThread($"coreengine-link-{link.Peer.Replica}-{lane}", dialer.Run);
+        _state.StartOrDeferThread($"coreengine-link-{link.Peer.Replica}-{lane}", dialer.Run);
     }
 
     private PeerLink? Find(uint peer) => _links.Find(peer);

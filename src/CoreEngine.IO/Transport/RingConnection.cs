@@ -176,7 +176,7 @@ internal sealed class RingConnection : IConnection, IUringSocket
                 return true;
             }
 
-            Close("ended by the other side");
+            Close("the peer closed it or stopped responding");
         }
 
         if (!IsClosed && !_transport.IsClosing)

@@ -20,8 +20,21 @@ internal sealed class SocketPort : IDisposable
     private const int InterruptedError = 4;
     private const int WouldBlockError = 11;
 
-    /// <summary>Silence before the first probe, and the number of probes, one a second, that must fail.</summary>
-    private const int KeepAliveSeconds = 5;
+    /// <summary>Linux's TCP_USER_TIMEOUT.</summary>
+    private const int UserTimeoutOption = 18;
+
+    /// <summary>
+    /// A connection ends when data or keepalive probes stay unacknowledged this long. TCP would otherwise back off for
+    /// up to two minutes between retransmissions, and so stay silent long after a partition has healed.
+    /// </summary>
+    private const int AcknowledgeTimeoutSeconds = 5;
+
+    /// <summary>Bounds the backoff between SYNs in the same way.</summary>
+    private const int ConnectTimeoutSeconds = 3;
+
+    /// <summary>Idle time before the first keepalive probe; further probes follow once a second.</summary>
+    private const int KeepAliveSeconds = 2;
+    private const int KeepAliveProbes = AcknowledgeTimeoutSeconds - KeepAliveSeconds;
 
     private readonly Socket _socket;
     private readonly SafeSocketHandle _handle;
@@ -44,6 +57,7 @@ internal sealed class SocketPort : IDisposable
     /// <exception cref="SocketException">Nobody answers there.</exception>
     internal void Connect(IPEndPoint address)
     {
+        SetUserTimeout(ConnectTimeoutSeconds);
         _socket.Connect(address);
         Tune();
     }
@@ -58,7 +72,8 @@ internal sealed class SocketPort : IDisposable
         _socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
         _socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveSeconds);
         _socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 1);
-        _socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, KeepAliveSeconds);
+        _socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, KeepAliveProbes);
+        SetUserTimeout(AcknowledgeTimeoutSeconds);
     }
 
     /// <summary>What encrypts this connection; null: nothing does. Set once, before the first frame.</summary>
@@ -239,5 +254,13 @@ internal sealed class SocketPort : IDisposable
     {
         _tls?.Dispose();
         _socket.Dispose();
+    }
+
+    private void SetUserTimeout(int seconds)
+    {
+        if (OperatingSystem.IsLinux())
+        {
+            _socket.SetRawSocketOption((int)ProtocolType.Tcp, UserTimeoutOption, BitConverter.GetBytes(seconds * 1000));
+        }
     }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Net;
+using System.Threading;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 
@@ -92,6 +93,9 @@ internal sealed record TransportOptions
 
     /// <summary>Accepted connections of one peer, those that are being closed included.</summary>
     public int ConnectionsPerPeerMax { get; init; } = 8;
+
+    /// <summary>Starts a thread. Tests replace it to simulate a process that is out of resources.</summary>
+    public Action<Thread> StartThread { get; init; } = static thread => thread.Start();
 
     /// <summary>Bytes queued outbound on one connection of a lane.</summary>
     internal int QueueBytesMax(Lane lane) => lane == Lane.Control ? ControlQueueBytesMax : BulkQueueBytesMax;

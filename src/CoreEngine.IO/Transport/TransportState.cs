@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
+using System.Net.Sockets;
 using System.Threading;
 
 namespace CoreEngine.IO.Transport;
@@ -12,16 +13,23 @@ namespace CoreEngine.IO.Transport;
 internal sealed class TransportState : IDisposable
 {
     private const int ThreadStackBytes = 256 * 1024;
+    private const int StartRetryMs = 250;
 
     private readonly Lock _gate = new();
     private readonly HashSet<Thread> _threads = [];
     private readonly HashSet<SocketPort> _ports = [];
     private readonly ManualResetEventSlim _stopped = new();
 
+    /// <summary>Threads that could not be started yet, by name. Under the gate.</summary>
+    private readonly Dictionary<string, Action> _deferred = [];
+    private volatile bool _hasDeferred;
+    private long _nextRetryMs;
+
     /// <summary>State of a transport that has not started.</summary>
     internal TransportState(TransportOptions options, IConnectionMaker? maker = null)
     {
         Options = options;
+        Throttled = new LogThrottle(Log, TimeProvider.System);
 
         // TLS is spoken through a stream, which threads of its own feed: no ring carries it.
         Maker = options.Credentials is null && maker is not null ? maker : PipeConnections.Instance;
@@ -31,6 +39,9 @@ internal sealed class TransportState : IDisposable
 
     /// <summary>What the transport was told.</summary>
     internal TransportOptions Options { get; }
+
+    /// <summary>The log for events that can repeat without limit.</summary>
+    internal LogThrottle Throttled { get; }
 
     /// <summary>What carries the bytes of connections.</summary>
     internal IConnectionMaker Maker { get; }
@@ -69,22 +80,84 @@ internal sealed class TransportState : IDisposable
     internal bool WaitStopping(TimeSpan pause) => _stopped.Wait(pause);
 
     /// <summary>Starts a thread that <see cref="Stop"/> will join.</summary>
-    /// <returns>False when the transport is stopping; nothing was started.</returns>
-    internal bool TryStartThread(string name, Action body)
-    {
-        Thread thread = new(() => RunThread(name, body), ThreadStackBytes) { IsBackground = true, Name = name };
-        lock (_gate)
-        {
-            if (Stopping)
-            {
-                return false;
-            }
+    /// <returns>False if the transport is stopping or the process cannot create a thread.</returns>
+    internal bool TryStartThread(string name, Action body) => StartThread(name, body) is not null;
 
-            _threads.Add(thread);
-            thread.Start();
+    /// <summary>As <see cref="TryStartThread"/>, but returns the thread, or null.</summary>
+    internal Thread? StartThread(string name, Action body)
+    {
+        try
+        {
+            Thread thread = new(() => RunThread(name, body), ThreadStackBytes) { IsBackground = true, Name = name };
+            lock (_gate)
+            {
+                if (Stopping)
+                {
+                    return null;
+                }
+
+                _threads.EnsureCapacity(_threads.Count + 1);
+                Options.StartThread(thread);
+                _threads.Add(thread);
+                return thread;
+            }
+        }
+        catch (Exception error) when (error is OutOfMemoryException or ThreadStartException)
+        {
+            // The runtime reports a lack of descriptors or process IDs as a lack of memory.
+            Throttled.Write(
+                "start", $"cannot start thread {name}: the process is out of file descriptors, threads or memory");
+            return null;
+        }
+    }
+
+    /// <summary>Starts a thread now or, failing that, in a later <see cref="RetryDeferredThreads"/>.</summary>
+    internal void StartOrDeferThread(string name, Action body)
+    {
+        if (!TryStartThread(name, body))
+        {
+            lock (_gate)
+            {
+                _deferred[name] = body;
+                _hasDeferred = true;
+            }
+        }
+    }
+
+    /// <summary>Called by the shard in every turn.</summary>
+    internal void RetryDeferredThreads()
+    {
+        if (!_hasDeferred || Environment.TickCount64 < _nextRetryMs)
+        {
+            return;
         }
 
-        return true;
+        _nextRetryMs = Environment.TickCount64 + StartRetryMs;
+        KeyValuePair<string, Action>[] due;
+        lock (_gate)
+        {
+            due = [.. _deferred];
+            _deferred.Clear();
+            _hasDeferred = false;
+        }
+
+        foreach ((string name, Action body) in due)
+        {
+            StartOrDeferThread(name, body);
+        }
+    }
+
+    /// <summary>Logs an unexpected exception. Never throws, so a thread's last handler may call it.</summary>
+    internal void LogFailure(string what, Exception error)
+    {
+        try
+        {
+            Throttled.Write("failure", $"{what} failed: {(error is SocketException ? error.Message : error)}");
+        }
+        catch (Exception)
+        {
+            Log("a transport thread failed, and the process lacks the resources to describe the error");
+        }
     }
 
     /// <summary>Makes <see cref="Stop"/> end this port.</summary>
@@ -167,7 +240,7 @@ internal sealed class TransportState : IDisposable
         catch (Exception error)
         {
             // The outermost frame of the thread: never the host's process.
-            Log($"thread {name} failed: {error}");
+            LogFailure(name, error);
         }
         finally
         {

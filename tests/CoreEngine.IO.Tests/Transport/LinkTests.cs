@@ -35,6 +35,23 @@ public abstract class LinkTests
     }
 
     [Fact]
+    public void Io_Transport_LinkWithUnacknowledgedDataEndsInASilentPartition()
+    {
+        using TransportRig rig = New(5, 505, null, TransportRig.Silent(1));
+        using RawPeer control = new(rig.Endpoint);
+        control.Greet(RawPeer.GoodHello(1, 5, Lane.Control));
+        using RawPeer bulk = new(rig.Endpoint);
+        bulk.Greet(RawPeer.GoodHello(1, 5, Lane.Bulk));
+        rig.UntilUp(1);
+
+        // The kernel sends no keepalive probes while it retransmits, which by default lasts 15 minutes.
+        control.DropAllPackets();
+        Assert.True(rig.TrySend(1, Lane.Control, 1, [1]));
+        rig.Transport.Flush();
+        rig.UntilDown(1);
+    }
+
+    [Fact]
     public void Io_Transport_LanesOfDifferentSessionsNeverPair()
     {
         using TransportRig rig = New(5, 505, null, TransportRig.Silent(1));

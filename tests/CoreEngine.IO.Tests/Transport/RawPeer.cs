@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.InteropServices;
 using CoreEngine.IO.Transport;
 
 namespace CoreEngine.IO.Tests.Transport;
@@ -62,6 +63,23 @@ internal sealed class RawPeer : IDisposable
         }
 
         _cover.Write(bytes);
+    }
+
+    /// <summary>Makes the kernel drop every packet for this peer, as a firewall would.</summary>
+    internal void DropAllPackets() => DropAllPackets(_socket);
+
+    /// <summary>Attaches the socket filter "return 0", which needs no privileges.</summary>
+    internal static void DropAllPackets(Socket socket)
+    {
+        const int SocketLevel = 1;
+        const int AttachFilter = 26;
+        const int ReturnZero = 6;
+        long[] instructions = GC.AllocateArray<long>(1, pinned: true);
+        instructions[0] = ReturnZero;
+        long address = Marshal.UnsafeAddrOfPinnedArrayElement(instructions, 0);
+        socket.SetRawSocketOption(
+            SocketLevel, AttachFilter, [.. BitConverter.GetBytes(1L), .. BitConverter.GetBytes(address)]);
+        GC.KeepAlive(instructions);
     }
 
     /// <summary>True when a receive would return something.</summary>

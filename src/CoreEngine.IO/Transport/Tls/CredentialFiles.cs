@@ -21,10 +21,17 @@ internal sealed record CredentialFiles(string Certificate, string Key, string Tr
     internal string? KeyComplaint()
     {
         const UnixFileMode Open = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.GroupWrite;
-        return OperatingSystem.IsWindows() || (File.GetUnixFileMode(Key) & Open) == 0
+        return OperatingSystem.IsWindows() || !File.Exists(Key) || (File.GetUnixFileMode(Key) & Open) == 0
             ? null
             : $"the private key {Key} is open to others: whoever reads it can speak as this replica; run chmod 600";
     }
+
+    /// <summary>Undoes the effects of concatenating or pasting PEM files, which the parser would skip.</summary>
+    private static string Normalize(string text) => text
+        .Replace('\uFEFF', '\n')
+        .Replace('\u00A0', ' ')
+        .Replace("----------BEGIN", "-----\n-----BEGIN", StringComparison.Ordinal)
+        .ReplaceLineEndings("\n");
 
     private static string ReadOne(string path)
     {
@@ -38,7 +45,7 @@ internal sealed record CredentialFiles(string Certificate, string Key, string Tr
             }
 
             return file.Length <= BytesMax
-                ? File.ReadAllText(path)
+                ? Normalize(File.ReadAllText(path))
                 : throw new CredentialException($"{path} has {file.Length} bytes: that is no PEM file");
         }
         catch (CredentialException)

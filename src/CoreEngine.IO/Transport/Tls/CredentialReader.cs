@@ -17,7 +17,7 @@ internal static class CredentialReader
     /// <summary>Reads and checks.</summary>
     /// <param name="files">Named in complaints.</param>
     /// <param name="texts">What they held.</param>
-    /// <param name="generation">For <see cref="Credentials.Generation"/>.</param>
+    /// <param name="previous">The credentials that these replace, if any.</param>
     /// <param name="nowUtc">The time at which the certificate must be good.</param>
     /// <exception cref="CredentialException">They cannot be used.</exception>
     [SuppressMessage("Reliability", "CA2000", Justification = "goes with the credentials, which the collector frees")]
@@ -26,7 +26,7 @@ internal static class CredentialReader
         CredentialTexts texts,
         ClusterId cluster,
         uint replica,
-        long generation,
+        Credentials? previous,
         DateTime nowUtc)
     {
         X509Certificate2Collection chain = CertificatesOf(files.Certificate, texts.Certificate);
@@ -37,10 +37,14 @@ internal static class CredentialReader
         VerifyTime(files, leaf, nowUtc);
         VerifyChain(files, leaf, chain, roots);
         DateTime end = leaf.NotAfter.ToUniversalTime();
-        return new Credentials
+        long generation = (previous?.Generation ?? 0) + 1;
+        bool keepsRoots = previous is not null && previous.Roots.All(
+            old => roots.Any(root => root.RawDataMemory.Span.SequenceEqual(old.RawDataMemory.Span)));
+        var credentials = new Credentials
         {
             Generation = generation,
-            Context = SslStreamCertificateContext.Create(leaf, chain, offline: true),
+            RootsKeptSince = keepsRoots ? previous!.RootsKeptSince : generation,
+            Context = ContextOf(files, leaf, chain),
             Roots = roots,
             NotAfterUtc = end,
             Text = string.Create(
@@ -48,6 +52,26 @@ internal static class CredentialReader
                 $"{PeerName.Of(cluster, replica)}, serial {leaf.SerialNumber}, of {leaf.Issuer}, "
                 + $"good until {end:yyyy-MM-dd HH:mm:ss} UTC"),
         };
+        return TlsSelfTest.FindProblem(credentials, cluster, replica) is { } problem
+            ? throw new CredentialException(
+                $"a test handshake with {files.Certificate} failed, so other replicas would reject it: {problem}")
+            : credentials;
+    }
+
+    private static SslStreamCertificateContext ContextOf(
+        CredentialFiles files, X509Certificate2 leaf, X509Certificate2Collection chain)
+    {
+        try
+        {
+            return SslStreamCertificateContext.Create(leaf, chain, offline: true);
+        }
+        catch (Exception error) when (error is NotSupportedException or CryptographicException)
+        {
+            throw new CredentialException(
+                $"the certificate in {files.Certificate} cannot be used for TLS ({error.Message}); "
+                + TlsSelfTest.KeyRemedy,
+                error);
+        }
     }
 
     private static X509Certificate2Collection CertificatesOf(string path, string text)
@@ -60,6 +84,16 @@ internal static class CredentialReader
         catch (CryptographicException error)
         {
             throw new CredentialException($"{path} holds a damaged certificate: {error.Message}", error);
+        }
+
+        // The importer skips blocks that it cannot parse, which would silently drop a root or an intermediate.
+        const string Begin = "-----BEGIN CERTIFICATE-----";
+        string[] lines = text.Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        if (lines.Count(static line => line == Begin) > found.Count
+            || (lines is [.., var last] && Begin.StartsWith(last, StringComparison.Ordinal)))
+        {
+            throw new CredentialException(
+                $"{path} contains an incomplete or malformed certificate; write the whole file again");
         }
 
         return found.Count > 0

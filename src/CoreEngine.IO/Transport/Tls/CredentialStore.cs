@@ -1,5 +1,5 @@
 using System;
-using System.IO;
+using System.Diagnostics;
 using System.Threading;
 using CoreEngine.Model;
 
@@ -27,10 +27,15 @@ internal sealed class CredentialStore : IDisposable
     private readonly Timer _timer;
     private Credentials _current;
 
-    /// <summary>Of the files as they were looked at last, good or not.</summary>
+    /// <summary>The fingerprint of the files in use.</summary>
     private string _seen;
-    private string? _complaint;
-    private DateTime _toldUtc;
+
+    /// <summary>The fingerprint from the latest reload; null if the files could not be read.</summary>
+    private string? _attempted;
+
+    /// <summary>Identifies the failure that was logged last; null after a success.</summary>
+    private string? _reported;
+    private long? _warnedAt;
 
     /// <summary>Reads the files.</summary>
     /// <param name="every">Between two looks; <see cref="Timeout.InfiniteTimeSpan"/>: only when asked.</param>
@@ -45,7 +50,7 @@ internal sealed class CredentialStore : IDisposable
         _log = log;
         CredentialTexts texts = files.Read();
         _seen = texts.Fingerprint();
-        _current = CredentialReader.Read(files, texts, cluster, replica, generation: 1, DateTime.UtcNow);
+        _current = CredentialReader.Read(files, texts, cluster, replica, previous: null, DateTime.UtcNow);
         log($"replicas are spoken to by TLS 1.3 as {_current.Text}");
         TellOfKeyAndTime();
         _timer = new Timer(_ => Look(), state: null, every, every);
@@ -64,19 +69,20 @@ internal sealed class CredentialStore : IDisposable
     {
         lock (_gate)
         {
+            _attempted = null;
             CredentialTexts texts = _files.Read();
-            string fingerprint = texts.Fingerprint();
-            if (fingerprint == _seen && _complaint is null)
+            string fingerprint = _attempted = texts.Fingerprint();
+            if (fingerprint == _seen)
             {
+                _reported = null;
                 TellOfKeyAndTime();
                 return false;
             }
 
-            long next = Current.Generation + 1;
-            Credentials read = CredentialReader.Read(_files, texts, _cluster, _replica, next, DateTime.UtcNow);
+            Credentials read = CredentialReader.Read(_files, texts, _cluster, _replica, Current, DateTime.UtcNow);
             _seen = fingerprint;
-            _complaint = null;
-            _toldUtc = default;
+            _reported = null;
+            _warnedAt = null;
             Volatile.Write(ref _current, read);
             _log($"credentials were renewed: {read.Text}");
             TellOfKeyAndTime();
@@ -95,35 +101,50 @@ internal sealed class CredentialStore : IDisposable
         {
             _ = Reload();
         }
-        catch (IOException error)
+        catch (Exception error)
+        {
+            // An exception that leaves a timer callback ends the process.
+            Report(error);
+        }
+    }
+
+    private void Report(Exception error)
+    {
+        try
         {
             lock (_gate)
             {
-                // Once per complaint: it stands until somebody mends the files.
-                if (_complaint != error.Message)
+                // Once per content of the files: the message may contain the current time.
+                string failure = _attempted ?? error.Message;
+                if (_reported != failure)
                 {
-                    _complaint = error.Message;
-                    _log($"the credentials in use stay, for new ones cannot be taken: {error.Message}");
+                    _reported = failure;
+                    _log($"the credentials in use stay active because the new ones are unusable: {error.Message}");
                 }
+
+                TellOfKeyAndTime();
             }
+        }
+        catch (Exception logError)
+        {
+            Debug.WriteLine(logError);
         }
     }
 
     private void TellOfKeyAndTime()
     {
-        DateTime now = DateTime.UtcNow;
-        if (now - _toldUtc < TellEvery)
+        if (_warnedAt is { } last && Stopwatch.GetElapsedTime(last) < TellEvery)
         {
             return;
         }
 
-        _toldUtc = now;
+        _warnedAt = Stopwatch.GetTimestamp();
         if (_files.KeyComplaint() is { } complaint)
         {
             _log(complaint);
         }
 
-        if (Current.NotAfterUtc - now < EndsSoon)
+        if (Current.NotAfterUtc - DateTime.UtcNow < EndsSoon)
         {
             _log($"the certificate ends soon, and no link is made with it afterwards: {Current.Text}; renew "
                 + $"{_files.Certificate} and {_files.Key}, which are looked at without a restart");

@@ -16,6 +16,9 @@ internal sealed class Credentials
     /// <summary>Counts the readings that were taken, from 1.</summary>
     internal required long Generation { get; init; }
 
+    /// <summary>The oldest generation since which no trusted root has been removed.</summary>
+    internal required long RootsKeptSince { get; init; }
+
     /// <summary>The certificate, its key, and what stands between it and a root.</summary>
     internal required SslStreamCertificateContext Context { get; init; }
 

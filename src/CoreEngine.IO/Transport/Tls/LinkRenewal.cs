@@ -6,7 +6,8 @@ namespace CoreEngine.IO.Transport.Tls;
 
 /// <summary>
 /// Moves links to other sockets after the credentials have changed, one link after the other. The dialer moves, the
-/// other side asks it to; frames flow all the time. Only a link that cannot move is taken down and made anew.
+/// other side asks it to; frames flow all the time. If a move fails, the link stays up and the move is retried,
+/// unless a trusted root was removed or the peer does not support moves: then the link is closed.
 /// </summary>
 /// <remarks>Any thread asks; one thread of the transport does it, and ends.</remarks>
 internal sealed class LinkRenewal(TransportState state, LinkTable links)
@@ -25,7 +26,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
     {
         if (Interlocked.Exchange(ref _phase, Asked) == Idle)
         {
-            _ = state.TryStartThread("coreengine-renew", Run);
+            state.StartOrDeferThread("coreengine-renew", Run);
         }
     }
 
@@ -44,21 +45,29 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
         do
         {
             Interlocked.Exchange(ref _phase, Running);
-            RenewAll();
+            if (!TryRenewAll())
+            {
+                // Retry after a pause, or at once on a new request.
+                _ = Wait(() => Volatile.Read(ref _phase) == Asked);
+                Interlocked.Exchange(ref _phase, Asked);
+            }
         }
         while (Interlocked.CompareExchange(ref _phase, Idle, Running) != Running);
     }
 
-    private void RenewAll()
+    /// <returns>False if a link still uses older credentials.</returns>
+    private bool TryRenewAll()
     {
+        bool isDone = true;
         foreach (PeerLink link in links.All)
         {
             if (state.Stopping || state.Options.Credentials is not { } store)
             {
-                return;
+                return true;
             }
 
-            long generation = store.Current.Generation;
+            Credentials current = store.Current;
+            long generation = current.Generation;
             if (!link.TakeAsked() && !link.IsOlderThan(generation))
             {
                 continue;
@@ -68,14 +77,28 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
             {
                 Interlocked.Increment(ref state.Counters.LinksRenewed);
             }
-            else if (link.TryRenew(generation))
+            else if (link.TryRenew(CanMove(link) ? current.RootsKeptSince : generation))
             {
                 // It cannot go on: whom this side does not take any more must not stay either.
                 Interlocked.Increment(ref state.Counters.LinksRenewed);
                 _ = Wait(() => link.IsUp);
             }
+            else if (link.IsOlderThan(generation))
+            {
+                isDone = false;
+                state.Throttled.Write(
+                    "renewal",
+                    $"the link to replica {link.Peer.Replica} keeps the previous certificate because a handshake with "
+                    + "the new one did not succeed; check that replica's log, trust file and clock");
+            }
         }
+
+        return isDone;
     }
+
+    private static bool CanMove(PeerLink link) =>
+        link.Standing(Lane.Control) is { Identity.Moves: true, IsMoving: false }
+        && link.Standing(Lane.Bulk) is { IsMoving: false };
 
     /// <summary>Dials for both lanes, and lets them move.</summary>
     private bool TryMove(PeerLink link)

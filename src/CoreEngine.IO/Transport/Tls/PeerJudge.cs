@@ -53,6 +53,13 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
             ? X509ChainStatusFlags.PartialChain
             : chain.ChainStatus.Aggregate(X509ChainStatusFlags.NoError, static (all, one) => all | one.Status);
         X509ChainStatusFlags untrusted = flags & ~X509ChainStatusFlags.NotTimeValid;
+        if (untrusted == X509ChainStatusFlags.NotValidForUsage)
+        {
+            return (HelloRefusal.CertificateUntrusted,
+                $"{About(certificate)} or its issuer lacks a required usage; every replica is both a TLS client and a "
+                + "server, so issue it with the extended key usages serverAuth and clientAuth");
+        }
+
         if (untrusted != 0)
         {
             return (HelloRefusal.CertificateUntrusted,

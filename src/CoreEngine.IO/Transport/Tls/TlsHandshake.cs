@@ -33,17 +33,7 @@ internal static class TlsHandshake
         SocketPort port, Credentials own, ClusterId cluster, uint replica, TimeSpan timeout)
     {
         var judge = new PeerJudge(cluster, replica);
-        var options = new SslClientAuthenticationOptions
-        {
-            TargetHost = PeerName.Of(cluster, replica),
-            ClientCertificateContext = own.Context,
-            EnabledSslProtocols = Protocol,
-            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-            CertificateChainPolicy = own.NewPolicy(),
-            RemoteCertificateValidationCallback = judge.Validate,
-            AllowTlsResume = false,
-            AllowRenegotiation = false,
-        };
+        SslClientAuthenticationOptions options = ClientOptions(own, judge, PeerName.Of(cluster, replica));
         return Shake(port, own, judge, timeout, stream => stream.AuthenticateAsClient(options));
     }
 
@@ -52,19 +42,35 @@ internal static class TlsHandshake
     internal static TlsSession Accept(SocketPort port, Credentials own, ClusterId cluster, TimeSpan timeout)
     {
         var judge = new PeerJudge(cluster, replica: null);
-        var options = new SslServerAuthenticationOptions
-        {
-            ServerCertificateContext = own.Context,
-            ClientCertificateRequired = true,
-            EnabledSslProtocols = Protocol,
-            CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
-            CertificateChainPolicy = own.NewPolicy(),
-            RemoteCertificateValidationCallback = judge.Validate,
-            AllowTlsResume = false,
-            AllowRenegotiation = false,
-        };
+        SslServerAuthenticationOptions options = ServerOptions(own, judge);
         return Shake(port, own, judge, timeout, stream => stream.AuthenticateAsServer(options));
     }
+
+    /// <summary>The settings of the dialing side.</summary>
+    internal static SslClientAuthenticationOptions ClientOptions(Credentials own, PeerJudge judge, string host) => new()
+    {
+        TargetHost = host,
+        ClientCertificateContext = own.Context,
+        EnabledSslProtocols = Protocol,
+        CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
+        CertificateChainPolicy = own.NewPolicy(),
+        RemoteCertificateValidationCallback = judge.Validate,
+        AllowTlsResume = false,
+        AllowRenegotiation = false,
+    };
+
+    /// <summary>The settings of the accepting side.</summary>
+    internal static SslServerAuthenticationOptions ServerOptions(Credentials own, PeerJudge judge) => new()
+    {
+        ServerCertificateContext = own.Context,
+        ClientCertificateRequired = true,
+        EnabledSslProtocols = Protocol,
+        CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
+        CertificateChainPolicy = own.NewPolicy(),
+        RemoteCertificateValidationCallback = judge.Validate,
+        AllowTlsResume = false,
+        AllowRenegotiation = false,
+    };
 
     private static string VersionText => "it does not speak TLS 1.3, which alone is spoken between replicas";
 

@@ -1,5 +1,6 @@
 using System;
 using System.Globalization;
+using System.Linq;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using CoreEngine.Model;
@@ -63,7 +64,7 @@ internal sealed class TrialAuthority : IDisposable
         Issue([PeerName.Of(cluster, replica)], from, until);
 
     /// <summary>A certificate with any DNS names.</summary>
-    /// <param name="extra">One extension more, for tests of what is not as it should be.</param>
+    /// <param name="extra">An extension to add or replace, for tests of what is not as it should be.</param>
     internal PemPair Issue(
         ReadOnlySpan<string> names, DateTimeOffset from, DateTimeOffset until, X509Extension? extra = null)
     {
@@ -93,6 +94,11 @@ internal sealed class TrialAuthority : IDisposable
 
         if (extra is not null)
         {
+            if (request.CertificateExtensions.FirstOrDefault(own => own.Oid?.Value == extra.Oid?.Value) is { } usual)
+            {
+                request.CertificateExtensions.Remove(usual);
+            }
+
             request.CertificateExtensions.Add(extra);
         }
 

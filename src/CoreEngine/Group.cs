@@ -13,16 +13,28 @@ using CoreEngine.Protocol.Sessions;
 namespace CoreEngine;
 
 /// <summary>What an operator sees of a group at this replica.</summary>
-/// <param name="Role">Follower, PreCandidate, Candidate or Leader.</param>
+/// <param name="Role">Follower, PreCandidate, Candidate or Leader; Stopped after a fault or disposal.</param>
 /// <param name="Term">Current term.</param>
 /// <param name="Leader">The leader of that term; 0 when unknown.</param>
 /// <param name="Mode">How much the group may promise now.</param>
 /// <param name="Frontiers">The boundaries.</param>
-/// <param name="PendingProposals">Proposals whose callers wait, or have not taken their receipt.</param>
+/// <param name="PendingProposals">Undecided proposals, tickets that have not been taken, and receipts of the last two
+/// seconds that have not been awaited.</param>
 public readonly record struct GroupStatus(
     string Role, ulong Term, uint Leader, Mode Mode, FrontierValues Frontiers, int PendingProposals);
 
 /// <summary>A Line history behind the host's machine. All members may be called from any thread.</summary>
+/// <remarks>
+/// <para>Await a returned <see cref="ValueTask{TResult}"/> at most once. Reading its result early or twice throws
+/// <see cref="InvalidOperationException"/> and does not affect the operation; call <c>AsTask()</c> to block on it or
+/// share it. It may be awaited late or dropped: the operation still runs, and holds no capacity once it has completed.
+/// Only the tickets of <see cref="TryPropose"/> must be taken.</para>
+/// <para>A token that is already cancelled starts nothing. Later cancellation ends the wait only, and the reply buffer
+/// is not written afterwards. A refused call had no effect and can be retried. A cancelled proposal may still commit:
+/// use an <see cref="IdempotencyKey"/> or a <see cref="Session"/> to retry it without applying it twice.</para>
+/// <para>When the group faults or the engine is disposed, every pending call completes and new calls are
+/// refused.</para>
+/// </remarks>
 public sealed partial class Group
 {
     private readonly GroupRuntime _runtime;
@@ -60,12 +72,12 @@ public sealed partial class Group
         get
         {
             (FrontierValues frontiers, Protocol.CoreStatus status) = _runtime.View.Read();
-            return new GroupStatus(
-                status.Role.ToString(), status.Term, status.Leader, status.Mode, frontiers, _runtime.Slots.InUse);
+            string role = _runtime.View.IsStopped ? "Stopped" : status.Role.ToString();
+            return new GroupStatus(role, status.Term, status.Leader, status.Mode, frontiers, _runtime.Slots.InUse);
         }
     }
 
-    /// <summary>Why the group makes no progress here: which of the five conditions fails. Works also while the shard
+    /// <summary>Why the group makes no progress here: which condition fails. Works also while the shard
     /// is stuck.</summary>
     public ProgressReport ExplainProgress() => StallExplainer.Explain(_runtime, MonotonicClock.Now());
 
@@ -243,12 +255,22 @@ public sealed partial class Group
     /// <summary>Waits for a read point: afterwards this replica's machine reflects everything up to it.</summary>
     /// <returns>The point with its certificate; or a refusal that names the missing evidence.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<ReadResult> ReadAsync(Read level, CancellationToken cancellationToken = default)
+    public ValueTask<ReadResult> ReadAsync(Read level, CancellationToken cancellationToken = default)
     {
-        QueryResult<bool> result = await QueryAsync<IStateMachine, bool, bool>(
-            static (_, argument) => argument, true, level, cancellationToken).ConfigureAwait(false);
-        return result.Point;
+        if (cancellationToken.IsCancellationRequested)
+        {
+            return ValueTask.FromCanceled<ReadResult>(cancellationToken);
+        }
+
+        if (Validate(level) is { } error)
+        {
+            return ValueTask.FromException<ReadResult>(error);
+        }
+
+        var source = QuerySource<IStateMachine, bool, bool>.Rent(static (_, argument) => argument, true, level);
+        var result = new ValueTask<ReadResult>(source, source.Await(cancellationToken));
+        Submit(source);
+        return result;
     }
 
     /// <summary>
@@ -258,7 +280,7 @@ public sealed partial class Group
     /// <typeparam name="TArgument">What the query needs; passed along to avoid a closure.</typeparam>
     /// <typeparam name="TResult">What it returns; must not refer to the machine's own memory.</typeparam>
     /// <param name="query">Must not change the machine. Runs on the machine's thread; an exception reaches this
-    /// caller only.</param>
+    /// caller only. A query that blocks has the same effect as a blocked <see cref="IStateMachine.Apply"/>.</param>
     /// <param name="argument">Handed to the query.</param>
     /// <param name="level">How fresh.</param>
     /// <param name="cancellationToken">Stops the wait; the query may still run.</param>
@@ -277,22 +299,15 @@ public sealed partial class Group
                 nameof(query));
         }
 
-        if (level.Group != 0 && level.Group != Number)
+        if (Validate(level) is { } error)
         {
-            throw new ArgumentException(
-                $"the place belongs to group {level.Group}, this one is {Number}: a token is good for its own group",
-                nameof(level));
+            throw error;
         }
 
         cancellationToken.ThrowIfCancellationRequested();
         var source = QuerySource<TMachine, TArgument, TResult>.Rent(query, argument, level);
-        ValueTask<QueryResult<TResult>> result = source.Await(cancellationToken);
-        if (!_runtime.TryEnqueue(source, out Refusal refusal))
-        {
-            source.Run(_runtime.Machine, ReadResult.Refused(refusal));
-            source.Resume();
-        }
-
+        var result = new ValueTask<QueryResult<TResult>>(source, source.Await(cancellationToken));
+        Submit(source);
         return result;
     }
 
@@ -331,6 +346,7 @@ public sealed partial class Group
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<SnapshotResult> SnapshotAsync(CancellationToken cancellationToken = default)
     {
+        cancellationToken.ThrowIfCancellationRequested();
         var done = new TaskCompletionSource<SnapshotResult>(TaskCreationOptions.RunContinuationsAsynchronously);
         _runtime.Snapshots.Ask(done);
         return await done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
@@ -343,5 +359,20 @@ public sealed partial class Group
     {
         refusal = Protocol.Raft.Cliff.Judge(index, Frontiers.Trimmed);
         return refusal.Code == RefusalCode.None;
+    }
+
+    private ArgumentException? Validate(in Read level) => level.Group == 0 || level.Group == Number
+        ? null
+        : new ArgumentException(
+            $"the place belongs to group {level.Group}, this one is {Number}: a token is good for its own group",
+            nameof(level));
+
+    private void Submit(IReadRequest read)
+    {
+        if (!_runtime.TryEnqueue(read, out Refusal refusal))
+        {
+            read.Run(_runtime.Machine, ReadResult.Refused(refusal));
+            read.Resume();
+        }
     }
 }

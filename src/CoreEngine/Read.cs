@@ -58,6 +58,9 @@ public readonly record struct Read
     public static Read Linearizable => default;
 
     /// <summary>What this replica holds at the moment; no proof of freshness, labelled so.</summary>
+    /// <remarks>After a restart the state can be older than before it, even empty: the replica replays its log in the
+    /// background, and only as far as it knows the log to be committed, which may require a leader. To never read
+    /// backwards, keep the token of the last receipt and use <c>AtLeast</c>.</remarks>
     public static Read Local => new(ReadLevel.Local, 0);
 
     /// <summary>

@@ -158,6 +158,11 @@ public readonly record struct Receipt
     /// <summary>The command took effect once, and its reply is no longer kept.</summary>
     public bool IsReplyEvicted { get; init; }
 
+    /// <summary>The command took effect, but its reply exceeded <see cref="Limits.ReplyBytesMax"/> and was discarded.
+    /// <see cref="IsReplyEvicted"/> is set too, and is all that a repeat reports. Fetch large results with a
+    /// query.</summary>
+    public bool IsReplyTooLarge { get; init; }
+
     /// <summary>Bytes of the machine's reply; the caller's buffer holds as many of them as it has room for.</summary>
     public int ReplyLength { get; init; }
 
@@ -168,7 +173,8 @@ public readonly record struct Receipt
     public override string ToString() => Outcome switch
     {
         Outcome.Committed =>
-            $"Committed at {Coordinate}, proven by voters {Certificate.Voters:b}, {Level}, {Guarantee}",
+            $"Committed at {Coordinate}, proven by voters {Certificate.Voters:b}, {Level}, {Guarantee}"
+            + (IsReplyTooLarge ? $"; the reply exceeded {Limits.ReplyBytesMax} bytes and was discarded" : ""),
         Outcome.Acknowledged => $"Acknowledged at {Coordinate} by the leader alone, {Level}: not committed",
         Outcome.Refused => $"Refused ({Refusal})",
         _ => "Unknown: not decided in time; it may or may not take effect",

@@ -15,20 +15,10 @@ public readonly ref struct ReplyWriter
     public bool IsWanted => _buffer is not null;
 
     /// <summary>
-    /// Sets the reply of one entry. Entries without a call get an empty reply; calls come in the order of the
-    /// entries.
+    /// Sets the reply of one entry. Entries without a call get an empty reply. A second call for an entry replaces its
+    /// reply. Calls are fastest in the order of the entries.
     /// </summary>
-    /// <param name="bytes">Copied; at most <see cref="Limits.ReplyBytesMax"/> bytes.</param>
-    /// <exception cref="ArgumentException">The reply is too large: it stops the group, since replicas would disagree
-    /// about it.</exception>
-    public void Reply(in CommittedEntry entry, ReadOnlySpan<byte> bytes)
-    {
-        if (bytes.Length > Limits.ReplyBytesMax)
-        {
-            throw new ArgumentException(
-                $"a reply of {bytes.Length} bytes exceeds {Limits.ReplyBytesMax}", nameof(bytes));
-        }
-
-        _buffer?.Add(entry.Index, bytes);
-    }
+    /// <param name="bytes">Copied. A reply of more than <see cref="Limits.ReplyBytesMax"/> bytes is discarded: the
+    /// command is still committed, and its receipt has <see cref="Receipt.IsReplyTooLarge"/> set.</param>
+    public void Reply(in CommittedEntry entry, ReadOnlySpan<byte> bytes) => _buffer?.Add(entry.Index, bytes);
 }

@@ -22,6 +22,10 @@ public enum ProgressCondition : byte
 
     /// <summary>Room: proposals find credit, and the log a place on the medium.</summary>
     Room = 5,
+
+    /// <summary>The group has stopped at this replica, after a fault or disposal. See <see cref="Group.Fault"/>.
+    /// </summary>
+    Stopped = 6,
 }
 
 /// <summary>Why a group makes no progress at this replica, as far as this replica can know.</summary>

@@ -21,7 +21,7 @@ internal sealed partial class Applier
                 loop.Gathering.Answered();
             }
 
-            if (isOneTerm && waiting is [{ IsPlain: true }, ..])
+            if (isOneTerm && !_memory!.Replies.HasTooLarge && waiting is [{ IsPlain: true }, ..])
             {
                 AnswerPlain(loop, waiting, ref rest);
                 waiting = group.Pending.Peek(last);
@@ -178,7 +178,7 @@ internal sealed partial class Applier
 
     private void Answer(EngineLoop loop, ProposalSource source, ulong index, ulong term, ulong stamp)
     {
-        if (group.Sessions.HasAnswers)
+        if (group.Sessions.HasAnswers || _memory!.Replies.HasTooLarge)
         {
             AnswerOfSession(loop, source, index, term, stamp);
             return;
@@ -197,6 +197,7 @@ internal sealed partial class Applier
                 : _memory!.Replies.Take(index);
         Receipt receipt = isOfSession ? Receipts.Of(group, answer) : Receipts.Committed(group, index, term);
         ulong place = receipt.Coordinate.Index;
+        bool isTooLarge = _memory!.Replies.IsTooLarge(index);
         loop.Decide(
             group,
             source,
@@ -204,6 +205,8 @@ internal sealed partial class Applier
             {
                 Stamp = place == index ? stamp : ReadProofs.StampAt(group, place),
                 ReplyLength = reply.Length,
+                IsReplyTooLarge = isTooLarge,
+                IsReplyEvicted = receipt.IsReplyEvicted || isTooLarge,
             },
             reply);
     }

@@ -1,5 +1,6 @@
 using System.Threading;
 using CoreEngine.Model;
+using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
 
 namespace CoreEngine.Loop;
@@ -12,10 +13,27 @@ internal sealed class GroupView
     private FrontierValues _frontiers;
     private CoreStatus _status;
     private ProgressNotes _notes;
+    private bool _isStopped;
+
+    internal bool IsStopped => Volatile.Read(ref _isStopped);
+
+    /// <summary>The shard's thread: publishes the final view, in which the group leads and promises nothing.</summary>
+    internal void Stop(in FrontierValues frontiers, long nowNs)
+    {
+        CoreStatus status = _status with { Role = Role.Follower, Leader = 0, Mode = Mode.Floor };
+        CoreProgress core = _notes.Core with { IsLeased = false, LagMax = 0 };
+        Publish(frontiers, status, _notes with { TurnNs = nowNs, LeaderlessSinceNs = nowNs, Core = core });
+        Volatile.Write(ref _isStopped, true);
+    }
 
     /// <summary>The shard's thread only.</summary>
     internal void Publish(in FrontierValues frontiers, in CoreStatus status, in ProgressNotes notes)
     {
+        if (_isStopped)
+        {
+            return;
+        }
+
         long version = _version;
         Volatile.Write(ref _version, version + 1);
         Interlocked.MemoryBarrier();

@@ -27,12 +27,25 @@ internal static class LimboRegion
             bool isOwn = (entry.Flags & EntryFlags.OwnMask) != 0
                 || (entry.Flags & EntryFlags.Key) == EntryFlags.SessionControl;
             bool isPacked = (entry.Flags & EntryFlags.Packed) != 0;
-            if (!isOwn && (isPacked || machine.MayTouch(entry.Payload, key)))
+            if (!isOwn && (isPacked || MayTouch(machine, entry.Payload, key)))
             {
                 return true;
             }
         }
 
         return false;
+    }
+
+    private static bool MayTouch(IKeyedMachine machine, System.ReadOnlySpan<byte> command, ulong key)
+    {
+        try
+        {
+            return machine.MayTouch(command, key);
+        }
+        catch (System.Exception)
+        {
+            // True is always correct: the read waits for a full barrier.
+            return true;
+        }
     }
 }

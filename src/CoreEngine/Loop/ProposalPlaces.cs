@@ -16,6 +16,7 @@ namespace CoreEngine.Loop;
 /// </remarks>
 internal sealed class ProposalPlaces(uint firstGeneration = 0)
 {
+    private const long SweepPeriodNs = 500_000_000;
     private const int WordPlaces = 64;
     private const int ChunkLength = 1024;
     private const int ChunkWords = ChunkLength / WordPlaces;
@@ -34,6 +35,10 @@ internal sealed class ProposalPlaces(uint firstGeneration = 0)
     private PaddedLong _lowest;
     private int _words;
     private int _owners;
+    private long _sweepAt;
+
+    /// <summary>1 if a proposal has completed without a waiter since the last urgent sweep.</summary>
+    private PaddedLong _uncollected;
 
     /// <summary>The place with this number; null when there is none.</summary>
     internal ProposalSource? At(int slot)
@@ -72,6 +77,51 @@ internal sealed class ProposalPlaces(uint firstGeneration = 0)
         if (word < Volatile.Read(ref _lowest.Value))
         {
             Volatile.Write(ref _lowest.Value, word);
+        }
+    }
+
+    internal void Replace(ProposalSource successor) =>
+        Volatile.Write(ref _chunks[successor.Slot / ChunkLength]![successor.Slot % ChunkLength], successor);
+
+    /// <summary>A proposal has completed while nobody was awaiting it.</summary>
+    internal void MarkUncollected()
+    {
+        if (Volatile.Read(ref _uncollected.Value) == 0)
+        {
+            Volatile.Write(ref _uncollected.Value, 1);
+        }
+    }
+
+    /// <summary>Slots have run out: frees those of uncollected receipts. False if there were none.</summary>
+    internal bool ReclaimNow()
+    {
+        bool any = Interlocked.Exchange(ref _uncollected.Value, 0) != 0;
+        if (any)
+        {
+            Sweep(isUrgent: true);
+        }
+
+        return any;
+    }
+
+    /// <summary>The shard's thread: frees the slots of receipts left uncollected for a whole period.</summary>
+    internal void ReclaimAged(long nowNs)
+    {
+        if (nowNs >= _sweepAt)
+        {
+            _sweepAt = nowNs + SweepPeriodNs;
+            Sweep(isUrgent: false);
+        }
+    }
+
+    private void Sweep(bool isUrgent)
+    {
+        for (int word = 0; word < Volatile.Read(ref _words); word++)
+        {
+            for (ulong used = ~Volatile.Read(ref Free(word)); used != 0; used &= used - 1)
+            {
+                At((word * WordPlaces) + BitOperations.TrailingZeroCount(used))!.Reclaim(isUrgent);
+            }
         }
     }
 

@@ -22,7 +22,7 @@ internal sealed class ProposalSlots(GroupRuntime group, ProposalPlaces places, i
     /// <summary>Most places at a time.</summary>
     internal int Capacity => capacity;
 
-    /// <summary>Places in use now: pending, or decided and not yet taken (an abandoned one stays here). One that
+    /// <summary>Places in use now: pending, or decided and neither taken nor reclaimed. One that
     /// another thread keeps for its next proposal counts too.</summary>
     internal int InUse => (int)Volatile.Read(ref _inUse.Value) - (KeptPlace.IsOf(this) ? 1 : 0);
 
@@ -108,6 +108,16 @@ internal sealed class ProposalSlots(GroupRuntime group, ProposalPlaces places, i
         Interlocked.Decrement(ref _inUse.Value);
     }
 
+    /// <summary>Frees a slot and gives it a new source.</summary>
+    internal void Replace(ProposalSource successor)
+    {
+        places.Replace(successor);
+        Release(successor.Slot);
+    }
+
+    /// <inheritdoc cref="ProposalPlaces.MarkUncollected"/>
+    internal void MarkUncollected() => places.MarkUncollected();
+
     private bool Has(int slot) => places.Has(slot) && places.CellOf(slot).Owner == Id;
 
     private int RentSlot()
@@ -118,6 +128,12 @@ internal sealed class ProposalSlots(GroupRuntime group, ProposalPlaces places, i
             return kept;
         }
 
+        int slot = RentFree();
+        return slot < 0 && places.ReclaimNow() ? RentFree() : slot;
+    }
+
+    private int RentFree()
+    {
         int slot = Interlocked.Increment(ref _inUse.Value) <= capacity ? places.Rent() : -1;
         if (slot < 0)
         {

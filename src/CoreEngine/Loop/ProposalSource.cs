@@ -10,11 +10,10 @@ namespace CoreEngine.Loop;
 
 /// <summary>One pending proposal: the host awaits it, the loop completes it, then it is used again.</summary>
 /// <remarks>
-/// A place is free again only after both ends let go: the host took the result (or was cancelled), and the loop
-/// decided. What both ends look at stands in the place's <see cref="ProposalCell"/>; here is what the host's threads
-/// have for themselves, and what the loop notes of those few that it cannot just answer in the order of the log.
-/// Three fields arbitrate: <c>_settled</c> (who came first, the loop or a cancellation), <c>_ends</c> (which ends let
-/// go), and the cell's ticket (whether a ticket's receipt may be taken, and by whom).
+/// What both sides read is in the slot's <see cref="ProposalCell"/>. Normally the caller frees the slot by collecting
+/// the receipt. If it cancels or does not collect, this object is detached: it keeps the outcome for a late await, and
+/// a new one takes over the slot. <c>_settled</c> arbitrates between the loop and cancellation, <c>_claim</c> between
+/// the caller and a sweep, and the cell's ticket between those who take a ticket.
 /// </remarks>
 /// <param name="slot">Number of the place.</param>
 /// <param name="cells">Holds the place's cell.</param>
@@ -27,8 +26,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
 
     private const int ByLoop = 1;
     private const int ByCancellation = 2;
-    private const int HostEnd = 1;
-    private const int LoopEnd = 2;
+
     /// <summary>Only who waits and who is told: the receipt stands once, beside it.</summary>
     private ManualResetValueTaskSourceCore<bool> _core;
     private Memory<byte> _callerReply;
@@ -40,7 +38,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     /// <summary>What the continuation goes on with: mostly the host's async method.</summary>
     private object? _waiter;
     private int _settled;
-    private int _ends;
+    private ReceiptClaim _claim;
 
     internal int Slot { get; } = slot;
 
@@ -148,7 +146,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
             return true;
         }
 
-        LetGo(LoopEnd);
+        Vacate();
         return false;
     }
 
@@ -192,7 +190,30 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     }
 
     /// <summary>A worker's side: resumes the host, after <see cref="Decide"/> said so.</summary>
-    public void Resume() => _core.SetResult(true);
+    public void Resume()
+    {
+        ProposalSlots? unawaited = _waiter is null ? Owner : null;
+        _claim.Offer();
+        unawaited?.MarkUncollected();
+        _core.SetResult(true);
+    }
+
+    /// <summary>Any thread: frees the slot if its receipt is ready and has not been collected.</summary>
+    internal void Reclaim(bool isUrgent)
+    {
+        if (!_claim.TryBeginDetach(isUrgent))
+        {
+            return;
+        }
+
+        byte[] reply = _callerReply.IsEmpty ? [] : new byte[int.Min(Cell.ReplyLength, _callerReply.Length)];
+        Take(reply, out Receipt receipt);
+        _note = new ProposalNote { Receipt = receipt };
+        _note.KeepReply(reply);
+        _ = _registration.Unregister();
+        Vacate();
+        _claim.EndDetach();
+    }
 
     /// <summary>The host's side: from now on it waits for a ticket's receipt, and will have it with <see
     /// cref="Answer"/>.</summary>
@@ -235,30 +256,54 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     [MethodImpl(MethodImplOptions.NoInlining)]
     Receipt IValueTaskSource<Receipt>.GetResult(short token)
     {
-        // A second await, or one before the end, must not free the place: let the core throw first.
-        if (_core.GetStatus(token) == ValueTaskSourceStatus.Pending)
+        if (token != _core.Version)
         {
-            _ = _core.GetResult(token);
+            AwaitMisuse.ThrowConsumed();
         }
 
-        bool cancelled = Volatile.Read(ref _settled) == ByCancellation;
+        if (_core.GetStatus(token) == ValueTaskSourceStatus.Pending)
+        {
+            AwaitMisuse.ThrowPending();
+        }
+
+        // Throws if cancelled. The loop frees the slot in that case.
+        _ = _core.GetResult(token);
+        if (!_claim.TryTake(out bool isDetached))
+        {
+            AwaitMisuse.ThrowConsumed();
+        }
+
+        if (isDetached)
+        {
+            Note.LongReply.CopyTo(_callerReply);
+            return Note.Receipt;
+        }
+
         try
         {
-            _ = _core.GetResult(token);
             Take(_callerReply.Span, out Receipt receipt);
             return receipt;
         }
         finally
         {
-            End(cancelled);
+            EndRegistration();
+            _callerReply = default;
+            Free();
         }
     }
 
-    ValueTaskSourceStatus IValueTaskSource<Receipt>.GetStatus(short token) => _core.GetStatus(token);
+    ValueTaskSourceStatus IValueTaskSource<Receipt>.GetStatus(short token) =>
+        token == _core.Version ? _core.GetStatus(token) : ValueTaskSourceStatus.Faulted;
 
     void IValueTaskSource<Receipt>.OnCompleted(
         Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
     {
+        if (_waiter is not null || token != _core.Version)
+        {
+            AwaitMisuse.Reject(continuation, state);
+            return;
+        }
+
         _waiter = state;
         _core.OnCompleted(continuation, state, token, flags);
     }
@@ -276,19 +321,6 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         int length = cell.ReplyLength;
         ReadOnlySpan<byte> kept = length <= ProposalCell.ShortReplyBytes ? cell.Reply : Note.LongReply;
         kept[..int.Min(length, reply.Length)].CopyTo(reply);
-    }
-
-    private void End(bool cancelled)
-    {
-        EndRegistration();
-        _callerReply = default;
-        if (cancelled)
-        {
-            LetGo(HostEnd);
-            return;
-        }
-
-        Free();
     }
 
     private void EndRegistration()
@@ -312,22 +344,16 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         }
     }
 
-    private void LetGo(int end)
+    /// <summary>Frees the slot and leaves this object to the caller. It never touches the cell again.</summary>
+    private void Vacate()
     {
-        if ((Interlocked.Or(ref _ends, end) | end) == (HostEnd | LoopEnd))
-        {
-            Free();
-        }
+        Stage = ProposalStage.Free;
+        Owner!.Replace(new ProposalSource(Slot, cells, cellPlace) { Owner = Owner });
     }
 
     private void Free()
     {
-        if (_settled != 0)
-        {
-            _settled = 0;
-            _ends = 0;
-        }
-
+        _settled = 0;
         if (Retry is { } last)
         {
             last.Release();

@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 using System.Threading;
 using System.Threading.Tasks;
 using System.Threading.Tasks.Sources;
+using CoreEngine.Model;
 
 namespace CoreEngine.Loop;
 
@@ -20,14 +21,26 @@ internal interface IReadRequest : IResumable
     /// <summary>After it has run: the answer is told with another point; without its value when that is
     /// refused.</summary>
     void Relabel(in ReadResult point);
+
+    /// <summary>Fails the read with an exception from application code, instead of running it.</summary>
+    void Fail(Exception error);
+
+    /// <summary>Refuses a read that a worker holds. If true, the caller must resume it; whatever the worker does with
+    /// it afterwards is ignored.</summary>
+    bool TryAbandon(in Refusal refusal);
 }
 
 /// <summary>A pooled query: the host's delegate, its argument, and the place for the answer.</summary>
-/// <remarks>A cancelled query is not pooled again: the loop may still hold it.</remarks>
-internal sealed class QuerySource<TMachine, TArgument, TResult> : IReadRequest, IValueTaskSource<QueryResult<TResult>>
+/// <remarks>A cancelled or abandoned query is not pooled again: the loop may still hold it.</remarks>
+internal sealed class QuerySource<TMachine, TArgument, TResult>
+    : IReadRequest, IValueTaskSource<QueryResult<TResult>>, IValueTaskSource<ReadResult>
     where TMachine : IStateMachine
 {
     private const int PooledMax = 4096;
+    private const int Pending = 0;
+    private const int Completed = 1;
+    private const int Abandoning = 2;
+    private const int Retired = 3;
     private static readonly ConcurrentQueue<QuerySource<TMachine, TArgument, TResult>> Pool = new();
 
     private ManualResetValueTaskSourceCore<QueryResult<TResult>> _core;
@@ -36,6 +49,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult> : IReadRequest, 
     private TArgument? _argument;
     private QueryResult<TResult> _result;
     private Exception? _error;
+    private Refusal _abandonedFor;
     private object? _waiter;
     private int _settled;
 
@@ -55,7 +69,8 @@ internal sealed class QuerySource<TMachine, TArgument, TResult> : IReadRequest, 
         return source;
     }
 
-    internal ValueTask<QueryResult<TResult>> Await(CancellationToken cancellationToken)
+    /// <returns>The token for the caller's ValueTask.</returns>
+    internal short Await(CancellationToken cancellationToken)
     {
         _core.RunContinuationsAsynchronously = cancellationToken.CanBeCanceled;
         short version = _core.Version;
@@ -65,12 +80,12 @@ internal sealed class QuerySource<TMachine, TArgument, TResult> : IReadRequest, 
                 static (source, token) => ((QuerySource<TMachine, TArgument, TResult>)source!).Cancel(token), this);
         }
 
-        return new ValueTask<QueryResult<TResult>>(this, version);
+        return version;
     }
 
     public void Run(IStateMachine machine, in ReadResult point)
     {
-        if (!point.IsGranted)
+        if (!point.IsGranted || Volatile.Read(ref _settled) != Pending)
         {
             _result = new QueryResult<TResult>(point, default);
             return;
@@ -90,15 +105,35 @@ internal sealed class QuerySource<TMachine, TArgument, TResult> : IReadRequest, 
     public void Relabel(in ReadResult point) =>
         _result = point.IsGranted ? _result with { Point = point } : new QueryResult<TResult>(point, default);
 
+    public void Fail(Exception error) => _error = error;
+
+    public bool TryAbandon(in Refusal refusal)
+    {
+        bool isFirst = Interlocked.CompareExchange(ref _settled, Abandoning, Pending) == Pending;
+        if (isFirst)
+        {
+            _abandonedFor = refusal;
+        }
+
+        return isFirst;
+    }
+
     public void Expect() => Prefetch.Object(_waiter, Prefetch.MethodBytes);
 
     public void Resume()
     {
-        if (Interlocked.CompareExchange(ref _settled, 1, 0) != 0)
+        if (Interlocked.CompareExchange(ref _settled, Completed, Pending) != Pending)
         {
+            if (Interlocked.CompareExchange(ref _settled, Retired, Abandoning) == Abandoning)
+            {
+                _core.SetResult(new QueryResult<TResult>(ReadResult.Refused(_abandonedFor), default));
+            }
+
             return;
         }
 
+        // A long-lived token would otherwise keep every dropped query alive.
+        _ = _registration.Unregister();
         if (_error is not null)
         {
             _core.SetException(_error);
@@ -109,11 +144,18 @@ internal sealed class QuerySource<TMachine, TArgument, TResult> : IReadRequest, 
         }
     }
 
-    QueryResult<TResult> IValueTaskSource<QueryResult<TResult>>.GetResult(short token)
+    ReadResult IValueTaskSource<ReadResult>.GetResult(short token) => GetResult(token).Point;
+
+    public QueryResult<TResult> GetResult(short token)
     {
+        if (token != _core.Version)
+        {
+            AwaitMisuse.ThrowConsumed();
+        }
+
         if (_core.GetStatus(token) == ValueTaskSourceStatus.Pending)
         {
-            return _core.GetResult(token);
+            AwaitMisuse.ThrowPending();
         }
 
         _registration.Dispose();
@@ -127,18 +169,25 @@ internal sealed class QuerySource<TMachine, TArgument, TResult> : IReadRequest, 
         }
     }
 
-    ValueTaskSourceStatus IValueTaskSource<QueryResult<TResult>>.GetStatus(short token) => _core.GetStatus(token);
+    public ValueTaskSourceStatus GetStatus(short token) =>
+        token == _core.Version ? _core.GetStatus(token) : ValueTaskSourceStatus.Faulted;
 
-    void IValueTaskSource<QueryResult<TResult>>.OnCompleted(
+    public void OnCompleted(
         Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
     {
+        if (_waiter is not null || token != _core.Version)
+        {
+            AwaitMisuse.Reject(continuation, state);
+            return;
+        }
+
         _waiter = state;
         _core.OnCompleted(continuation, state, token, flags);
     }
 
     private void Cancel(CancellationToken token)
     {
-        if (Interlocked.CompareExchange(ref _settled, 2, 0) == 0)
+        if (Interlocked.CompareExchange(ref _settled, Retired, Pending) == Pending)
         {
             _core.SetException(new OperationCanceledException("the wait for the read was cancelled", token));
         }
@@ -146,19 +195,23 @@ internal sealed class QuerySource<TMachine, TArgument, TResult> : IReadRequest, 
 
     private void Recycle()
     {
-        bool cancelled = _settled == 2;
+        if (Interlocked.CompareExchange(ref _settled, Retired, Completed) != Completed)
+        {
+            return;
+        }
+
         _query = null;
         _argument = default;
         _result = default;
         _error = null;
         _registration = default;
         _waiter = null;
-        if (cancelled || Pool.Count >= PooledMax)
+        if (Pool.Count >= PooledMax)
         {
             return;
         }
 
-        _settled = 0;
+        _settled = Pending;
         _core.Reset();
         Pool.Enqueue(this);
     }

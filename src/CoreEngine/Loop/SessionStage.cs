@@ -197,7 +197,8 @@ internal sealed class SessionStage
     {
         for (int i = from; i < _count; i++)
         {
-            if (_answers[i].Decision.Verdict == SessionVerdict.Fresh)
+            // The table reports a reply that it was never given as evicted.
+            if (_answers[i].Decision.Verdict == SessionVerdict.Fresh && !replies.IsTooLarge(_answers[i].Entry.Index))
             {
                 Table.Answer(_answers[i].Entry, replies.Take(_answers[i].Entry.Index));
             }

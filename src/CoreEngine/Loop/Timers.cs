@@ -23,6 +23,7 @@ internal static class Timers
             SessionRetry.TryAgain(loop, source);
         }
 
+        loop.Places.ReclaimAged(loop.Now);
         loop.Reaching.Turn();
     }
 

@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.Model;
 
 namespace CoreEngine.Loop;
@@ -15,6 +16,18 @@ internal static class VersionedReads
             return;
         }
 
+        try
+        {
+            RunOnView(group, read, place);
+        }
+        catch (Exception error)
+        {
+            read.Request.Fail(error);
+        }
+    }
+
+    private static void RunOnView(GroupRuntime group, in ReadyRead read, ulong place)
+    {
         var versioned = group.Machine as IVersionedMachine;
         ulong oldest = versioned?.OldestVersion ?? 0;
         IStateMachine? view = oldest != 0 && place >= oldest ? versioned!.ViewAsOf(place) : null;

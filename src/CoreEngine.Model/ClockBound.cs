@@ -19,9 +19,9 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
 
     private const long Million = 1_000_000;
 
-    /// <summary>A thousand parts in a million, twice what a clock that is being corrected by the network may go wrong,
-    /// and a microsecond.</summary>
-    public static ClockBound Default { get; } = new(1_000, 1_000);
+    /// <summary>84,334 ppm and one microsecond. Time synchronization slews the monotonic clock too: this covers
+    /// chrony's default maximum slew rate (one twelfth) plus 1,000 ppm of oscillator error.</summary>
+    public static ClockBound Default { get; } = new(84_334, 1_000);
 
     /// <summary>True when both numbers are within their ranges.</summary>
     public bool IsSound => DriftPartsPerMillion is >= 0 and < DriftMax && GranularityNs >= 0;

@@ -73,6 +73,10 @@ public sealed record Contract
     private const int FieldCount = 9;
     private const int LeaseBytes = 20;
 
+    /// <summary>Represents <see cref="ClockBound.Default"/> in fingerprints, which are stored on disk and cannot
+    /// change. Replicas may differ in their default, because each applies it only to its own clock.</summary>
+    private static readonly ClockBound EncodedDefaultClock = new(1_000, 1_000);
+
     /// <summary>Which faults are survived.</summary>
     public FaultModel Faults { get; init; } = FaultModel.CrashRecovery;
 
@@ -139,11 +143,12 @@ public sealed record Contract
         Span<byte> encoded = stackalloc byte[EncodedBytes + LeaseBytes];
         Encode(encoded[..EncodedBytes]);
         int length = EncodedBytes;
-        if (LeaseNs != 0 || Clock != ClockBound.Default)
+        ClockBound clock = Clock == ClockBound.Default ? EncodedDefaultClock : Clock;
+        if (LeaseNs != 0 || clock != EncodedDefaultClock)
         {
             BinaryPrimitives.WriteInt64LittleEndian(encoded[length..], LeaseNs);
-            BinaryPrimitives.WriteInt32LittleEndian(encoded[(length + 8)..], Clock.DriftPartsPerMillion);
-            BinaryPrimitives.WriteInt64LittleEndian(encoded[(length + 12)..], Clock.GranularityNs);
+            BinaryPrimitives.WriteInt32LittleEndian(encoded[(length + 8)..], clock.DriftPartsPerMillion);
+            BinaryPrimitives.WriteInt64LittleEndian(encoded[(length + 12)..], clock.GranularityNs);
             length += LeaseBytes;
         }
 

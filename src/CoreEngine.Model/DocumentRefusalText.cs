@@ -6,71 +6,90 @@ internal static class DocumentRefusalText
     internal static RefusalText Of(RefusalCode code) => code switch
     {
         RefusalCode.OperationMalformed => new(
-            "an operation that can be read",
-            "what was wanted",
-            "equal states",
-            "the operation's bytes make no sense; build changes with DocumentChange"),
+            "a valid operation",
+            "what the caller intended",
+            "convergence",
+            "the operation is invalid, such as a grant to this replica itself or to an actor ID above 65535; "
+            + "nothing was changed"),
         RefusalCode.OperationUnknown => new(
-            "a rule for the operation",
+            "a merge rule for the operation",
             "nothing: the object's kind is known",
-            "equal states",
-            "objects of this kind do not know the operation; nothing of the change was done"),
+            "convergence",
+            "this kind of object does not support the operation; nothing was changed"),
         RefusalCode.TooFewRights => new(
-            "rights to take so much",
-            "what other replicas take at the same time",
+            "the rights to take this amount",
+            "what other replicas take concurrently",
             "the counter's bound",
-            "this replica holds too few rights of the counter; have others grant it some, then try again; those of a "
-            + "removed replica can be given away when DocumentOptions.RightsLease has passed"),
+            "this replica holds too few rights of the counter; have another replica grant some, then retry; a "
+            + "removed replica's rights can be granted after DocumentOptions.RightsLease"),
         RefusalCode.RightsExpired => new(
             "a majority that still counts this replica as a member",
             "whether its rights were given to others",
             "the counter's bound",
-            "this replica was removed, or cut off for DocumentOptions.RightsLease; connect it, or take at another"),
+            "this replica was removed, or reached no majority within DocumentOptions.RightsLease; reconnect it or "
+            + "use another replica"),
         RefusalCode.NeedsOrder => new(
-            "a place in an order that all replicas agree on",
-            "what other replicas do at the same time",
-            "an invariant over several replicas",
-            "the operation cannot be done by one replica alone; order it through the document's control group"),
+            "a position in an order that all replicas agree on",
+            "what other replicas do concurrently",
+            "an invariant across replicas",
+            "the operation needs agreement between replicas; use Document.CommitInOrderAsync"),
         RefusalCode.CounterOutOfRange => new(
-            "a counter with room",
+            "a counter that can hold the result",
             "nothing: the value is known",
             "the counter's value",
-            "the counter would leave the range of 64 bits; nothing of the change was done"),
+            "the counter would leave the range of 64 bits; nothing was changed"),
         RefusalCode.ChangeTooLarge => new(
-            "a message that could carry the change whole",
+            "a message large enough for the change",
             "nothing: the size is known",
-            "whole transactions",
-            "the change is too large to show at once everywhere; split it"),
+            "atomic changes",
+            "the change is too large to replicate atomically; split it"),
         RefusalCode.NoActorNumber => new(
-            "a number under which nobody else writes",
-            "whether another writer uses the same events",
-            "equal states",
-            "this replica has no number to write under yet; it gets one as soon as a majority of the members is up"),
+            "a unique actor ID",
+            "whether another writer uses the same event IDs",
+            "convergence",
+            "this replica is waiting for an actor ID; retry when a majority of the members is running"),
         RefusalCode.RefusedByType => new(
             "a state in which the type allows the operation",
-            "nothing: the type has judged it here",
-            "what the type promises",
-            "the object's own type refused it, or threw: see DocumentStatus.TypeFault; nothing of the change was done"),
+            "nothing: the type has checked it",
+            "the type's invariants",
+            "the custom type refused the operation or threw (see DocumentStatus.TypeFault); nothing was changed"),
         RefusalCode.Behind => new(
-            "events that others have told of",
+            "changes made at other replicas",
             "what they changed",
-            "the reader's own order of events",
-            "this replica has not taken in what the reading must show; retry, or read at another replica"),
+            "the reader's session guarantees",
+            "this replica has not received the changes that the read requires; retry, or read at another replica"),
         RefusalCode.ConditionFailed => new(
-            "a state on which the condition holds",
+            "a state in which the condition holds",
             "nothing: all earlier ordered changes are known",
-            "an invariant over several replicas",
-            "the condition does not hold after all changes that were ordered before; nothing of the change was done"),
+            "an invariant across replicas",
+            "the condition does not hold after all earlier ordered changes; nothing was changed"),
         RefusalCode.OrderContended => new(
-            "a moment at which no other change was ordered",
-            "whether the change would still be right after the others",
-            "an invariant over several replicas",
-            "other replicas' changes were ordered first {0} times in a row; retry, or order changes at fewer replicas"),
+            "an attempt without a competing ordered change",
+            "whether the change is still valid after the others",
+            "an invariant across replicas",
+            "other replicas' changes were ordered first {0} times in a row; retry, or order changes at fewer "
+            + "replicas"),
         RefusalCode.ClockAhead => new(
-            "a clock that others can follow",
-            "which of two writes is the later one",
-            "registers that the latest write wins",
-            "this replica's clock is ahead of the others' by more than clocks may differ; set it right, then retry"),
+            "synchronized clocks",
+            "which of two writes is later",
+            "last-writer-wins registers",
+            "this replica's clock is more than 500 ms ahead of the leader's; correct it, then retry"),
+        RefusalCode.TokenOfAnotherDocument => new(
+            "a token of this document",
+            "what the reader has seen of this document",
+            "the reader's session guarantees",
+            "the token belongs to document {0}, not to document {1}; keep one token for each document"),
+        RefusalCode.TooFewMembers => new(
+            "enough members",
+            "nothing: the members are known",
+            "the requested read quorum",
+            "the read asks for {0} replicas, but the cluster has {1}; ask for fewer"),
+        RefusalCode.TooFewCopies => new(
+            "confirmations from other replicas",
+            "whether they have stored the change",
+            "the requested durability",
+            "only {0} of {1} copies were confirmed; the change is durable here and keeps replicating, so do not "
+            + "repeat it"),
         _ => new(string.Empty, string.Empty, string.Empty, string.Empty),
     };
 }

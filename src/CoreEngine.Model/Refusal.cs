@@ -168,10 +168,10 @@ public enum RefusalCode : byte
     /// threw.</summary>
     SnapshotFailed = 52,
 
-    /// <summary>A document's operation makes no sense.</summary>
+    /// <summary>A document operation is invalid.</summary>
     OperationMalformed = 90,
 
-    /// <summary>The object's kind does not know the operation.</summary>
+    /// <summary>The kind of object does not support the operation.</summary>
     OperationUnknown = 91,
 
     /// <summary>This replica holds too few rights of a bounded counter.</summary>
@@ -186,13 +186,13 @@ public enum RefusalCode : byte
     /// <summary>The change has more bytes than one may have.</summary>
     ChangeTooLarge = 95,
 
-    /// <summary>This replica has no number to write under in the document yet, or not any more.</summary>
+    /// <summary>This replica currently has no actor ID to write to the document with.</summary>
     NoActorNumber = 96,
 
-    /// <summary>The replica has not taken in what the reader must see.</summary>
+    /// <summary>The replica did not receive the changes that the read requires in time.</summary>
     Behind = 97,
 
-    /// <summary>What the change was to rest on does not hold in the document's order.</summary>
+    /// <summary>The condition of an ordered change returned false.</summary>
     ConditionFailed = 98,
 
     /// <summary>Other ordered changes came first each time. Argument: how often it was tried.</summary>
@@ -201,12 +201,22 @@ public enum RefusalCode : byte
     /// <summary>This replica's clock is further ahead of the leader's than clocks may differ.</summary>
     ClockAhead = 100,
 
-    /// <summary>The host's own type of the object has refused the operation.</summary>
+    /// <summary>The object's custom type refused the operation or threw an exception.</summary>
     RefusedByType = 101,
 
     /// <summary>This replica has not reached a majority for so long that it may have been removed, and its rights of
     /// bounded counters given to others.</summary>
     RightsExpired = 102,
+
+    /// <summary>The token belongs to another document. Arguments: the token's document ID, this document's.</summary>
+    TokenOfAnotherDocument = 110,
+
+    /// <summary>A read asked for more replicas than the cluster has. Arguments: requested, members.</summary>
+    TooFewMembers = 111,
+
+    /// <summary>A change is durable here, but too few replicas confirmed a copy in time. Arguments: confirmed,
+    /// requested.</summary>
+    TooFewCopies = 112,
 }
 
 /// <summary>A typed no that names the missing evidence; its text is rendered only when somebody asks.</summary>

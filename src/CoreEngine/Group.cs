@@ -193,7 +193,8 @@ public sealed partial class Group
     /// <param name="options">Null takes the defaults; the timeout stays as it was opened with.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
     /// <returns>The session; not open, with the refusal, when it has expired.</returns>
-    /// <exception cref="ArgumentException">Number or sequence is 0, or the options make no sense.</exception>
+    /// <exception cref="ArgumentException">The number or sequence is 0, the sequence is above
+    /// <see cref="long.MaxValue"/>, or the options are invalid.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<Session> ResumeSessionAsync(
         ulong number,
@@ -203,6 +204,7 @@ public sealed partial class Group
     {
         ArgumentOutOfRangeException.ThrowIfZero(number);
         ArgumentOutOfRangeException.ThrowIfZero(nextSequence);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(nextSequence, Session.SequenceLimit);
         options ??= new SessionOptions();
         OptionsCheck.Verify(options);
         cancellationToken.ThrowIfCancellationRequested();
@@ -210,7 +212,8 @@ public sealed partial class Group
         var alive = EntryIdentity.OfControl(SessionControl.KeepAlive, number, 0);
         Receipt receipt = await _runtime.AskAsync(
             new ProposalTerms(alive, IsRetried: true), default, highest, cancellationToken).ConfigureAwait(false);
-        ulong next = ulong.Max(nextSequence, BinaryPrimitives.ReadUInt64LittleEndian(highest) + 1);
+        ulong used = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(highest), Session.SequenceLimit - 1);
+        ulong next = ulong.Max(nextSequence, used + 1);
         return new Session(_runtime, options, receipt, number, next);
     }
 

@@ -36,6 +36,9 @@ public sealed record SessionOptions
 /// </remarks>
 public sealed class Session : IAsyncDisposable
 {
+    /// <summary>Sequences stay below this. Older builds cannot restore a snapshot that holds a larger one.</summary>
+    internal const ulong SequenceLimit = long.MaxValue;
+
     private const ulong Window = Limits.SessionWindow;
 
     private readonly GroupRuntime _runtime;
@@ -242,6 +245,12 @@ public sealed class Session : IAsyncDisposable
 
         lock (_lock)
         {
+            if (_next >= SequenceLimit)
+            {
+                refusal = new Refusal(RefusalCode.SessionExpired, Number);
+                return false;
+            }
+
             bool isFree = _states[_next % Window] != SequenceState.InFlight;
             refusal = isFree ? default : new Refusal(RefusalCode.QueueFull, Window);
             if (isFree)

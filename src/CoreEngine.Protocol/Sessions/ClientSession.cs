@@ -28,7 +28,8 @@ internal sealed class ClientSession(ulong number, uint timeoutMs)
     internal ulong HeaderHash() => StateHash.Of(Number, TimeoutMs, LastStamp, Highest, Replies.Tail);
 
     /// <summary>Too far below the newest one to be remembered.</summary>
-    internal bool IsForgotten(ulong sequence) => sequence == 0 || sequence + Limits.SessionWindow <= Highest;
+    internal bool IsForgotten(ulong sequence) =>
+        sequence == 0 || (sequence < Highest && Highest - sequence >= Limits.SessionWindow);
 
     /// <summary>The place of a sequence; empty when it was not taken.</summary>
     internal ref TakenSequence At(ulong sequence) => ref _window[sequence & (Limits.SessionWindow - 1)];

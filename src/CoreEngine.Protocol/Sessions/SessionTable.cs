@@ -292,7 +292,8 @@ internal sealed class SessionTable
     {
         // What the window passes over is gone at once: the table holds what its bytes hold, and no more.
         ulong highest = session.Highest;
-        for (ulong i = 1; i <= Limits.SessionWindow && highest + i <= taken.Sequence; i++)
+        ulong advance = taken.Sequence > highest ? taken.Sequence - highest : 0;
+        for (ulong i = 1; i <= ulong.Min(advance, Limits.SessionWindow); i++)
         {
             ref TakenSequence passed = ref session.At(highest + i);
             _digest = passed.Sequence == 0 ? _digest : unchecked(_digest - passed.Hash(session.Number));

@@ -86,8 +86,9 @@ internal static class SessionTableCodec
     {
         int count = 0;
         ulong first = session.Highest >= Limits.SessionWindow ? session.Highest - Limits.SessionWindow + 1 : 1;
-        for (ulong sequence = first; sequence <= session.Highest; sequence++)
+        for (ulong i = 0; i < ulong.Min(session.Highest, Limits.SessionWindow); i++)
         {
+            ulong sequence = first + i;
             count += session.At(sequence).Sequence == sequence ? 1 : 0;
         }
 
@@ -99,8 +100,9 @@ internal static class SessionTableCodec
         BinaryPrimitives.WriteUInt64LittleEndian(fields[32..], session.Replies.Tail);
         BinaryPrimitives.WriteUInt64LittleEndian(fields[40..], (ulong)count);
         target.Advance(SessionBytes);
-        for (ulong sequence = first; sequence <= session.Highest; sequence++)
+        for (ulong i = 0; i < ulong.Min(session.Highest, Limits.SessionWindow); i++)
         {
+            ulong sequence = first + i;
             if (session.At(sequence).Sequence == sequence)
             {
                 Write(session.At(sequence), session.Replies, target);
@@ -140,7 +142,6 @@ internal static class SessionTableCodec
         bool isSound = reader.IsSound
             && timeoutMs is >= Limits.SessionTimeoutMsMin and <= Limits.SessionTimeoutMsMax
             && count <= Limits.SessionWindow
-            && highest <= long.MaxValue
             && tail <= long.MaxValue;
         if (!isSound)
         {

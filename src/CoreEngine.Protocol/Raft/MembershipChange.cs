@@ -150,9 +150,17 @@ internal static class MembershipChange
 
         var members = new ConfigurationMember[target.Count];
         target.Values.CopyTo(members, 0);
-        if (members.Length > Limits.ReplicasMax || !Array.Exists(members, static m => m.Kind == MemberKind.Voter))
+
+        // Voters that leave still occupy a row of the joint configuration.
+        int rows = members.Length;
+        foreach (ConfigurationMember old in state.Configuration.Members)
         {
-            refusal = new Refusal(RefusalCode.NobodyCouldLead, (ulong)members.Length, Limits.ReplicasMax);
+            rows += old.IsVoter && !target.ContainsKey(old.Replica) ? 1 : 0;
+        }
+
+        if (rows > Limits.ReplicasMax || !Array.Exists(members, static m => m.Kind == MemberKind.Voter))
+        {
+            refusal = new Refusal(RefusalCode.NobodyCouldLead, (ulong)rows, Limits.ReplicasMax);
             return false;
         }
 
@@ -166,11 +174,6 @@ internal static class MembershipChange
         refusal = ConfigurationCheck.Judge(simple);
         Configuration joint = Joint(state.Configuration, simple, change);
         next = !change.IsExplicit && QuorumSystem.IsOneStep(joint) ? simple : joint;
-        if (next.Members.Length > Limits.ReplicasMax)
-        {
-            refusal = new Refusal(RefusalCode.NobodyCouldLead, (ulong)next.Members.Length, Limits.ReplicasMax);
-        }
-
         return refusal.Code == RefusalCode.None;
     }
 

@@ -6,6 +6,9 @@ namespace CoreEngine.Loop;
 /// <summary>How the fate of a proposal opens and ends.</summary>
 internal sealed partial class EngineLoop
 {
+    /// <summary>Ends or retries proposals that a failed leader or connection has lost.</summary>
+    internal LostProposals LostProposals => field ??= new LostProposals(this);
+
     /// <summary>A proposal left its queue: from now on its fate is open, for so long.</summary>
     internal void Leave(ProposalSource source, ProposalStage stage)
     {
@@ -14,6 +17,7 @@ internal sealed partial class EngineLoop
         NoteAwaitsQuorum(source, stage == ProposalStage.InLog ? 1 : 0);
         source.Note.Deadline = source.Note.IsReturned ? source.Note.Deadline : Now + ProposalTimeoutNs;
         source.Note.IsReturned = false;
+        source.Note.SuspectedSince = 0;
         Undecided.Add(source);
     }
 

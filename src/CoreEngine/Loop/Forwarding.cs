@@ -15,11 +15,12 @@ namespace CoreEngine.Loop;
 /// accepted: it finds its
 /// proposals by their origin when it applies them. What another leader may take comes back whole
 /// (<see cref="Returning"/>), what the leader refuses for good in a ForwardReply:
-/// <c>u64 code | u64 first | u64 second | u64 correlation ...</c>.
+/// <c>u64 code | u64 first | u64 second | u64 correlation ...</c>. Its header repeats the sequence and boot ID of the
+/// Forward frame.
 /// </remarks>
 internal static class Forwarding
 {
-    private const int ReplyHeaderBytes = 24;
+    private const int ReplyHeaderBytes = RefusalCodec.Bytes;
 
     /// <summary>
     /// Sends a batch of the queue to the leader. Returns the bytes that left; 0 when there is no leader or its link
@@ -51,6 +52,7 @@ internal static class Forwarding
             {
                 loop.Leave(source, ProposalStage.Forwarded);
                 source.Note.ForwardedIn = group.ForwardsSent;
+                source.Note.ForwardedTerm = term;
                 group.Forwarded++;
             }
         }
@@ -65,7 +67,7 @@ internal static class Forwarding
     {
         if ((MessageType)header.Type == MessageType.ForwardReply)
         {
-            TakeRefusals(loop, group, body);
+            loop.Counters.Count(TakeRefusals(loop, group, header, body));
             return;
         }
 
@@ -148,9 +150,7 @@ internal static class Forwarding
         }
 
         Span<byte> reply = loop.Scratch;
-        BinaryPrimitives.WriteUInt64LittleEndian(reply, (ulong)result.Refusal.Code);
-        BinaryPrimitives.WriteUInt64LittleEndian(reply[8..], result.Refusal.First);
-        BinaryPrimitives.WriteUInt64LittleEndian(reply[16..], result.Refusal.Second);
+        RefusalCodec.Write(reply, result.Refusal);
         int length = ReplyHeaderBytes;
         int place = 0;
         var reader = new ProposalReader(body);
@@ -163,9 +163,16 @@ internal static class Forwarding
             }
         }
 
-        var answer = new FrameHeader(
-            (byte)MessageType.ForwardReply, 0, header.Group, loop.Replica, header.From, header.Term, 0, 0);
-        if (loop.Transport.TrySend(header.From, Lane.Bulk, answer, reply[..length], default))
+        FrameHeader answer = header with
+        {
+            Type = (byte)MessageType.ForwardReply,
+            From = loop.Replica,
+            To = header.From,
+        };
+
+        // The overload that causes a refusal often fills the bulk lane too.
+        if (loop.Transport.TrySend(header.From, Lane.Bulk, answer, reply[..length], default)
+            || loop.Transport.TrySend(header.From, Lane.Control, answer, reply[..length], default))
         {
             loop.FlushNeeded = true;
         }
@@ -176,32 +183,32 @@ internal static class Forwarding
         }
     }
 
-    private static void TakeRefusals(EngineLoop loop, GroupRuntime group, ReadOnlySpan<byte> body)
+    private static ReceiveResult TakeRefusals(
+        EngineLoop loop, GroupRuntime group, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (body.Length < ReplyHeaderBytes || (body.Length & 7) != 0)
+        if ((body.Length & 7) != 0 || !RefusalCodec.TryRead(body, out Refusal refusal))
         {
-            loop.Counters.Count(ReceiveResult.Malformed);
-            return;
+            return ReceiveResult.Malformed;
         }
 
-        var code = (RefusalCode)BinaryPrimitives.ReadUInt64LittleEndian(body);
-        if (!Enum.IsDefined(code) || code == RefusalCode.None)
+        // Older builds do not say which frame they refuse. It could be one from before a restart, so the most that
+        // such a reply justifies is Unknown.
+        bool namesFrame = header.Sequence != 0;
+        if (namesFrame && header.Correlation != loop.Life)
         {
-            loop.Counters.Count(ReceiveResult.Malformed);
-            return;
+            return ReceiveResult.Stale;
         }
 
-        var refusal = new Refusal(
-            code,
-            BinaryPrimitives.ReadUInt64LittleEndian(body[8..]),
-            BinaryPrimitives.ReadUInt64LittleEndian(body[16..]));
         for (body = body[ReplyHeaderBytes..]; !body.IsEmpty; body = body[sizeof(ulong)..])
         {
             ulong correlation = BinaryPrimitives.ReadUInt64LittleEndian(body);
-            if (group.Slots.Find(correlation) is { Stage: ProposalStage.Forwarded })
+            if (group.Slots.Find(correlation) is { Stage: ProposalStage.Forwarded } source
+                && (!namesFrame || source.Note.ForwardedIn == header.Sequence))
             {
-                loop.Decide(group, correlation, Receipts.Refused(refusal), default);
+                loop.Decide(group, source, namesFrame ? Receipts.Refused(refusal) : Receipts.Unknown(), default);
             }
         }
+
+        return ReceiveResult.Accepted;
     }
 }

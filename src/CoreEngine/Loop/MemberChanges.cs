@@ -43,6 +43,13 @@ internal sealed class MemberChanges
             return;
         }
 
+        int named = int.Max(change.Set.Length, change.Remove.Length);
+        if (named > Limits.ReplicasMax)
+        {
+            done.SetResult(Refused(new Refusal(RefusalCode.NobodyCouldLead, (ulong)named, Limits.ReplicasMax)));
+            return;
+        }
+
         var waiting = new Waiting(change, done, loop.Now + loop.ProposalTimeoutNs);
         _waiting.Add(waiting);
         Start(loop, group, waiting);
@@ -113,15 +120,11 @@ internal sealed class MemberChanges
                 return;
             }
 
-            MemberChange? change = MemberChangeBody.Read(body);
-            ChangeResult result = change is null
-                ? new ChangeResult(0, 0, new Refusal(RefusalCode.MemberInvalid))
-                : group.Core.ChangeMembers(loop.Complete(group, change), group.Outputs);
-            Reply(loop, header, result);
+            Reply(loop, header, Serve(loop, group, header.From, body));
             return;
         }
 
-        if (body.Length != ReplyBytes)
+        if (body.Length != ReplyBytes || !Enum.IsDefined((RefusalCode)body[32]))
         {
             return;
         }
@@ -143,13 +146,28 @@ internal sealed class MemberChanges
                 BinaryPrimitives.ReadUInt64LittleEndian(body[24..]))));
     }
 
+    private static ChangeResult Serve(EngineLoop loop, GroupRuntime group, uint sender, ReadOnlySpan<byte> body)
+    {
+        // Only the leader is sure to know the current members. Any other replica replies NotLeader below.
+        Configuration members = group.Suffix.Configurations.Latest;
+        if (group.Core.Status.Role == Role.Leader && members.Find(sender) is null)
+        {
+            loop.Counters.Count(ReceiveResult.Stranger);
+            return new ChangeResult(0, 0, new Refusal(RefusalCode.NoSuchMember, sender));
+        }
+
+        return MemberChangeBody.Read(body) is { } change
+            ? group.Core.ChangeMembers(loop.Complete(group, change), group.Outputs)
+            : new ChangeResult(0, 0, new Refusal(RefusalCode.MemberInvalid));
+    }
+
     /// <summary>False for a frame that came before, or was overtaken: it may have been refused then, and its sender
     /// told so.</summary>
     private bool IsNewRequest(in FrameHeader header)
     {
         ulong last = _taken.GetValueOrDefault(header.From);
         bool isSameLife = last >> 32 == header.Correlation >> 32;
-        if (isSameLife && header.Correlation <= last)
+        if (isSameLife && unchecked((int)(header.Correlation - last)) <= 0)
         {
             return false;
         }
@@ -167,7 +185,7 @@ internal sealed class MemberChanges
     {
         // Where nobody leads the answer comes at once: without a pause the question would follow it at once.
         waiting.NextAsk = loop.Now + PeriodNs;
-        waiting.Correlation = ((ulong)loop.Life << 32) | ++_asked;
+        waiting.Correlation = ((ulong)loop.Life << 32) | unchecked(loop.Options.CounterStart + ++_asked);
         ChangeResult result = group.Core.ChangeMembers(loop.Complete(group, waiting.Change), group.Outputs);
         if (result.Refusal.Code == RefusalCode.NotLeader && result.Refusal.First != loop.Replica)
         {

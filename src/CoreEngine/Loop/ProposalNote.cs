@@ -25,6 +25,12 @@ internal sealed class ProposalNote
     /// <summary>Number of the frame in which it was handed to another leader last.</summary>
     internal ulong ForwardedIn { get; set; }
 
+    /// <summary>The term in which that frame was sent.</summary>
+    internal ulong ForwardedTerm { get; set; }
+
+    /// <summary>Since when this attempt appears to be lost; 0 if it does not. Monotonic nanoseconds.</summary>
+    internal long SuspectedSince { get; set; }
+
     /// <summary>It was handed on and has come back: it keeps the deadline that it had.</summary>
     internal bool IsReturned { get; set; }
 

@@ -1,5 +1,4 @@
 using System;
-using System.Buffers.Binary;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -19,7 +18,7 @@ namespace CoreEngine.Loop;
 /// </remarks>
 internal static class Returning
 {
-    private const int HeaderBytes = 24;
+    private const int HeaderBytes = RefusalCodec.Bytes;
 
     /// <summary>The level of a group from which on all members know what a return is.</summary>
     private const int LevelMin = 2;
@@ -40,9 +39,7 @@ internal static class Returning
         }
 
         Span<byte> reason = stackalloc byte[HeaderBytes];
-        BinaryPrimitives.WriteUInt64LittleEndian(reason, (ulong)refusal.Code);
-        BinaryPrimitives.WriteUInt64LittleEndian(reason[8..], refusal.First);
-        BinaryPrimitives.WriteUInt64LittleEndian(reason[16..], refusal.Second);
+        RefusalCodec.Write(reason, refusal);
         var answer = new FrameHeader(
             (byte)MessageType.ForwardReturn,
             0,
@@ -61,7 +58,7 @@ internal static class Returning
     internal static ReceiveResult Take(
         EngineLoop loop, GroupRuntime group, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (body.Length <= HeaderBytes || !MayPass((RefusalCode)BinaryPrimitives.ReadUInt64LittleEndian(body)))
+        if (body.Length <= HeaderBytes || !RefusalCodec.TryRead(body, out Refusal refusal) || !MayPass(refusal.Code))
         {
             return ReceiveResult.Malformed;
         }
@@ -70,11 +67,6 @@ internal static class Returning
         {
             return ReceiveResult.Stale;
         }
-
-        var refusal = new Refusal(
-            (RefusalCode)BinaryPrimitives.ReadUInt64LittleEndian(body),
-            BinaryPrimitives.ReadUInt64LittleEndian(body[8..]),
-            BinaryPrimitives.ReadUInt64LittleEndian(body[16..]));
 
         // It may go on leading in this term after all: it is asked again, but not at once.
         group.GivesWay = (header.From, group.Core.Status.Term, loop.Now + (loop.Options.Heartbeat.Ticks * 100));

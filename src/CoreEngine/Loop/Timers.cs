@@ -13,6 +13,7 @@ internal static class Timers
     internal static void Expire(EngineLoop loop)
     {
         loop.Proposing.Expire(loop);
+        loop.LostProposals.Expire();
         while (loop.Undecided.First is { } source && source.Note.Deadline <= loop.Now)
         {
             End(loop, source);

@@ -3,6 +3,7 @@ using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Modes;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Protocol;
 
@@ -150,6 +151,12 @@ internal interface IProtocolCore
     /// <summary>Members that need what the log has given up, by place, as this leader knows them; none when it does not
     /// lead.</summary>
     ulong SnapshotPeers { get; }
+
+    /// <summary>The time that entries appended in this turn are stamped with.</summary>
+    LogTime Time { get; }
+
+    /// <summary>Asks for an on-demand feature level. The leader enters it once all members support it.</summary>
+    void RequestLevel(int level);
 
     /// <summary>The place of a member in the configuration in effect; -1 for who is none.</summary>
     int PlaceOf(uint replica);

@@ -14,7 +14,7 @@ internal sealed partial class SimulatedReplica
     internal ulong Incarnation { get; private set; }
 
     /// <summary>The newest formats that the build speaks with which it starts next.</summary>
-    internal int FeatureLevel { get; set; } = FeatureLevels.Newest;
+    internal int FeatureLevel { get; set; } = FeatureLevels.Highest;
 
     /// <summary>It is started to join a group that others have founded.</summary>
     internal bool Joins { get; private set; } = number > (world.Options.Founders ?? world.Options.Replicas);

@@ -18,6 +18,8 @@ public sealed record Peer(uint Replica, IPEndPoint Address);
 /// </summary>
 public sealed record EngineOptions
 {
+    private readonly int? _featureLevel;
+
     /// <summary>This replica's number, as the directory was formatted with.</summary>
     public required uint Replica { get; init; }
 
@@ -160,7 +162,16 @@ public sealed record EngineOptions
     /// an older one keeps a group from going on to newer formats, until every member is started without it. A group
     /// never goes back: one that uses a later level refuses to open. Founders of a group name the same level.
     /// </summary>
-    public int FeatureLevel { get; init; } = FeatureLevels.Newest;
+    /// <remarks>If this is not set, groups may also enter levels on demand, up to <see cref="FeatureLevels.Highest"/>.
+    /// </remarks>
+    public int FeatureLevel
+    {
+        get => _featureLevel ?? FeatureLevels.Newest;
+        init => _featureLevel = value;
+    }
+
+    /// <summary>The highest level that this replica accepts.</summary>
+    internal int MaxFeatureLevel => _featureLevel ?? FeatureLevels.Highest;
 
     /// <summary>Seed of election timeouts and reconnect back-off; 0 draws one.</summary>
     public ulong Seed { get; init; }

@@ -163,7 +163,8 @@ public sealed partial class Group
         }
 
         cancellationToken.ThrowIfCancellationRequested();
-        var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries);
+        bool sweeps = FeatureLevel >= FeatureLevels.KeyExpiry;
+        var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries, sweeps);
         return _runtime.ProposeAsync(command, reply, new ProposalTerms(identity), out _, cancellationToken);
     }
 

@@ -10,7 +10,7 @@ namespace CoreEngine;
 /// </summary>
 /// <remarks>
 /// A group remembers at most <see cref="Limits.IdempotencyKeysMax"/> keys and refuses a new one while all are within
-/// their retention. Keys are forgotten in the order of the log, by the leaders' stamps in it, never by a clock of a
+/// their retention. Keys are forgotten by the leaders' timestamps in the log, never by a clock of a
 /// replica. An Unknown is retried by the host, under the same key and within the retention.
 /// </remarks>
 public readonly record struct IdempotencyKey

@@ -14,13 +14,23 @@ internal static class LevelRule
     internal static int Reachable(RaftState state)
     {
         Invariant.Holds(state.Role == Role.Leader);
-        int level = state.Options.Level;
+        int level = int.Min(state.Options.Level, state.WantedLevel);
         for (int i = 0; i < state.Peers.Length; i++)
         {
             level = i == state.Self ? level : int.Min(level, state.Peers[i].Level);
         }
 
         return int.Max(level, state.Configuration.Level);
+    }
+
+    /// <summary>The group needs an on-demand level.</summary>
+    internal static void Request(RaftState state, int level)
+    {
+        if (level > state.WantedLevel)
+        {
+            state.WantedLevel = level;
+            Quiescence.TouchLeader(state);
+        }
     }
 
     /// <summary>A leader's entry: one that brings a configuration must be of a level which this build speaks, and then

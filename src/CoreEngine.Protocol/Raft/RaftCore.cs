@@ -14,6 +14,7 @@ namespace CoreEngine.Protocol.Raft;
 internal sealed class RaftCore : IProtocolCore
 {
     private readonly RaftState _state;
+    private LogTime _time;
 
     /// <param name="options">Verified here.</param>
     /// <param name="recovered">What the medium holds; the log belongs to the core from now on.</param>
@@ -75,7 +76,7 @@ internal sealed class RaftCore : IProtocolCore
         Invariant.Holds(monotonicNs >= _state.NowNs || _state.Turn == 0);
         Lease.BeginTurn(_state, monotonicNs);
         _state.NowNs = monotonicNs;
-        _state.WallNs = wallNs;
+        _state.WallNs = _time.Advance(monotonicNs, wallNs, _state.Clock.Last, _state.Role == Role.Leader);
         _state.Log.BeginTurn();
         Abdication.BeginTurn(_state);
         if (_state.Turn++ == 0)
@@ -272,6 +273,12 @@ internal sealed class RaftCore : IProtocolCore
 
     /// <inheritdoc/>
     public ulong SnapshotPeers => SnapshotRule.Waiting(_state);
+
+    /// <inheritdoc/>
+    public LogTime Time => _time;
+
+    /// <inheritdoc/>
+    public void RequestLevel(int level) => LevelRule.Request(_state, level);
 
     /// <inheritdoc/>
     public int PlaceOf(uint replica) => _state.Quorum.PlaceOf(replica);

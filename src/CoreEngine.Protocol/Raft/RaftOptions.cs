@@ -90,7 +90,7 @@ internal sealed record RaftOptions
     {
         Invariant.Holds(Replica != 0);
         Invariant.Holds(Contract != 0);
-        Invariant.Holds(Level is >= FeatureLevels.Oldest and <= FeatureLevels.Newest);
+        Invariant.Holds(Level >= FeatureLevels.Oldest && Level <= FeatureLevels.Highest);
         Invariant.Holds(Incarnation != 0);
         Invariant.Holds(HeartbeatNs > 0);
         Invariant.Holds(HeartbeatNs * 2 <= ElectionMinNs);

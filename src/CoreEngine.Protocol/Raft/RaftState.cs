@@ -259,6 +259,9 @@ internal sealed class RaftState
     /// <summary>Of the first configuration that we were told; 0 while nobody asked.</summary>
     internal ulong PlanDigest;
 
+    /// <summary>The highest feature level to which this replica raises the group as its leader.</summary>
+    internal int WantedLevel = FeatureLevels.Newest;
+
     /// <summary>A configuration without us, as a member told; means something while it is newer than ours.</summary>
     internal ulong RemovedAt;
 

@@ -35,6 +35,7 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
 {
     internal const int BytesMax = 24;
     private const int SessionBytes = 16;
+    private const ulong SweepBit = 1UL << 63;
 
     internal ulong Session => First;
 
@@ -46,7 +47,11 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
     internal uint RetentionEntries => unchecked((uint)Third);
 
     /// <summary>And at least for so many seconds, by the leaders' stamps.</summary>
-    internal uint RetentionSeconds => (uint)(Third >> 32);
+    internal uint RetentionSeconds => (uint)((Third & ~SweepBit) >> 32);
+
+    /// <summary>Whether a full table drops all expired keys for this one: the top bit of the seconds. The entry carries
+    /// the choice so that entries written below feature level 4 replay unchanged.</summary>
+    internal bool SweepsKeys => (Third & SweepBit) != 0;
 
     internal int Bytes => BytesOf(Kind);
 
@@ -56,8 +61,8 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
     internal static EntryIdentity OfControl(SessionControl control, ulong session, ulong argument) =>
         new(EntryFlags.SessionControl, session, argument, (ulong)control);
 
-    internal static EntryIdentity OfKey(ulong high, ulong low, uint seconds, uint entries) =>
-        new(EntryFlags.Key, high, low, ((ulong)seconds << 32) | entries);
+    internal static EntryIdentity OfKey(ulong high, ulong low, uint seconds, uint entries, bool sweeps = false) =>
+        new(EntryFlags.Key, high, low, ((ulong)seconds << 32) | entries | (sweeps ? SweepBit : 0));
 
     /// <summary>Bytes that the flags of an entry promise.</summary>
     internal static int BytesOf(EntryFlags flags) => (flags & EntryFlags.Key) switch

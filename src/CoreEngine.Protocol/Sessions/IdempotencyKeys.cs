@@ -19,8 +19,8 @@ internal readonly record struct TakenKey(
 /// <summary>Keys that hosts chose, recognised for at least their retention and forgotten in the order of the
 /// log.</summary>
 /// <remarks>
-/// Bounded: a new key is refused while the oldest is within its retention and the table is full, so what was promised
-/// for an old one stands. One with a long retention keeps those behind it too.
+/// Bounded: a new key is refused while the table is full, so no retention is cut short. A key with a long retention
+/// holds back the expired keys after it until <see cref="Sweep"/> runs.
 /// </remarks>
 internal sealed class IdempotencyKeys
 {
@@ -32,6 +32,13 @@ internal sealed class IdempotencyKeys
     /// <summary>Serial of the oldest key held, and of the next one.</summary>
     private long _head;
     private long _tail;
+
+    /// <summary>No key expires before one of these is reached. A cache, not replicated state.</summary>
+    private ulong _nextExpiryMs;
+    private ulong _nextExpiryIndex;
+
+    /// <summary>Whether some key was due to expire before its predecessor. Not replicated state.</summary>
+    internal bool HasMixedRetentions { get; private set; }
 
     internal int Count => (int)(_tail - _head);
 
@@ -47,12 +54,47 @@ internal sealed class IdempotencyKeys
     {
         while (_head < _tail && At(_head) is { } oldest && oldest.ForgetIndex <= index && oldest.ForgetMs <= nowMs)
         {
-            Digest = unchecked(Digest - oldest.Hash());
-            bool held = _serials.Remove((oldest.High, oldest.Low));
-            Invariant.Holds(held);
+            Remove(oldest);
             At(_head) = default;
             _head++;
         }
+    }
+
+    /// <summary>Forgets every expired key. The others keep their order.</summary>
+    internal void Sweep(ulong index, ulong nowMs)
+    {
+        if (nowMs < _nextExpiryMs && index < _nextExpiryIndex)
+        {
+            return;
+        }
+
+        (_nextExpiryMs, _nextExpiryIndex) = (ulong.MaxValue, ulong.MaxValue);
+        long head = _tail;
+        for (long serial = _tail - 1; serial >= _head; serial--)
+        {
+            ref TakenKey key = ref At(serial);
+            if (key.ForgetMs > nowMs)
+            {
+                _nextExpiryMs = ulong.Min(_nextExpiryMs, key.ForgetMs);
+            }
+            else if (key.ForgetIndex > index)
+            {
+                _nextExpiryIndex = ulong.Min(_nextExpiryIndex, key.ForgetIndex);
+            }
+            else
+            {
+                Remove(key);
+                continue;
+            }
+
+            if (--head != serial)
+            {
+                At(head) = key;
+                _serials[(key.High, key.Low)] = head;
+            }
+        }
+
+        _head = head;
     }
 
     internal bool TryFind(ulong high, ulong low, out TakenKey key)
@@ -70,6 +112,9 @@ internal sealed class IdempotencyKeys
             return false;
         }
 
+        HasMixedRetentions |= Count > 0
+            && (key.ForgetMs < At(_tail - 1).ForgetMs || key.ForgetIndex < At(_tail - 1).ForgetIndex);
+        _nextExpiryMs = ulong.Min(_nextExpiryMs, key.ForgetMs);
         Grow();
         _serials.Add((key.High, key.Low), _tail);
         At(_tail) = key;
@@ -99,6 +144,13 @@ internal sealed class IdempotencyKeys
             },
         };
         Digest = unchecked(Digest + key.Hash());
+    }
+
+    private void Remove(in TakenKey key)
+    {
+        Digest = unchecked(Digest - key.Hash());
+        bool held = _serials.Remove((key.High, key.Low));
+        Invariant.Holds(held);
     }
 
     private ref TakenKey At(long serial) => ref _ring[serial & (_ring.Length - 1)];

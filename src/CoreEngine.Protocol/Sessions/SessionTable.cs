@@ -186,6 +186,11 @@ internal sealed class SessionTable
             };
         }
 
+        if (identity.SweepsKeys && Keys.Count == Limits.IdempotencyKeysMax)
+        {
+            Keys.Sweep(entry.Index, nowMs);
+        }
+
         bool added = Keys.TryAdd(new TakenKey(
             identity.First,
             identity.Second,

@@ -72,7 +72,7 @@ internal static class ConfigurationBody
         {
             FirstVersion => FeatureLevels.Oldest,
             VersionWithLevel => level,
-            _ => int.Max(level, FeatureLevels.Newest + 1),
+            _ => int.Max(level, FeatureLevels.Highest + 1),
         };
     }
 
@@ -84,7 +84,7 @@ internal static class ConfigurationBody
     {
         configuration = Configuration.None;
         int level = LevelOf(source);
-        if (level is < FeatureLevels.Oldest or > FeatureLevels.Newest)
+        if (level < FeatureLevels.Oldest || level > FeatureLevels.Highest)
         {
             return false;
         }

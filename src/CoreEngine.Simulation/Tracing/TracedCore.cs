@@ -5,6 +5,7 @@ using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Simulation.Tracing;
 
@@ -174,6 +175,10 @@ internal sealed class TracedCore : IProtocolCore
     }
 
     public ulong SnapshotPeers => _core.SnapshotPeers;
+
+    public LogTime Time => _core.Time;
+
+    public void RequestLevel(int level) => _core.RequestLevel(level);
 
     public int PlaceOf(uint replica) => _core.PlaceOf(replica);
 

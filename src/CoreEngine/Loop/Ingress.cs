@@ -181,8 +181,8 @@ internal static class Ingress
         {
             loop.Fail(group, new EngineFault(
                 $"replica {header.From} leads group '{group.Name}' at a feature level above "
-                + $"{loop.Options.FeatureLevel}, the newest that this replica speaks: go on with the newer build here, "
-                + "nothing is lost",
+                + $"{loop.Options.MaxFeatureLevel}, the newest that this replica speaks: go on with the newer build "
+                + "here, nothing is lost",
                 null));
         }
 

@@ -1,6 +1,8 @@
 using System;
+using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Sessions;
+using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Loop;
 
@@ -21,6 +23,11 @@ internal static class SessionKeeper
     /// <summary>Looks for idle sessions when it is time. Returns true when an entry was proposed.</summary>
     internal static bool Expire(EngineLoop loop, GroupRuntime group)
     {
+        if (group.Sessions.HasMixedRetentions)
+        {
+            group.Core.RequestLevel(FeatureLevels.KeyExpiry);
+        }
+
         if (loop.Now < DeadlineOf(group))
         {
             return false;
@@ -33,14 +40,18 @@ internal static class SessionKeeper
         }
 
         SessionTable table = group.Sessions.Table;
-        ulong nowMs = (ulong)long.Max(loop.WallNs / 1_000_000, 0);
+        LogTime time = group.Core.Time;
+        ulong nowMs = (ulong)(time.NowNs / 1_000_000);
+
+        // A clock jump makes every session look idle. Each gets a whole timeout to show that it is not.
+        long sinceJumpMs = time.JumpedAtNs == 0 ? long.MaxValue : (loop.Now - time.JumpedAtNs) / 1_000_000;
         ulong earliestMs = ulong.MaxValue;
         int proposed = 0;
         for (int i = 0; i < table.Count && proposed < ExpiriesMax; i++)
         {
             ulong idleMs = SessionTable.IdleAt(table[i]);
             earliestMs = ulong.Min(earliestMs, idleMs);
-            proposed += idleMs <= nowMs && Propose(group, table[i].Number) ? 1 : 0;
+            proposed += idleMs <= nowMs && sinceJumpMs >= table[i].TimeoutMs && Propose(group, table[i].Number) ? 1 : 0;
         }
 
         // Nobody of these can be idle before that, and a new session not before the longest period.

@@ -70,6 +70,9 @@ internal sealed class SessionStage
     /// <summary>Sessions that are open. A group without any keeps no table.</summary>
     internal int Open => _table?.Count ?? 0;
 
+    /// <summary>Whether the group needs <see cref="FeatureLevels.KeyExpiry"/>.</summary>
+    internal bool HasMixedRetentions => _table is { Keys.HasMixedRetentions: true };
+
     /// <summary>The table's digest, equal on all replicas at equal index.</summary>
     internal ulong Digest => _table?.Digest ?? EmptyDigest;
 

@@ -75,7 +75,7 @@ internal static class GroupOpening
         if (step == OpeningStep.None)
         {
             Check(recovered, wanted, request.Options);
-            CheckLevel(recovered, wanted, loop.Options.FeatureLevel);
+            CheckLevel(recovered, wanted, loop.Options.MaxFeatureLevel);
             bool hasBegun = !request.Options.BeginsAnew || FreshStart.TryStage(loop, recovered, group);
             step = hasBegun && TryGoOn(loop.Log, recovered, group) ? OpeningStep.Joined : step;
         }
@@ -110,7 +110,7 @@ internal static class GroupOpening
         {
             Group = options.Group,
             Replica = loop.Replica,
-            Level = loop.Options.FeatureLevel,
+            Level = loop.Options.MaxFeatureLevel,
             First = recovered.First ?? Configuration.None,
             Founders = FoundersOf(recovered, wanted, loop.Options.FeatureLevel),
             HeartbeatNs = Nanoseconds(loop.Options.Heartbeat),
@@ -176,7 +176,7 @@ internal static class GroupOpening
         bool isFounder = recovered.First is null
             && wanted.Members.Length > 0
             && recovered.Descriptor is not { Members.Length: 0 };
-        return isFounder ? Configuration.OfVoters(wanted.Members, level) : null;
+        return isFounder ? Configuration.OfVoters(wanted.Members, int.Min(level, FeatureLevels.Newest)) : null;
     }
 
     /// <summary>What the group has gone on to cannot be taken back: an older build would misread what

@@ -324,7 +324,7 @@ internal sealed class GroupRecovery(
             && (!EntryCodec.TryRead(header, record, out Entry entry) || !ConfigurationRule.IsSound(header, entry))))
         {
             group.Complaint ??= $"entry {header.Index} cannot be read by this build, which speaks feature levels up to "
-                + $"{FeatureLevels.Newest}";
+                + $"{FeatureLevels.Highest}";
             return;
         }
 

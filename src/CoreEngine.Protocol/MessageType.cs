@@ -29,6 +29,9 @@ internal enum MessageType : byte
     /// </summary>
     Forgotten = 53,
 
+    /// <summary>The sender means something else by this group ID; the body is its identity.</summary>
+    GroupMismatch = 54,
+
     /// <summary>A founder asks the others which life of theirs takes part.</summary>
     FoundRequest = 43,
 

@@ -79,7 +79,8 @@ public sealed partial class Group
 
     /// <summary>Why the group makes no progress here: which condition fails. Works also while the shard
     /// is stuck.</summary>
-    public ProgressReport ExplainProgress() => StallExplainer.Explain(_runtime, MonotonicClock.Now());
+    public ProgressReport ExplainProgress() =>
+        _runtime.WithConflicts(StallExplainer.Explain(_runtime, MonotonicClock.Now()));
 
     /// <summary>Proposes a command and waits until it is decided; the machine's reply is dropped.</summary>
     /// <inheritdoc cref="ProposeAsync(ReadOnlySpan{byte}, Memory{byte}, CancellationToken)"/>

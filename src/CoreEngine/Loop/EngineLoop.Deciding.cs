@@ -9,6 +9,9 @@ internal sealed partial class EngineLoop
     /// <summary>Ends or retries proposals that a failed leader or connection has lost.</summary>
     internal LostProposals LostProposals => field ??= new LostProposals(this);
 
+    /// <summary>Keeps different groups with one ID apart. Created when the first group is added.</summary>
+    internal IdentityCheck Identities => field ??= new IdentityCheck(this);
+
     /// <summary>A proposal left its queue: from now on its fate is open, for so long.</summary>
     internal void Leave(ProposalSource source, ProposalStage stage)
     {

@@ -290,6 +290,7 @@ internal sealed partial class EngineLoop
     {
         Invariant.Holds(Find(group.Number) is null);
         Schedule.Add(group);
+        Identities.Add(group);
         group.Publish(Options);
         Reaching.Opened(group.Configuration);
     }

@@ -52,6 +52,12 @@ internal sealed partial class GroupRuntime
     /// <summary>No other replica is heard: the group has stopped, or is this replica's alone.</summary>
     internal bool IsDeaf => Fault is not null || Options.IsLocal;
 
+    /// <summary>What every replica must mean by this group's ID.</summary>
+    internal GroupIdentity Identity => field ??= new GroupIdentity(Name, Contract.Fingerprint(), Options.IsLocal);
+
+    /// <inheritdoc cref="IdentityCheck.Explain"/>
+    internal ProgressReport WithConflicts(ProgressReport report) => _loop.Identities.Explain(Number, report);
+
     /// <summary>Proposals in this replica's own log that are undecided and no plain ones.</summary>
     internal int NotedInLog { get; set; }
 

@@ -156,7 +156,7 @@ internal static class Ingress
     {
         var type = (MessageType)header.Type;
         GroupRuntime? group = loop.Find(header.Group);
-        if (group is null || group.IsDeaf)
+        if (!loop.Identities.Admits(group, header, body) || group!.IsDeaf)
         {
             loop.Counters.FramesForUnknownGroup++;
             return;

@@ -74,6 +74,7 @@ internal static class GroupOpening
         GroupDescriptor wanted = WantedOf(loop, request, membership);
         if (step == OpeningStep.None)
         {
+            ForgetUnusedIdentity(recovered, wanted);
             Check(recovered, wanted, request.Options);
             CheckLevel(recovered, wanted, loop.Options.MaxFeatureLevel);
             bool hasBegun = !request.Options.BeginsAnew || FreshStart.TryStage(loop, recovered, group);
@@ -190,6 +191,18 @@ internal static class GroupOpening
             throw new EngineOpenException(
                 $"group '{wanted.Name}' uses feature level {latest.Level}, this replica speaks up to {spoken}; all "
                 + "members spoke it once, and the group does not go back: start the newer build");
+        }
+    }
+
+    /// <summary>A replicated group that never took part in anything has promised nothing, so a wrong name or contract
+    /// can be corrected by opening it again.</summary>
+    private static void ForgetUnusedIdentity(RecoveredGroup recovered, GroupDescriptor wanted)
+    {
+        if (recovered.Descriptor is { Members.Length: not 1 } found && !recovered.IsDamaged
+            && (found.Name != wanted.Name || found.Contract != wanted.Contract))
+        {
+            recovered.Descriptor = null;
+            recovered.Descriptor = recovered.IsUntouched ? null : found;
         }
     }
 

@@ -75,8 +75,9 @@ public sealed class Engine : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         Limits.Verify();
+        options = DurationLimits.Apply(options);
         OptionsCheck.Verify(options);
-        EngineHost host = await Task.Run(() => EngineHost.Open(options), cancellationToken).ConfigureAwait(false);
+        EngineHost host = await EngineStartup.OpenAsync(options, cancellationToken).ConfigureAwait(false);
         return new Engine(host);
     }
 
@@ -93,6 +94,7 @@ public sealed class Engine : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(machine);
         ArgumentNullException.ThrowIfNull(options);
         OptionsCheck.Verify(name, options);
+        options = options with { Snapshots = DurationLimits.Apply(options.Snapshots) };
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }
 
@@ -110,6 +112,7 @@ public sealed class Engine : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
         OptionsCheck.Verify(name, options);
+        options = options with { Snapshots = DurationLimits.Apply(options.Snapshots) };
         return _host.OpenDocumentAsync(name, options, cancellationToken);
     }
 

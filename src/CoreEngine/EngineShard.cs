@@ -7,6 +7,7 @@ using CoreEngine.Diagnostics;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
+using CoreEngine.Protocol.Time;
 using CoreEngine.Recovery;
 
 namespace CoreEngine;
@@ -116,7 +117,7 @@ internal sealed class EngineShard
         while (Loop.Fault is null)
         {
             long now = MonotonicClock.Now();
-            long wall = (DateTime.UtcNow - DateTime.UnixEpoch).Ticks * 100;
+            long wall = long.Clamp((DateTime.UtcNow - DateTime.UnixEpoch).Ticks, 0, LogTime.WallNsMax / 100) * 100;
             bool any = Loop.Turn(now, wall);
             any |= !_stopping && _openings.Step();
             if (_stopping)

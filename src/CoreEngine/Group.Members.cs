@@ -113,7 +113,8 @@ public sealed partial class Group
     {
         if (Status.Leader == replica)
         {
-            TimeSpan patience = 2 * _runtime.EngineOptions.ElectionMax;
+            long ticks = long.Min(2 * _runtime.EngineOptions.ElectionMax.Ticks, TimeSpan.TicksPerHour);
+            var patience = TimeSpan.FromTicks(ticks);
             _ = await TransferLeadershipAsync(null, patience, cancellationToken).ConfigureAwait(false);
         }
 

@@ -67,7 +67,7 @@ internal static class OptionsCheck
         Require(
             options.FeatureLevel is >= FeatureLevels.Oldest and <= FeatureLevels.Newest,
             nameof(options.FeatureLevel),
-            $"is {options.FeatureLevel}, this build speaks {FeatureLevels.Oldest} to {FeatureLevels.Newest}");
+            $"is {options.FeatureLevel}, must be from {FeatureLevels.Oldest} to {FeatureLevels.Newest}, or not set");
         VerifyShards(options.Shards);
         VerifyCores(options.ShardCores, options.Shards);
         VerifySecurity(options.TransportSecurity);
@@ -136,6 +136,8 @@ internal static class OptionsCheck
                 && options.CloseTarget <= TimeSpan.FromDays(1)),
             nameof(options.CloseTarget),
             "must be null, or from 1 ms to a day");
+        Require(options.Snapshots is not null, nameof(options.Snapshots), "must not be null");
+        Require(options.Snapshots.KeptLogBytes >= 0, nameof(SnapshotOptions.KeptLogBytes), "must not be negative");
         Require(options.DigestEvery >= 0, nameof(options.DigestEvery), "must not be negative; 0 compares never");
         if (options.Lease is { } lease)
         {

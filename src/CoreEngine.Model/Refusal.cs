@@ -8,7 +8,8 @@ public enum RefusalCode : byte
     /// <summary>Not refused.</summary>
     None = 0,
 
-    /// <summary>No leader is known, and none appeared in two election timeouts.</summary>
+    /// <summary>No leader is known, and none appeared in two election timeouts. Second argument: an initial member
+    /// that bootstrap is waiting for, or 0.</summary>
     NoLeader,
 
     /// <summary>This replica does not lead, and forwarding is off. Argument: the leader, or 0.</summary>
@@ -168,6 +169,10 @@ public enum RefusalCode : byte
     /// threw.</summary>
     SnapshotFailed = 52,
 
+    /// <summary>A call into the state machine has lasted longer than the proposal timeout. Argument: for how long, in
+    /// milliseconds.</summary>
+    StateMachineBusy = 130,
+
     /// <summary>A document operation is invalid.</summary>
     OperationMalformed = 90,
 
@@ -236,7 +241,7 @@ public readonly record struct Refusal(RefusalCode Code, ulong First = 0, ulong S
 
     /// <summary>What happened and what to do, for people.</summary>
     public string Statement =>
-        string.Format(CultureInfo.InvariantCulture, RefusalText.Of(Code).Statement, First, Second);
+        string.Format(CultureInfo.InvariantCulture, RefusalText.StatementOf(this), First, Second);
 
     /// <summary>Code and statement.</summary>
     public override string ToString() => $"{Code}: {Statement}";

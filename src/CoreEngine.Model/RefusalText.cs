@@ -3,6 +3,11 @@ namespace CoreEngine.Model;
 /// <summary>The four fields of each refusal, as a table.</summary>
 internal readonly record struct RefusalText(string Missing, string CannotKnow, string AtRisk, string Statement)
 {
+    internal static string StatementOf(in Refusal refusal) => refusal is { Code: RefusalCode.NoLeader, Second: not 0 }
+        ? "the group has no leader because bootstrap needs every initial member and is waiting for replica {1}; "
+            + "start it and open the group there"
+        : Of(refusal.Code).Statement;
+
     internal static RefusalText Of(RefusalCode code) => code switch
     {
         RefusalCode.NoLeader => new(
@@ -181,6 +186,12 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "nothing: the machine says so",
             "bounded restart time",
             "the machine gives no snapshots; implement IStateMachine.Capture and RestoreAsync"),
+        RefusalCode.StateMachineBusy => new(
+            "a state machine that is free to serve the call",
+            "when it will be free",
+            "bounded waiting",
+            "the state machine has been in Apply, Capture, RestoreAsync or a query for {0} ms; "
+            + "retry later or at another replica"),
         RefusalCode.SnapshotFailed => new(
             "a durable snapshot",
             "whether a later one can be written",

@@ -52,6 +52,12 @@ internal static class CheckCommand
     private static int Run(string[] files, string? edn, string? porcupine)
     {
         IReadOnlyList<HistoryEvent> events = HistoryFiles.Load(files);
+        if (events.Count == 0)
+        {
+            throw new BadInputException(
+                $"{string.Join(", ", files)}: no events to check; record a history with 'coreengine client --history'");
+        }
+
         HistoryFiles.Export(events, edn, porcupine);
         LinearizabilityVerdict verdict = LinearizabilityChecker.Check(events);
         Console.WriteLine(string.Create(

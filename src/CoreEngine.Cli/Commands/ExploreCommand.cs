@@ -61,11 +61,17 @@ internal static class ExploreCommand
             AppendEntriesMax = In("--batch", parsed.GetValue(batch), 1, 8),
             DepthMax = In("--depth", parsed.GetValue(depth), 1, int.MaxValue),
             StatesMax = In("--states-max", parsed.GetValue(states), 1, 400_000_000),
-            TimeMax = parsed.GetValue(minutes) is { } limit ? TimeSpan.FromMinutes(limit) : TimeSpan.MaxValue,
+            TimeMax = TimeOf(parsed, minutes),
             WritesApart = parsed.GetValue(writes),
             PreVotes = parsed.GetValue(preVotes),
         }));
         return command;
+    }
+
+    private static TimeSpan TimeOf(ParseResult parsed, Option<double?> minutes)
+    {
+        parsed.RequireRange(minutes, 0, OptionRange.MinutesMax);
+        return parsed.GetValue(minutes) is { } limit ? TimeSpan.FromMinutes(limit) : TimeSpan.MaxValue;
     }
 
     private static Option<int> Number(string name, string description, int value) =>

@@ -24,7 +24,15 @@ internal static class HistoryFiles
 
             histories.Add(HistoryReader.TryRead(path, out RecordedHistory? history, out string? reason)
                 ? history.Events
-                : throw new BadInputException($"{path} is no history: {reason}"));
+                : throw new BadInputException($"{path} is not a valid history (one JSON object per line): {reason}"));
+            if (history.IsLastLineTorn)
+            {
+                Console.Error.WriteLine($"warning: the last line of {path} is incomplete and was skipped");
+            }
+            else if (history.Events.Count == 0 && paths.Count > 1)
+            {
+                Console.Error.WriteLine($"warning: {path} contains no events");
+            }
         }
 
         return HistoryMerge.TryMerge(histories, out IReadOnlyList<HistoryEvent>? merged, out string? why)

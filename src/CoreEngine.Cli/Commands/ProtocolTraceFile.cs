@@ -3,6 +3,8 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.IO;
 using System.Linq;
+using System.Text;
+using CoreEngine.Simulation.Histories;
 using CoreEngine.Simulation.Tracing;
 
 namespace CoreEngine.Cli.Commands;
@@ -94,7 +96,7 @@ internal static class ProtocolTraceFile
     private static IEnumerable<string> Lines(string path)
     {
         string? last = null;
-        foreach (string line in File.ReadLines(path))
+        foreach (string line in File.ReadLines(path).Where(static line => !string.IsNullOrWhiteSpace(line)))
         {
             if (last is not null)
             {
@@ -104,7 +106,7 @@ internal static class ProtocolTraceFile
             last = line;
         }
 
-        if (last is not null && (IsEnded(path) || ProtocolTraceReader.TryRead(last, out _, out _)))
+        if (last is not null && (IsEnded(path) || !JsonLines.IsUnfinished(Encoding.UTF8.GetBytes(last.TrimEnd('\0')))))
         {
             yield return last;
         }
@@ -118,7 +120,7 @@ internal static class ProtocolTraceFile
     {
         using FileStream file = File.OpenRead(path);
         file.Seek(-1, SeekOrigin.End);
-        return file.ReadByte() == '\n';
+        return file.ReadByte() is '\n' or '\r';
     }
 
     /// <summary>Lines of several files in the order of their times; of equal ones in the order of the files.</summary>

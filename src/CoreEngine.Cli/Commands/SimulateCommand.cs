@@ -62,7 +62,12 @@ internal static class SimulateCommand
         int faultSeconds = parsed.GetValue(arguments.Seconds);
         int jobs = parsed.GetValue(arguments.Jobs);
         string directory = parsed.GetValue(arguments.Save)!;
-        Check(faultSeconds >= 1 && jobs >= 1, "--seconds and --jobs must be at least 1");
+        parsed.RequireRange(arguments.Seconds, 1, 1_000_000);
+        parsed.RequireRange(arguments.Jobs, 1, 1024);
+        parsed.RequireRange(arguments.Seeds, 1, int.MaxValue);
+        parsed.RequireRange(arguments.Steps, 0, long.MaxValue);
+        parsed.RequireRange(arguments.Minutes, 0, OptionRange.MinutesMax);
+        parsed.RequireRange(arguments.Hours, 0, 1_000_000);
         Check(Directory.Exists(directory), $"there is no directory '{directory}' for --save; make it first");
         if (parsed.GetValue(arguments.Gate))
         {

@@ -1,4 +1,5 @@
 using System;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using System.Threading;
 
@@ -7,6 +8,7 @@ namespace CoreEngine.Cli.Commands;
 /// <summary>
 /// Turns SIGINT and SIGTERM into a token: the first signal asks for a graceful end, a second one ends at once.
 /// </summary>
+[SuppressMessage("Usage", "CA2213", Justification = "A late signal may still cancel the source on another thread.")]
 internal sealed class StopSignal : IDisposable
 {
     private readonly CancellationTokenSource _source = new();
@@ -28,7 +30,6 @@ internal sealed class StopSignal : IDisposable
     {
         _interrupt.Dispose();
         _terminate.Dispose();
-        _source.Dispose();
     }
 
     private void OnSignal(PosixSignalContext context)

@@ -34,17 +34,18 @@ internal sealed class PlanTextReader
         plan = null;
         reason = "";
         var reader = new PlanTextReader();
-        string[] lines = text.Split('\n');
-        if (lines[0].Trim() != PlanText.Title)
+        string[] lines = text.ReplaceLineEndings("\n").Split('\n', StringSplitOptions.TrimEntries);
+        int title = Array.FindIndex(lines, static line => line.Length > 0);
+        if (title < 0 || string.Join(' ', Words(lines[title])) != PlanText.Title)
         {
             reason = $"line 1 is not '{PlanText.Title}': give a file that 'coreengine simulate --shrink' wrote";
             return false;
         }
 
-        for (int i = 1; i < lines.Length; i++)
+        for (int i = title + 1; i < lines.Length; i++)
         {
-            string line = lines[i].Trim();
-            if (line.Length > 0 && line[0] != '#' && !reader.TryLine(line.Split(' ')))
+            string line = lines[i];
+            if (line.Length > 0 && line[0] != '#' && !reader.TryLine(Words(line)))
             {
                 reason = string.Create(CultureInfo.InvariantCulture, $"line {i + 1}: {reader._reason}: '{line}'");
                 return false;
@@ -53,6 +54,8 @@ internal sealed class PlanTextReader
 
         return reader.TryFinish(out plan, out reason);
     }
+
+    private static string[] Words(string line) => line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
 
     private bool TryFinish(out FaultPlan? plan, out string reason)
     {
@@ -157,9 +160,13 @@ internal sealed class PlanTextReader
             return false;
         }
 
+        if (!TryBound(ulong.Max(loss, ulong.Max(duplicate, slow)), 0, 100))
+        {
+            return false;
+        }
+
         _network = new NetworkFaults((int)loss, (int)duplicate, delayMin, delayMax, (int)slow, slowMax);
-        return (TryBound(loss, 0, 100) && TryBound(duplicate, 0, 100) && TryBound(slow, 0, 100)
-            && delayMin < delayMax && slowMax > 0) || Fail("a percentage above 100, or a delay without room");
+        return (delayMin < delayMax && slowMax > 0) || Fail("delay-min must be below delay-max, and slow-max above 0");
     }
 
     private bool TryDisk(string[] words)

@@ -75,8 +75,29 @@ public sealed class HistoryFileTests
     }
 
     [Theory]
+    [InlineData("\r", "utf-8")]
+    [InlineData("\r\n", "utf-16")]
+    [InlineData("\n\n \t\n", "utf-16BE")]
+    public void Reader_ReadsOtherLineEndsAndEncodings(string lineEnd, string encoding)
+    {
+        byte[] bytes = Encoding.GetEncoding(encoding).GetBytes("\uFEFF" + Golden.ReplaceLineEndings(lineEnd));
+        Assert.True(HistoryReader.TryRead(Stream(Golden), out RecordedHistory? expected, out _));
+        Assert.True(HistoryReader.TryRead(new MemoryStream(bytes), out RecordedHistory? read, out string? why), why);
+        Assert.Equal(expected.Events, read.Events);
+    }
+
+    [Theory]
     [InlineData("nonsense")]
-    [InlineData("")]
+    [InlineData("[{\"time\":1}]")]
+    [InlineData("{\"time\":1}")]
+    public void Reader_RejectsAnInvalidLastLineThatIsNotTruncated(string line)
+    {
+        Assert.False(HistoryReader.TryRead(Stream(Golden.ReplaceLineEndings("\r\n") + line), out _, out string? why));
+        Assert.StartsWith("line 11: ", why, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("nonsense")]
     [InlineData("[]")]
     [InlineData("{\"time\":1,\"process\":1,\"type\":\"ok\",\"f\":\"read\"}")]
     [InlineData("{\"time\":1,\"process\":1,\"type\":\"maybe\",\"f\":\"read\",\"key\":\"x\"}")]

@@ -58,6 +58,24 @@ public sealed class TransportSecurityTests : IDisposable
     }
 
     [Fact]
+    public async Task A_membership_change_does_not_record_a_wildcard_listen_address()
+    {
+        await using Cluster cluster = await OpenAsync(
+            3, change: options => options with { Listen = new IPEndPoint(IPAddress.Any, options.Listen.Port) });
+        uint leader = await cluster.LeaderAsync();
+        _ = await cluster.CommitAsync(1, replica: leader);
+        Group group = cluster.Group(leader);
+        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        while (group.Members.Members.Count == 3)
+        {
+            _ = await group.RemoveAsync((leader % 3) + 1, timeout.Token);
+        }
+
+        Assert.Contains(group.Members.Members, static member => member.Address is not null);
+        Assert.DoesNotContain(group.Members.Members, static member => IPAddress.Any.Equals(member.Address?.Address));
+    }
+
+    [Fact]
     public async Task Replica_of_a_foreign_authority_stays_outside_until_its_files_are_right()
     {
         using TrialAuthority foreign = TrialCertificates.NewAuthority();

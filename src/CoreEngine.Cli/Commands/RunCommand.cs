@@ -83,17 +83,20 @@ internal static class RunCommand
     private static async Task<int> RunAsync(ReplicaConfig config, EngineOptions options, CancellationToken stop)
     {
         await using Engine engine = await Engine.OpenAsync(options, stop);
-        var storeOptions = new KeyValueStoreOptions();
-        Group group =
-            await engine.OpenGroupAsync(GroupName, new KeyValueMachine(storeOptions), GroupOptions.Raft(), stop);
+        var machine = new KeyValueMachine(new KeyValueStoreOptions());
+        Group group = await engine.OpenGroupAsync(GroupName, machine, GroupOptions.Raft(), stop);
+        long heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+        var memory = new MemoryBudget(machine.Store, heapBytes, config.MaxMemoryBytes);
 
         await using ServedDocument document = ServedDocument.Begin(engine, Log);
-        var state = new ServerState(new ServedEngine(engine, options), group, storeOptions, config.ConnectionsMax)
+        var state = new ServerState(new ServedEngine(engine, options), group, memory, config.ConnectionsMax, Log)
         {
             Documents = document,
         };
         await using RespServer server = RespServer.Start(config.Client, state);
         Log($"cluster {engine.Cluster}; {engine.Recovery}; {engine.Backends}");
+        Log($"limits: {memory.DataBytesMax >> 20} MiB of keys and values, {state.ConnectionsMax} clients "
+            + $"(heap {heapBytes >> 20} MiB, {ProcessLimits.OpenFiles} open files)");
         if (!IPAddress.IsLoopback(config.Client.Address))
         {
             Log($"clients of other machines are served at {server.Endpoint} in plaintext and without a password: "
@@ -104,15 +107,15 @@ internal static class RunCommand
             CultureInfo.InvariantCulture,
             $"{ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, replicas at {config.Listen}, "
             + $"acknowledges at {group.Durability}"));
-        return await ServeAsync(engine, group, server, stop);
+        return await ServeAsync(engine, group, stop);
     }
 
-    /// <summary>Serves until a signal, a fault of the engine, or a defect of the server.</summary>
-    private static async Task<int> ServeAsync(Engine engine, Group group, RespServer server, CancellationToken stop)
+    /// <summary>Serves until a signal or a fault of the engine.</summary>
+    private static async Task<int> ServeAsync(Engine engine, Group group, CancellationToken stop)
     {
         // No log ever reaches the last index: this wait ends with the group.
         Task stopped = group.WaitAsync(Model.Frontier.Applied, ulong.MaxValue, stop);
-        Task first = await Task.WhenAny(stopped, server.Broken);
+        await stopped.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (stop.IsCancellationRequested)
         {
             Console.WriteLine(string.Create(
@@ -121,7 +124,7 @@ internal static class RunCommand
         }
 
         EngineFault? fault = group.Fault ?? engine.Fault;
-        string reason = fault?.Reason ?? first.Exception?.InnerException?.ToString() ?? "the group stopped";
+        string reason = fault?.Reason ?? stopped.Exception?.InnerException?.ToString() ?? "the group stopped";
         await Console.Error.WriteLineAsync($"fault: {reason}");
         return ExitCode.Fault;
     }

@@ -176,5 +176,9 @@ internal ref struct JsonFields
         _json.Skip();
     }
 
-    private readonly int Line() => 1 + _bytes[..(int)_json.TokenStartIndex].Count((byte)'\n');
+    private readonly int Line()
+    {
+        ReadOnlySpan<byte> before = _bytes[..(int)_json.TokenStartIndex];
+        return 1 + before.Count((byte)'\n') + before.Count((byte)'\r') - before.Count("\r\n"u8);
+    }
 }

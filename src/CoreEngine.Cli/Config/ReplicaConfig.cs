@@ -84,6 +84,9 @@ internal sealed record ReplicaConfig
     /// <summary>RESP connections at a time.</summary>
     internal int ConnectionsMax { get; init; } = 1024;
 
+    /// <summary>The limit on keys and values; null derives it from the heap limit.</summary>
+    internal long? MaxMemoryBytes { get; init; }
+
     /// <summary>The engine's options.</summary>
     internal EngineOptions ToEngineOptions(Action<string> log) => new()
     {

@@ -2,8 +2,10 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Net;
+using System.Text;
 using System.Text.Json;
 using CoreEngine.Model;
+using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Cli.Config;
 
@@ -17,7 +19,7 @@ internal static class ReplicaConfigReader
         "replica, directory, cluster, listen, client, remoteClientsInPlaintext, peers, join, heartbeatMs, "
         + "electionMinMs, electionMaxMs, proposalTimeoutMs, spinMicros, gatherMicros, segmentBytes, shards, cores, "
         + "diskRing, peerTransport, fabricProvider, connectionsMax, tlsCertificate, tlsKey, tlsTrust, "
-        + "tlsReloadSeconds";
+        + "tlsReloadSeconds, maxMemoryBytes";
 
     /// <summary>Reads and checks a file. A relative data directory is meant from where the file stands.</summary>
     /// <exception cref="BadInputException">Names everything that is wrong, with the remedies.</exception>
@@ -49,6 +51,11 @@ internal static class ReplicaConfigReader
     /// <summary>Reads the settings; what cannot be read becomes a complaint.</summary>
     internal static ReplicaConfig Read(ReadOnlySpan<byte> bytes, Complaints complaints)
     {
+        if (JsonLines.Utf16Of(bytes) is { } utf16)
+        {
+            bytes = Encoding.UTF8.GetBytes(utf16.GetString(bytes));
+        }
+
         if (bytes.StartsWith("\uFEFF"u8))
         {
             bytes = bytes[3..];
@@ -105,6 +112,7 @@ internal static class ReplicaConfigReader
                 "tlsKey" => config with { TlsKey = fields.Text() },
                 "tlsTrust" => config with { TlsTrust = fields.Text() },
                 "tlsReloadSeconds" => config with { TlsReloadSeconds = fields.Whole() },
+                "maxMemoryBytes" => config with { MaxMemoryBytes = fields.Number(1 << 20, 1 << 30) },
                 _ => ReadLimits(ref fields, config, key),
             };
         }

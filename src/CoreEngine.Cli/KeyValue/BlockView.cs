@@ -37,7 +37,14 @@ internal sealed class BlockView
     internal int PagesKept { get; private set; }
 
     /// <summary>Any thread: nobody reads any more, or nobody may.</summary>
-    internal void End() => Volatile.Write(ref _isEnded, true);
+    internal void End()
+    {
+        Volatile.Write(ref _isEnded, true);
+
+        // The arena refers to this view until the next capture, which must not keep the copies alive.
+        Interlocked.MemoryBarrier();
+        Array.Clear(_kept);
+    }
 
     /// <summary>The arena's thread: bytes of a slab are about to change.</summary>
     internal void Keep(int slab, byte[] bytes, int offset, int length)

@@ -58,6 +58,12 @@ internal sealed class KeyValueStore
     /// </summary>
     internal ulong Digest { get; private set; }
 
+    /// <summary>The replicated limit on <see cref="ChargedBytes"/>.</summary>
+    internal long BytesMax => _options.MemoryBytesMax;
+
+    /// <summary>The charge for a new key that takes so many bytes together with its value.</summary>
+    internal static int ChargeOf(int bytes) => BlockArena.CapacityOf(0, bytes) + SlotCharge;
+
     /// <summary>Applies one command of the log.</summary>
     /// <param name="bytes">The command, see <see cref="KeyValueCommand"/>. Nonsense is refused by a reply.</param>
     /// <param name="reply">At least <see cref="KeyValueReply.CommandReplyBytesMax"/> bytes.</param>

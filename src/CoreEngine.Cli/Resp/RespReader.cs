@@ -75,11 +75,23 @@ internal sealed class RespReader(RespLimits limits) : IDisposable
     /// <summary>Arguments of the command that was read, its name included; at least one.</summary>
     internal int Count => _arguments.Count;
 
+    /// <summary>Bytes of the arguments that are buffered now.</summary>
+    internal int ArgumentBytes => _arguments.Bytes;
+
     /// <summary>What to answer after Oversize or ProtocolError: an error's text, without dash and line end.</summary>
     internal ReadOnlySpan<byte> Problem => _problem.AsSpan(0, _problemLength);
 
     /// <summary>An argument of the command that was read. Valid until the next read.</summary>
     internal ReadOnlySpan<byte> Argument(int index) => _arguments.At(index);
+
+    /// <summary>Frees the buffer of a command that has been handled, unless the next one has begun.</summary>
+    internal void Trim()
+    {
+        if (IsBetweenCommands)
+        {
+            _arguments.Clear(KeptBytesMax);
+        }
+    }
 
     /// <summary>Reads up to the end of the next command.</summary>
     /// <param name="input">What has been received; comes back without what was consumed.</param>

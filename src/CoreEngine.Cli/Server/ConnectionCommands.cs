@@ -10,6 +10,9 @@ namespace CoreEngine.Cli.Server;
 /// <summary>READLEVEL and SESSION: how the later commands of a connection are run.</summary>
 internal static class ConnectionCommands
 {
+    /// <summary>Leaves a resumed session more sequences than it can use below RESP's largest integer.</summary>
+    private const ulong ResumedSequenceMax = 1UL << 62;
+
     private const string LevelsText =
         "ERR READLEVEL takes LINEARIZABLE, LEASE, STALE milliseconds, ENTRIES count, OWN or LOCAL";
 
@@ -103,7 +106,7 @@ internal static class ConnectionCommands
             case ("OPEN", { Length: <= 1 }):
                 return await OpenAsync(numbers, group, connection, output);
             case ("RESUME", [> 0, > 0]):
-                return Entered(await group.ResumeSessionAsync(numbers[0], numbers[1]), connection, output);
+                return await ResumeAsync(numbers[0], numbers[1], group, connection, output);
             case ("REPEAT", [> 0]) when connection.Session is { } session:
                 return Repeat(numbers[0], session, connection, output);
             case ("CLOSE", []) when connection.HasSession:
@@ -129,6 +132,12 @@ internal static class ConnectionCommands
         var options = new SessionOptions { Timeout = TimeSpan.FromMilliseconds(timeoutMs) };
         return Entered(await group.OpenSessionAsync(options), connection, output);
     }
+
+    private static async ValueTask<string?> ResumeAsync(
+        ulong id, ulong next, Group group, ConnectionState connection, RespWriter output) =>
+        id > long.MaxValue || next > ResumedSequenceMax
+            ? $"ERR out of range: a session ID is at most {long.MaxValue} and a sequence at most {ResumedSequenceMax}"
+            : Entered(await group.ResumeSessionAsync(id, next), connection, output);
 
     private static string? Entered(Session session, ConnectionState connection, RespWriter output)
     {

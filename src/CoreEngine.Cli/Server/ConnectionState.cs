@@ -22,6 +22,9 @@ internal sealed class ConnectionState : IDisposable
 
     internal bool HasSession => Session is not null;
 
+    /// <summary>Whether the next write repeats an earlier one.</summary>
+    internal bool IsRepeating => _repeated != 0;
+
     /// <summary>Reads are to reflect what this connection has written and seen, at any replica.</summary>
     internal bool IsOwn { get; private set; }
 

@@ -25,6 +25,9 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     /// <summary>Reads answered so far.</summary>
     private int _done;
 
+    /// <summary>The connection's permit, while its reads are being answered.</summary>
+    private TransferPermit? _permit;
+
     /// <summary>Reads that wait.</summary>
     internal int Count { get; private set; }
 
@@ -61,9 +64,10 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     /// Waits for a read point, reads, and writes the replies in order; in several rounds when they are many bytes.
     /// </summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    internal async ValueTask SettleAsync(PipeWriter pipe, RespWriter output)
+    internal async ValueTask SettleAsync(PipeWriter pipe, RespWriter output, TransferPermit permit)
     {
         Invariant.Holds(Count > 0);
+        _permit = permit;
         _done = 0;
         while (_done < Count)
         {
@@ -81,7 +85,8 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
             _replies.ResetWrittenCount();
             if (_done < Count)
             {
-                await pipe.FlushAsync();
+                await permit.WatchAsync(pipe.FlushAsync());
+                await permit.AcquireAsync();
             }
         }
 
@@ -100,6 +105,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     {
         counters.AddReads(Count);
         Count = 0;
+        _permit = null;
         _keyCount = 0;
         _keys.ResetWrittenCount();
         if (_replies.Capacity > 2 * ServerLimits.OutputBytesMax)
@@ -118,6 +124,13 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
             switch (entry.Code)
             {
                 case CommandCode.Get when store.TryGet(Key(entry.FirstKey), out ReadOnlySpan<byte> value):
+                    if (_replies.WrittenCount + value.Length > ServerLimits.KeptBytesMax && !_permit!.TryAcquire())
+                    {
+                        // The next round answers this read, after waiting for a permit.
+                        _done--;
+                        return true;
+                    }
+
                     output.Bulk(value);
                     break;
                 case CommandCode.Get:

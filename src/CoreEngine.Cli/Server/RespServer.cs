@@ -12,8 +12,20 @@ namespace CoreEngine.Cli.Server;
 /// <summary>Serves a group over RESP2: accepts connections up to a bound and runs a session for each.</summary>
 internal sealed class RespServer : IAsyncDisposable
 {
-    /// <summary>How long a stopping server waits for its sessions' last replies to be taken.</summary>
-    private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(6);
+    /// <summary>At shutdown, how long commands that have arrived are still started.</summary>
+    private static readonly TimeSpan DrainTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Then, how long started commands may take before the engine is closed under them.</summary>
+    private static readonly TimeSpan CompletionTimeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>Then, how long clients have to read the last replies.</summary>
+    private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>Clients never get the highest quarter of the file descriptors, up to this many.</summary>
+    private const int ReservedDescriptorsMax = 1024;
+
+    /// <summary>So many clients may use the reserve all the same, so that an operator can always connect.</summary>
+    private const int ConnectionsMin = 4;
 
     /// <summary>Parts of ended sessions that wait for the next client.</summary>
     private const int PartsKeptMax = 64;
@@ -26,7 +38,6 @@ internal sealed class RespServer : IAsyncDisposable
     private readonly ColdPool<SessionParts> _parts;
     private readonly Lock _lock = new();
     private readonly Dictionary<RespSession, Task> _sessions = [];
-    private readonly TaskCompletionSource _broken = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _accepting;
     private bool _isStopping;
 
@@ -44,9 +55,6 @@ internal sealed class RespServer : IAsyncDisposable
 
     /// <summary>What sessions hand on to each other; all of it is back when the server has ended.</summary>
     internal ColdPool<SessionParts> Parts => _parts;
-
-    /// <summary>Faults when a session met an error that is not the connection's: a defect of the server.</summary>
-    internal Task Broken => _broken.Task;
 
     /// <summary>Begins to listen.</summary>
     /// <param name="endpoint">Port 0 takes a free one.</param>
@@ -75,76 +83,69 @@ internal sealed class RespServer : IAsyncDisposable
     /// <summary>Takes no more connections, lets every session answer what it has received, and ends them.</summary>
     public async ValueTask DisposeAsync()
     {
-        Task all;
         lock (_lock)
         {
             _isStopping = true;
-            foreach (RespSession session in _sessions.Keys)
-            {
-                session.Stop();
-            }
-
-            all = Task.WhenAll(_sessions.Values);
         }
 
         _listener.Dispose();
         await _accepting;
-        using var over = new CancellationTokenSource();
-        await Task.WhenAny(all, Task.Delay(StopPatience, over.Token));
-        await over.CancelAsync();
+        Task all;
         lock (_lock)
         {
-            foreach (RespSession session in _sessions.Keys)
-            {
-                session.Abort();
-            }
+            all = Task.WhenAll(_sessions.Values);
         }
 
+        ForEachSession(static session => session.Stop());
+        await all.WaitAsync(DrainTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        ForEachSession(static session => session.RefuseRest());
+        await all.WaitAsync(CompletionTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!all.IsCompleted)
         {
-            // A read may wait for entries that never come, as at a replica that was removed: the engine's end ends it.
+            // Closing the engine completes the calls that wait for a quorum, so their clients get replies too.
             await _state.Engine.Host.DisposeAsync();
+            await all.WaitAsync(ReplyTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            ForEachSession(static session => session.Abort());
         }
 
         await all;
         _parts.Dispose();
     }
 
+    private void ForEachSession(Action<RespSession> action)
+    {
+        RespSession[] sessions;
+        lock (_lock)
+        {
+            sessions = [.. _sessions.Keys];
+        }
+
+        Array.ForEach(sessions, action);
+    }
+
     private async Task AcceptAsync()
     {
-        while (true)
+        while (!IsStopping())
         {
-            Socket socket;
+            Socket? socket = null;
             try
             {
                 socket = await _listener.AcceptAsync();
+                _state.Counters.AddAccepted();
+                await WelcomeAsync(socket);
             }
-            catch (ObjectDisposedException)
+            catch (Exception error)
             {
-                return;
+                socket?.Dispose();
+                bool clientLeft = error is SocketException failure
+                    && (socket is not null || IsPassing(failure.SocketErrorCode));
+                if (!clientLeft && !IsStopping())
+                {
+                    // Clients wait in the listen queue until descriptors or memory are available again.
+                    _state.LogFailure("accepting a client", error);
+                    await Task.Delay(FullPause);
+                }
             }
-            catch (SocketException) when (IsStopping())
-            {
-                return;
-            }
-            catch (SocketException error) when (IsPassing(error.SocketErrorCode))
-            {
-                continue;
-            }
-            catch (SocketException error) when (error.SocketErrorCode == SocketError.TooManyOpenSockets)
-            {
-                // Others wait in the listener's queue until a file descriptor is free again.
-                await Task.Delay(FullPause);
-                continue;
-            }
-            catch (SocketException error)
-            {
-                _broken.TrySetException(error);
-                return;
-            }
-
-            _state.Counters.AddAccepted();
-            await WelcomeAsync(socket);
         }
     }
 
@@ -155,56 +156,64 @@ internal sealed class RespServer : IAsyncDisposable
 
     private async Task WelcomeAsync(Socket socket)
     {
-        try
-        {
-            socket.NoDelay = true;
-            socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
-            if (!_state.TryEnter())
-            {
-                _state.Counters.AddRejected();
-                using (socket)
-                {
-                    await socket.SendAsync("-ERR max number of clients reached\r\n"u8.ToArray());
-                }
+        socket.NoDelay = true;
+        socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
 
-                return;
-            }
-        }
-        catch (SocketException)
+        // The kernel assigns the lowest free descriptor, so all lower ones are in use.
+        int limit = ProcessLimits.OpenFiles;
+        bool isReserved = _state.Connections >= ConnectionsMin
+            && socket.SafeHandle.DangerousGetHandle() >= limit - int.Min(limit / 4, ReservedDescriptorsMax);
+        if (!isReserved && _state.TryEnter())
         {
-            // Gone before the first word.
-            socket.Dispose();
+            Enter(socket);
             return;
         }
 
-        Enter(new RespSession(socket, _state, _parts));
+        _state.Counters.AddRejected();
+        _state.Log.Write("clients", isReserved
+            ? $"rejecting clients to keep file descriptors for the log and peers; raise the limit of {limit} open files"
+            : $"rejecting clients at the limit of {_state.ConnectionsMax}; raise connectionsMax or the heap limit");
+        await socket.SendAsync("-ERR max number of clients reached\r\n"u8.ToArray());
+        socket.Dispose();
     }
 
-    private void Enter(RespSession session)
+    private void Enter(Socket socket)
     {
+        RespSession session;
+        try
+        {
+            session = new RespSession(socket, _state, _parts);
+        }
+        catch
+        {
+            _state.Leave();
+            throw;
+        }
+
         lock (_lock)
         {
-            _sessions.Add(session, Task.CompletedTask);
-            _sessions[session] = Task.Run(() => ServeAsync(session));
-            if (_isStopping)
-            {
-                session.Stop();
-            }
+            _sessions.Add(session, Task.Run(() => ServeAsync(session)));
         }
     }
 
     private async Task ServeAsync(RespSession session)
     {
-        Task run = session.RunAsync();
-        await run.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (run.Exception?.InnerException
-            is Exception error and not (IOException or SocketException or ObjectDisposedException))
+        try
         {
-            _broken.TrySetException(error);
+            using (session)
+            {
+                await session.RunAsync();
+            }
+        }
+        catch (Exception error) when (error is IOException or SocketException or ObjectDisposedException)
+        {
+            // The client has gone away; its writes complete without it.
+        }
+        catch (Exception error)
+        {
+            _state.LogFailure("a client connection", error);
         }
 
-        // Any other end is the client's going away: its writes are decided without it.
-        session.Dispose();
         _state.Leave();
         lock (_lock)
         {

@@ -6,6 +6,7 @@ using System.IO.Pipelines;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using System.Text;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.Resp;
@@ -26,6 +27,12 @@ internal sealed class RespSession : IDisposable
 {
     private const int ShownBytesMax = 64;
     private const int ShownArgumentsMax = 8;
+    private const string ShuttingDown =
+        "ERR refused Closing: the server is shutting down and did not run this command; retry on another replica";
+
+    /// <summary>A closing connection discards input until it pauses this long, but no longer than the total.</summary>
+    private const int LingerPauseMs = 100;
+    private const int LingerTotalMs = 2000;
 
     private readonly ServerState _server;
     private readonly Socket _socket;
@@ -39,7 +46,17 @@ internal sealed class RespSession : IDisposable
     private readonly PendingReads _reads;
     private readonly DocumentSession _documents;
     private readonly ConnectionState _connection;
+    private readonly TransferPermit _permit;
     private long _commands;
+
+    /// <summary>Memory reserved for the pending writes.</summary>
+    private long _reservedBytes;
+
+    /// <summary>The session ends once it has answered everything that has arrived.</summary>
+    private volatile bool _isStopping;
+
+    /// <summary>If set, the error that every further command gets instead of running.</summary>
+    private volatile string? _refusal;
 
     /// <summary>No more commands are taken: the client said QUIT, or something that is no RESP.</summary>
     private bool _isEnding;
@@ -56,6 +73,7 @@ internal sealed class RespSession : IDisposable
             stream, new StreamPipeReaderOptions(bufferSize: ServerLimits.InputBytes, leaveOpen: true));
         _output = PipeWriter.Create(stream, new StreamPipeWriterOptions(leaveOpen: true));
         _replies = new RespWriter(_output);
+        _permit = new TransferPermit(server.Memory.LargeTransfers, Abort);
         _pool = pool;
         _parts = pool.Rent();
         _reader = _parts.Reader;
@@ -71,9 +89,48 @@ internal sealed class RespSession : IDisposable
     /// <exception cref="IOException">The connection broke.</exception>
     internal async Task RunAsync()
     {
+        try
+        {
+            await ServeAsync();
+        }
+        catch (Exception error) when (error is not (IOException or SocketException) && _socket.Connected)
+        {
+            Fail(error);
+            await SendAsync();
+        }
+
+        _permit.Release();
+        await LingerAsync();
+        await _input.CompleteAsync();
+        await _output.CompleteAsync();
+    }
+
+    /// <summary>Any thread: the commands received so far are answered, then the session ends.</summary>
+    internal void Stop()
+    {
+        _isStopping = true;
+        _input.CancelPendingRead();
+    }
+
+    /// <summary>Any thread: commands that have not started are answered with an error.</summary>
+    internal void RefuseRest() => _refusal = ShuttingDown;
+
+    /// <summary>Any thread: ends the session at once.</summary>
+    internal void Abort() => _socket.Dispose();
+
+    public void Dispose()
+    {
+        _socket.Dispose();
+        _permit.Dispose();
+        _server.Memory.Release(ref _reservedBytes);
+        _pool.Return(_parts);
+    }
+
+    private async Task ServeAsync()
+    {
         while (!_isEnding)
         {
-            System.IO.Pipelines.ReadResult read = await _input.ReadAsync();
+            System.IO.Pipelines.ReadResult read = await _permit.WatchAsync(_input.ReadAsync());
             ReadOnlySequence<byte> rest = read.Buffer;
             while (!_isEnding)
             {
@@ -87,25 +144,54 @@ internal sealed class RespSession : IDisposable
             }
 
             _input.AdvanceTo(rest.End);
+            _reader.Trim();
             await SettleAsync();
-            await SendAsync();
-            _isEnding |= read.IsCompleted || read.IsCanceled;
-        }
+            _server.Memory.Release(ref _reservedBytes);
 
-        await _input.CompleteAsync();
-        await _output.CompleteAsync();
+            // Decided before the replies leave, or a client that reacts to each would keep the session alive.
+            _isEnding |= read.IsCompleted || (_isStopping && _socket.Available == 0);
+            await SendAsync();
+            if (_reader.ArgumentBytes > ServerLimits.LargeCommandBytes && !_isEnding)
+            {
+                await _permit.AcquireAsync();
+            }
+            else
+            {
+                _permit.Release();
+            }
+        }
     }
 
-    /// <summary>Any thread: the commands received so far are answered, then the session ends.</summary>
-    internal void Stop() => _input.CancelPendingRead();
-
-    /// <summary>Any thread: ends the session at once.</summary>
-    internal void Abort() => _socket.Dispose();
-
-    public void Dispose()
+    /// <summary>Closing a socket with unread input resets it, which discards the replies not yet delivered.</summary>
+    private async Task LingerAsync()
     {
-        _socket.Dispose();
-        _pool.Return(_parts);
+        _socket.Shutdown(SocketShutdown.Send);
+        using var total = new CancellationTokenSource(LingerTotalMs);
+        using var pause = CancellationTokenSource.CreateLinkedTokenSource(total.Token);
+        try
+        {
+            System.IO.Pipelines.ReadResult read;
+            do
+            {
+                pause.CancelAfter(LingerPauseMs);
+                read = await _input.ReadAsync(pause.Token);
+                _input.AdvanceTo(read.Buffer.End);
+            }
+            while (!read.IsCompleted);
+        }
+        catch (OperationCanceledException)
+        {
+            // The client keeps its side open; the kernel delivers the rest after the close.
+        }
+    }
+
+    /// <summary>Answers the command that threw, and ends this connection after refusing the ones behind it.</summary>
+    private void Fail(Exception error)
+    {
+        _server.LogFailure("a client command", error);
+        _refusal ??= "ERR the command was not run because an earlier one failed; reconnect and retry";
+        _isStopping = true;
+        _replies.Error("UNKNOWN internal error, see the server log; the command may or may not take effect"u8);
     }
 
     /// <summary>Takes in what the reader holds; waits for earlier commands where order asks for it.</summary>
@@ -113,7 +199,7 @@ internal sealed class RespSession : IDisposable
     private async ValueTask TakeAsync(RespReadStatus status)
     {
         CommandEntry? entry = status == RespReadStatus.Command ? CommandTable.Find(_reader.Argument(0)) : null;
-        string? problem = status == RespReadStatus.Command ? FindProblem(entry)
+        string? problem = status == RespReadStatus.Command ? _refusal ?? FindProblem(entry) ?? Admit(entry!)
             : Encoding.ASCII.GetString(_reader.Problem);
         CommandKind kind = problem is null ? entry!.Kind : CommandKind.Local;
         if (!MayJoin(kind))
@@ -128,17 +214,9 @@ internal sealed class RespSession : IDisposable
             _isEnding = status == RespReadStatus.ProtocolError;
             _server.Counters.AddProtocolErrors(status == RespReadStatus.ProtocolError ? 1 : 0);
         }
-        else if (kind == CommandKind.Connection)
+        else if (kind is CommandKind.Connection or CommandKind.DocumentRead or CommandKind.Inquiry)
         {
-            await ConnectionCommands.AnswerAsync(entry!.Code, Words(), _server.Group, _connection, _replies);
-        }
-        else if (kind == CommandKind.DocumentRead)
-        {
-            await _documents.ReadAsync(entry!.Code, _reader, _server.Documents!.Document!, _replies);
-        }
-        else if (kind == CommandKind.Inquiry)
-        {
-            await InquireAsync(entry!.Code);
+            await RunAloneAsync(entry!);
         }
         else
         {
@@ -149,6 +227,53 @@ internal sealed class RespSession : IDisposable
         {
             await SendAsync();
         }
+    }
+
+    /// <summary>Runs a command while no other is pending.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    private async ValueTask RunAloneAsync(CommandEntry entry)
+    {
+        try
+        {
+            await (entry.Kind switch
+            {
+                CommandKind.Connection =>
+                    ConnectionCommands.AnswerAsync(entry.Code, Words(), _server.Group, _connection, _replies),
+                CommandKind.DocumentRead =>
+                    _documents.ReadAsync(entry.Code, _reader, _server.Documents!.Document!, _replies),
+                _ => InquireAsync(entry.Code),
+            });
+        }
+        catch (ArgumentException error)
+        {
+            _replies.Error(Encoding.UTF8.GetBytes($"ERR {error.Message}"));
+        }
+        catch (Exception error)
+        {
+            Fail(error);
+        }
+    }
+
+    /// <summary>Returns an error if the command needs memory that is not available, or else null.</summary>
+    /// <remarks>Deletions free memory, and a repeated write may have been applied already: both always pass.</remarks>
+    private string? Admit(CommandEntry entry)
+    {
+        bool fits = entry.Code is CommandCode.Del or CommandCode.DocumentDel or CommandCode.DocumentRemove
+            or CommandCode.DocumentRemoveFields || entry.Kind switch
+            {
+                CommandKind.Write =>
+                    _connection.IsRepeating || _server.Memory.TryReserve(_reader.ArgumentBytes, ref _reservedBytes),
+                CommandKind.DocumentWrite => _server.Memory.CanGrowDocument(),
+                _ => true,
+            };
+        if (fits)
+        {
+            return null;
+        }
+
+        _server.Log.Write(
+            "memory", "refusing writes at the memory limit: delete keys, or raise the heap limit or maxMemoryBytes");
+        return "OOM command not allowed when used memory > 'maxmemory'.";
     }
 
     private bool MayJoin(CommandKind kind) => kind switch
@@ -237,7 +362,8 @@ internal sealed class RespSession : IDisposable
         string[] words = new string[_reader.Count - 1];
         for (int i = 0; i < words.Length; i++)
         {
-            words[i] = Shown(i + 1);
+            // The mark keeps the start of an overlong number from being parsed as the whole.
+            words[i] = _reader.Argument(i + 1).Length > ShownBytesMax ? Shown(i + 1) + "..." : Shown(i + 1);
         }
 
         return words;
@@ -259,7 +385,7 @@ internal sealed class RespSession : IDisposable
     private ValueTask SettleAsync() =>
         _writes.Count > 0 ? _writes.SettleAsync(_replies)
         : _documents.Count > 0 ? _documents.SettleAsync(_replies)
-        : _reads.Count > 0 ? _reads.SettleAsync(_output, _replies)
+        : _reads.Count > 0 ? _reads.SettleAsync(_output, _replies, _permit)
         : default;
 
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
@@ -269,7 +395,7 @@ internal sealed class RespSession : IDisposable
         _commands = 0;
         if (_output.UnflushedBytes > 0)
         {
-            await _output.FlushAsync();
+            await _permit.WatchAsync(_output.FlushAsync());
         }
     }
 }

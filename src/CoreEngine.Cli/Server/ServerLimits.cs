@@ -15,6 +15,9 @@ internal static class ServerLimits
     /// <summary>Bytes that a connection asks the socket for at a time.</summary>
     internal const int InputBytes = 64 * 1024;
 
+    /// <summary>A connection needs a <see cref="TransferPermit"/> to buffer more of one command.</summary>
+    internal const int LargeCommandBytes = 32 * 1024;
+
     /// <summary>Buffers larger than this are given back once they are not needed.</summary>
     internal const int KeptBytesMax = 64 * 1024;
 }

@@ -1,9 +1,10 @@
 using System;
 using System.Diagnostics;
 using System.Net;
+using System.Net.Sockets;
 using System.Threading;
 using CoreEngine.Cli.Documents;
-using CoreEngine.Cli.KeyValue;
+using CoreEngine.IO.Transport;
 
 namespace CoreEngine.Cli.Server;
 
@@ -14,7 +15,7 @@ internal sealed record ServedEngine(Engine Host, EngineOptions Options);
 
 /// <summary>What all connections of a server share.</summary>
 internal sealed class ServerState(
-    ServedEngine engine, Group group, KeyValueStoreOptions storeOptions, int connectionsMax)
+    ServedEngine engine, Group group, MemoryBudget memory, int connectionsMax, Action<string> log)
 {
     private int _connections;
 
@@ -25,9 +26,12 @@ internal sealed class ServerState(
 
     internal Group Group { get; } = group;
 
-    internal KeyValueStoreOptions StoreOptions { get; } = storeOptions;
+    internal MemoryBudget Memory { get; } = memory;
 
-    internal int ConnectionsMax { get; } = connectionsMax;
+    internal int ConnectionsMax { get; } = int.Min(connectionsMax, memory.ConnectionsMax);
+
+    /// <summary>The log for events that clients can repeat.</summary>
+    internal LogThrottle Log { get; } = new(log, TimeProvider.System);
 
     internal ServerCounters Counters { get; } = new();
 
@@ -55,6 +59,19 @@ internal sealed class ServerState(
     }
 
     internal void Leave() => Interlocked.Decrement(ref _connections);
+
+    /// <summary>Logs an unexpected exception. Never throws.</summary>
+    internal void LogFailure(string what, Exception error)
+    {
+        try
+        {
+            Log.Write(what, $"{what} failed: {(error is SocketException ? error.Message : error)}");
+        }
+        catch (Exception logError)
+        {
+            Debug.WriteLine(logError);
+        }
+    }
 
     /// <summary>How long the server runs.</summary>
     internal TimeSpan Uptime => Stopwatch.GetElapsedTime(StartedAt);

@@ -2,6 +2,7 @@
 // with a closed socket.
 // Method: a cluster of one in this process on a real directory, and raw sockets.
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
@@ -227,7 +228,8 @@ public sealed class RespServerTests
     [Fact]
     public async Task A_client_that_vanishes_in_mid_command_leaves_the_others_alone()
     {
-        await using ServedReplica replica = await ServedReplica.StartAsync();
+        ConcurrentQueue<string> log = [];
+        await using ServedReplica replica = await ServedReplica.StartAsync(log: log.Enqueue);
         using RespWire other = replica.Connect();
         using (RespWire wire = replica.Connect())
         {
@@ -237,7 +239,7 @@ public sealed class RespServerTests
 
         Assert.Equal("+PONG", other.Call("PING"));
         Assert.Equal("nil", other.Call("GET", "b"));
-        Assert.False(replica.Broken.IsCompleted);
+        Assert.Empty(log);
     }
 
     [Fact]

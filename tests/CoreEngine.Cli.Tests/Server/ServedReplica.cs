@@ -35,10 +35,8 @@ internal sealed class ServedReplica : IAsyncDisposable
     /// <summary>What its sessions hand on to each other.</summary>
     internal ColdPool<SessionParts> Parts => _server.Parts;
 
-    /// <summary>Faults when a session met a defect.</summary>
-    internal Task Broken => _server.Broken;
-
-    internal static async Task<ServedReplica> StartAsync(int connectionsMax = 64)
+    internal static async Task<ServedReplica> StartAsync(
+        int connectionsMax = 64, long heapBytes = long.MaxValue, Action<string>? log = null)
     {
         const long SegmentBytes = 4 * 1024 * 1024;
         var directory = new TemporaryDirectory();
@@ -51,14 +49,16 @@ internal sealed class ServedReplica : IAsyncDisposable
             SegmentBytes = SegmentBytes,
         };
         Engine engine = await Engine.OpenAsync(options);
-        var storeOptions = new KeyValueStoreOptions();
-        Group group = await engine.OpenGroupAsync("kv", new KeyValueMachine(storeOptions), GroupOptions.Raft());
+        var machine = new KeyValueMachine(new KeyValueStoreOptions());
+        Group group = await engine.OpenGroupAsync("kv", machine, GroupOptions.Raft());
 
         // The leader's first entry: from then on reads are answered, not refused for want of a leader.
         await group.WaitAsync(Frontier.Committed, 1);
         ServedDocument document = ServedDocument.Begin(engine, static _ => { });
         await document.Opening;
-        var state = new ServerState(new ServedEngine(engine, options), group, storeOptions, connectionsMax)
+        var memory = new MemoryBudget(machine.Store, heapBytes, dataBytesMax: null);
+        log ??= static _ => { };
+        var state = new ServerState(new ServedEngine(engine, options), group, memory, connectionsMax, log)
         {
             Documents = document,
         };

@@ -1,0 +1,109 @@
+using System;
+using System.Diagnostics.CodeAnalysis;
+using System.Threading;
+using CoreEngine.Cli.KeyValue;
+
+namespace CoreEngine.Cli.Server;
+
+/// <summary>Divides the heap among data and connections, and refuses writes that would not fit.</summary>
+/// <remarks>
+/// Writes are checked before they are proposed, never when they are applied: heaps differ between replicas and between
+/// restarts, and applying must give the same result everywhere. Thread-safe.
+/// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The semaphore's wait handle is never created.")]
+internal sealed class MemoryBudget
+{
+    private const long MiB = 1024 * 1024;
+
+    /// <summary>For the engine's queues, peer connections and snapshot buffers.</summary>
+    private const long EngineBytes = 56 * MiB;
+
+    /// <summary>Slabs hold up to 1.5 times the data, and a snapshot in progress may copy all of them.</summary>
+    private const int HeapPerDataByte = 3;
+    private const long HeapPerConnection = MiB / 2;
+    private const long HeapPerLargeTransfer = 32 * MiB;
+    private const int CollectionIntervalMs = 1000;
+
+    private readonly KeyValueStore _store;
+    private readonly long _heapBytes;
+
+    /// <summary>False if the store's own replicated limit is reached first.</summary>
+    private readonly bool _isBinding;
+
+    /// <summary>Bytes of admitted writes that are still in flight.</summary>
+    private long _reserved;
+    private long _nextCollectionMs;
+
+    /// <param name="heapBytes">The most that the managed heap can hold.</param>
+    /// <param name="dataBytesMax">The operator's limit on keys and values; null derives it from the heap.</param>
+    internal MemoryBudget(KeyValueStore store, long heapBytes, long? dataBytesMax)
+    {
+        _store = store;
+        _heapBytes = heapBytes;
+        DataBytesMax = long.Clamp(dataBytesMax ?? (heapBytes - EngineBytes) / HeapPerDataByte, MiB, store.BytesMax);
+        _isBinding = DataBytesMax < store.BytesMax;
+        ConnectionsMax = int.CreateSaturating(heapBytes / HeapPerConnection);
+        LargeTransfers = new SemaphoreSlim(int.Max(2, int.CreateSaturating(heapBytes / HeapPerLargeTransfer)));
+    }
+
+    /// <summary>The limit on keys and values, counted as in <see cref="KeyValueStore.ChargedBytes"/>.</summary>
+    internal long DataBytesMax { get; }
+
+    /// <summary>How many connections' buffers fit.</summary>
+    internal int ConnectionsMax { get; }
+
+    /// <summary>Limits the connections that buffer a large command or reply at the same time.</summary>
+    internal SemaphoreSlim LargeTransfers { get; }
+
+    /// <summary>Reserves space for a write, if there is any.</summary>
+    /// <param name="bytes">The size of the command's arguments.</param>
+    /// <param name="held">The caller's total, to <see cref="Release"/> when its writes have completed.</param>
+    internal bool TryReserve(int bytes, ref long held)
+    {
+        if (!_isBinding)
+        {
+            return true;
+        }
+
+        int charge = KeyValueStore.ChargeOf(bytes);
+        if (Interlocked.Add(ref _reserved, charge) + _store.ChargedBytes > DataBytesMax)
+        {
+            Interlocked.Add(ref _reserved, -charge);
+            return false;
+        }
+
+        held += charge;
+        return true;
+    }
+
+    /// <summary>Ends a caller's reservations.</summary>
+    internal void Release(ref long held)
+    {
+        if (held > 0)
+        {
+            Interlocked.Add(ref _reserved, -held);
+            held = 0;
+        }
+    }
+
+    /// <summary>Whether the document may grow. Its tables double and its snapshots copy it, so it needs as much free
+    /// heap again as is in use.</summary>
+    internal bool CanGrowDocument()
+    {
+        long limit = _heapBytes / 2;
+        if (GC.GetTotalMemory(forceFullCollection: false) <= limit)
+        {
+            return true;
+        }
+
+        // The figure includes garbage, and refusing writes does not cause a collection.
+        long due = Volatile.Read(ref _nextCollectionMs);
+        long now = Environment.TickCount64;
+        if (now >= due && Interlocked.CompareExchange(ref _nextCollectionMs, now + CollectionIntervalMs, due) == due)
+        {
+            GC.Collect();
+        }
+
+        return GC.GetTotalMemory(forceFullCollection: false) <= limit;
+    }
+}

@@ -1,31 +1,40 @@
 using System;
 using System.Diagnostics;
 using System.Globalization;
+using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Nemesis.Machine;
 using CoreEngine.Nemesis.Mixed;
+using CoreEngine.Nemesis.Soak;
+using CoreEngine.Nemesis.Upgrade;
 
 namespace CoreEngine.Nemesis;
 
-/// <summary>Mixed faults for any length: <c>build.sh nemesis [--minutes M] [--seed S]</c>.</summary>
+/// <summary>The <c>nemesis</c>, <c>soak</c> and <c>upgrade</c> commands of build.sh.</summary>
 /// <remarks>
-/// A run is a row of episodes, each with a cluster and disks of its own, so that no length of run lets a log or a
+/// A nemesis run is a row of episodes, each with its own cluster and disks, so that no length of run lets a log or a
 /// history grow without end. The exit code is 0 when every episode passed, 1 on a find, 2 for senseless arguments.
 /// </remarks>
 internal static class Program
 {
-    private const string Usage = "use: build.sh nemesis [--minutes M] [--seed S], M from 1 to 100000, S from 1";
+    private const string Usage = "use: build.sh nemesis|soak [--minutes M] [--seed S], M from 1 to 100000, S from 1";
     private const int MinutesMax = 100_000;
 
     private static readonly TimeSpan Episode = TimeSpan.FromSeconds(60);
 
     internal static async Task<int> Main(string[] arguments)
     {
-        int minutes = 2;
+        if (arguments is ["upgrade", string releasedTool])
+        {
+            return await ReportAsync(UpgradeRun.RunAsync(releasedTool, Say));
+        }
+
+        bool isSoak = arguments is ["soak", ..];
+        int minutes = isSoak ? 30 : 2;
         int seed = 1;
-        for (int i = 0; i < arguments.Length; i += 2)
+        for (int i = isSoak ? 1 : 0; i < arguments.Length; i += 2)
         {
             bool isNumber = i + 1 < arguments.Length
                 && int.TryParse(arguments[i + 1], NumberStyles.None, CultureInfo.InvariantCulture, out int number)
@@ -33,7 +42,7 @@ internal static class Program
                 && Take(arguments[i], number, ref minutes, ref seed);
             if (!isNumber)
             {
-                await Console.Error.WriteLineAsync($"\"{arguments[i]}\" and what follows make no sense; {Usage}");
+                await Console.Error.WriteLineAsync($"\"{arguments[i]}\" is unknown or has an invalid value; {Usage}");
                 return 2;
             }
         }
@@ -45,7 +54,24 @@ internal static class Program
             key.Cancel = !stop.IsCancellationRequested;
             stop.Cancel();
         };
-        return await RunAsync(TimeSpan.FromMinutes(minutes), (ulong)seed, stop.Token);
+        var length = TimeSpan.FromMinutes(minutes);
+        return await (isSoak
+            ? ReportAsync(SoakRun.RunAsync((ulong)seed, length, Say, stop.Token))
+            : RunAsync(length, (ulong)seed, stop.Token));
+    }
+
+    private static async Task<int> ReportAsync(Task<string> run)
+    {
+        try
+        {
+            Say($"verdict: passed; {await run}");
+            return 0;
+        }
+        catch (Exception error) when (error is NemesisException or DemoException or TimeoutException or IOException)
+        {
+            Say($"verdict: FAILED; {error.Message}");
+            return 1;
+        }
     }
 
     private static bool Take(string option, int number, ref int minutes, ref int seed)

@@ -38,6 +38,14 @@ internal sealed class Stage : IDisposable
         await _load.GoesOnAsync();
     }
 
+    /// <summary>Starts new clients on keys of their own. The previous ones must have stopped.</summary>
+    internal Task StartRoundAsync(int round)
+    {
+        _load?.Dispose();
+        _load = WriteLoad.Start(Cluster, Scratch, pipeline: 1, round: round);
+        return _load.GoesOnAsync();
+    }
+
     /// <summary>Starts replicas alone, and waits until one leads.</summary>
     internal async Task<NemesisCluster> StartReplicasAsync(ClusterShape shape)
     {

@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Cli.Config;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Cluster;
@@ -7,6 +8,12 @@ namespace CoreEngine.Nemesis.Cluster;
 internal sealed record ClusterShape
 {
     internal int Replicas { get; init; } = 3;
+
+    /// <summary>The build of the tool that formats and first runs the replicas; null for this build.</summary>
+    internal string? Tool { get; init; }
+
+    /// <summary>Extra environment variables of a replica, each as NAME=VALUE.</summary>
+    internal Func<uint, string[]>? Environment { get; init; }
 
     /// <summary>The network that the replicas live in; null is the machine's loopback device.</summary>
     internal NetworkLab? Network { get; init; }
@@ -30,4 +37,18 @@ internal sealed record ClusterShape
     internal int ElectionMaxMs { get; init; } = 400;
 
     internal int ProposalTimeoutMs { get; init; } = 800;
+
+    /// <summary>The product's default segment size and timeouts, instead of the short ones for tests.</summary>
+    internal static ClusterShape WithDefaultOptions()
+    {
+        var defaults = new ReplicaConfig();
+        return new ClusterShape
+        {
+            SegmentBytes = (int)defaults.SegmentBytes,
+            HeartbeatMs = defaults.HeartbeatMs,
+            ElectionMinMs = defaults.ElectionMinMs,
+            ElectionMaxMs = defaults.ElectionMaxMs,
+            ProposalTimeoutMs = defaults.ProposalTimeoutMs,
+        };
+    }
 }

@@ -37,6 +37,13 @@ internal static class Judgement
         await load.StopAsync();
         await Task.WhenAll(members.Select(static member => member.KillAsync()));
         await Task.WhenAll(members.Select(static member => member.StartAsync()));
+        return await VerifyAsync(cluster, load, scratch, members);
+    }
+
+    /// <summary>The same checks without the restart. All clients must have stopped.</summary>
+    internal static async Task<string> VerifyAsync(
+        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<NemesisReplica> members)
+    {
         ReplicaView[] views = await cluster.AtRestAsync(members);
         if (views.Any(view => view.StateDigest != views[0].StateDigest))
         {
@@ -64,8 +71,7 @@ internal static class Judgement
     {
         var wanted = book.Acknowledged.Select(static one => (one.Key, Value: (string?)one.Value))
             .Concat(book.Refused.Select(static one => (one.Key, Value: (string?)null)));
-        using RespConnection connection = await RespConnection.ConnectAsync(
-            replica.Client, Patience, default, cluster.Shape.Network is null ? null : cluster.Shape.Network.OpenSocket);
+        using RespConnection connection = await cluster.ConnectAsync(replica, Patience);
         foreach ((string Key, string? Value)[] batch in wanted.Chunk(Batch))
         {
             foreach ((string key, _) in batch)

@@ -8,6 +8,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Machine;
@@ -17,6 +18,9 @@ namespace CoreEngine.Nemesis.Cluster;
 /// <summary>Replicas in processes of their own, and what an observer may ask of them.</summary>
 internal sealed class NemesisCluster : IDisposable
 {
+    /// <summary>The port on which each replica in a namespace listens for its peers.</summary>
+    internal const int PeerPort = 7100;
+
     /// <summary>How long a state is waited for before the test fails and names it.</summary>
     internal static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
@@ -35,6 +39,8 @@ internal sealed class NemesisCluster : IDisposable
 
     internal ClusterShape Shape => _shape;
 
+    internal ClusterId Id => _cluster;
+
     internal IReadOnlyList<NemesisReplica> Replicas { get; }
 
     internal IReadOnlyList<IPEndPoint> Endpoints => [.. Replicas.Select(static replica => replica.Client)];
@@ -44,7 +50,7 @@ internal sealed class NemesisCluster : IDisposable
     {
         int[] ports = shape.Network is null
             ? FreePorts.Find(2 * shape.Replicas)
-            : [.. Enumerable.Repeat(7100, shape.Replicas), .. Enumerable.Repeat(7200, shape.Replicas)];
+            : [.. Enumerable.Repeat(PeerPort, shape.Replicas), .. Enumerable.Repeat(7200, shape.Replicas)];
         var replicas = new NemesisReplica[shape.Replicas];
         for (int i = 0; i < replicas.Length; i++)
         {
@@ -54,7 +60,8 @@ internal sealed class NemesisCluster : IDisposable
             var client = new IPEndPoint(address, ports[shape.Replicas + i]);
             replicas[i] = new NemesisReplica(number, Path.Combine(place, $"data-{number}"), scratch.Path, client)
             {
-                Through = shape.Network?.Through(number),
+                Through = Launcher(shape, number),
+                Tool = shape.Tool,
                 TraceFile = shape.IsTraced ? Path.Combine(scratch.Path, $"trace-{number}.ndjson") : null,
             };
         }
@@ -71,8 +78,47 @@ internal sealed class NemesisCluster : IDisposable
     }
 
     /// <summary>Formats a replica's directory, which must be empty or missing.</summary>
-    internal void Format(NemesisReplica replica) =>
-        Engine.Format(replica.DataDirectory, _cluster, replica.Number, _shape.SegmentBytes);
+    internal void Format(NemesisReplica replica)
+    {
+        if (replica.Tool is null)
+        {
+            Engine.Format(replica.DataDirectory, _cluster, replica.Number, _shape.SegmentBytes);
+            return;
+        }
+
+        string flags = $"--cluster {_cluster} --replica {replica.Number} --segment-bytes {_shape.SegmentBytes}";
+        Shell.Run(replica.Tool, ["format", replica.DataDirectory, .. flags.Split(' ')]);
+    }
+
+    /// <summary>Opens a client connection to a replica.</summary>
+    internal Task<RespConnection> ConnectAsync(NemesisReplica replica, TimeSpan? timeout = null) =>
+        RespConnection.ConnectAsync(
+            replica.Client, timeout ?? Patience, default, _shape.Network is null ? null : _shape.Network.OpenSocket);
+
+    /// <summary>Repeats a command that is safe to repeat until its reply is as wanted; by default, no error.</summary>
+    internal async Task<RespReply> CallAsync(
+        NemesisReplica replica, string[] command, Predicate<RespReply>? wanted = null)
+    {
+        using RespConnection connection = await ConnectAsync(replica);
+        long deadline = Environment.TickCount64 + (long)Patience.TotalMilliseconds;
+        while (true)
+        {
+            RespReply reply = await connection.CallAsync(command);
+            if (reply.Type != RespReplyType.Error && wanted?.Invoke(reply) != false)
+            {
+                return reply;
+            }
+
+            if (Environment.TickCount64 > deadline)
+            {
+                string text = reply.Type == RespReplyType.Integer ? $"{reply.Integer}" : reply.String ?? "nil";
+                throw new NemesisException(
+                    $"replica {replica.Number} still replies {text} to {command[0]}:\n{replica.Tail()}");
+            }
+
+            await Task.Delay(LookEvery);
+        }
+    }
 
     /// <summary>Starts the replicas that do not run.</summary>
     internal Task StartAllAsync() => Task.WhenAll(
@@ -174,6 +220,9 @@ internal sealed class NemesisCluster : IDisposable
         }
     }
 
+    private static string[] Launcher(ClusterShape shape, uint number) =>
+        [.. shape.Network?.Through(number) ?? [], "env", .. shape.Environment?.Invoke(number) ?? []];
+
     private static IPAddress AddressOf(ClusterShape shape, uint number) =>
         shape.Network?.AddressOf(number) ?? IPAddress.Loopback;
 
@@ -183,7 +232,7 @@ internal sealed class NemesisCluster : IDisposable
     {
         var files = new TrialFiles(scratch.Sub("certificates"));
         files.EnsureAuthority(_cluster);
-        files.Issue(_cluster, replica.Number, TimeSpan.FromDays(1));
+        files.Issue(_cluster, replica.Number, TimeSpan.FromDays(100));
         CredentialFiles own = files.Of(replica.Number);
         return $"  \"remoteClientsInPlaintext\": true, \"tlsCertificate\": \"{own.Certificate}\",\n"
             + $"  \"tlsKey\": \"{own.Key}\", \"tlsTrust\": \"{own.Trust}\",\n";

@@ -35,6 +35,9 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
     /// <summary>What it is started through; null starts it as it is.</summary>
     internal IReadOnlyList<string>? Through { get; init; }
 
+    /// <summary>The build of the tool that the next start runs; null for this build.</summary>
+    internal string? Tool { get; set; }
+
     internal int ProcessId => _process?.Id ?? throw new NemesisException($"replica {Number} was not started");
 
     internal bool IsRunning => _process is { HasExited: false };
@@ -57,7 +60,8 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
                     ready.TrySetResult();
                 }
             },
-            Through);
+            Through,
+            Tool);
         _process = process;
         Task first = await Task.WhenAny(ready.Task, process.WaitAsync(), Task.Delay(Patience));
         if (first != ready.Task)

@@ -27,7 +27,7 @@ internal sealed class WriteLoad : IDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly Task _work;
 
-    private WriteLoad(NemesisCluster cluster, string history, int pipeline, int valueBytes)
+    private WriteLoad(NemesisCluster cluster, string history, int pipeline, int valueBytes, int round)
     {
         _cluster = cluster;
         History = history;
@@ -40,11 +40,12 @@ internal sealed class WriteLoad : IDisposable
             ReadPercent = 45,
             Think = TimeSpan.FromMilliseconds(3),
             History = history,
+            Prefix = round == 0 ? "checked:" : $"checked:{round}:",
             Patience = ClientPatience,
             OpenSocket = open,
         };
         IEnumerable<Task> writers = Enumerable.Range(0, Writers).Select(number => Task.Run(() => new UniqueWriter(
-            string.Create(CultureInfo.InvariantCulture, $"unique:{number}:"),
+            string.Create(CultureInfo.InvariantCulture, $"unique:{(round * Writers) + number}:"),
             pipeline,
             valueBytes,
             Pace,
@@ -58,8 +59,9 @@ internal sealed class WriteLoad : IDisposable
 
     internal WriteBook Book { get; } = new();
 
-    internal static WriteLoad Start(NemesisCluster cluster, Scratch scratch, int pipeline = 6, int valueBytes = 24) =>
-        new(cluster, scratch.Sub("history.jsonl"), pipeline, valueBytes);
+    internal static WriteLoad Start(
+        NemesisCluster cluster, Scratch scratch, int pipeline = 6, int valueBytes = 24, int round = 0) =>
+        new(cluster, scratch.Sub("history.jsonl"), pipeline, valueBytes, round);
 
     /// <summary>Waits until so many more unique writes have been acknowledged: the cluster goes on.</summary>
     internal async Task GoesOnAsync(int writes = 60)

@@ -14,12 +14,15 @@ namespace CoreEngine.Nemesis.Mixed;
 /// <param name="Name">What it is called in the report.</param>
 /// <param name="Need">What it takes.</param>
 /// <param name="Strike">Makes it, holds it until its consequence is seen, and says who was hit.</param>
-internal sealed record Fault(string Name, Need Need, Func<Task<string>> Strike);
+/// <param name="Restarts">Whether it ends a process.</param>
+internal sealed record Fault(string Name, Need Need, Func<Task<string>> Strike, bool Restarts = false);
 
 /// <summary>The kinds of faults, on one stage.</summary>
 internal sealed class FaultMenu(
     Stage stage, NetworkLab? network, IReadOnlyDictionary<uint, LoopDisk> disks, Prng prng)
 {
+    internal const string DiskFull = "leader's disk full";
+
     private const int WritesHeld = 40;
 
     private NemesisCluster Cluster => stage.Cluster;
@@ -29,9 +32,9 @@ internal sealed class FaultMenu(
     {
         Fault[] all =
         [
-            new("SIGKILL to the leader", Need.None, () => KillAsync(LeaderAsync)),
-            new("SIGKILL to one", Need.None, () => KillAsync(AnyoneAsync)),
-            new("SIGKILL to all", Need.None, KillAllAsync),
+            new("SIGKILL to the leader", Need.None, () => KillAsync(LeaderAsync), Restarts: true),
+            new("SIGKILL to one", Need.None, () => KillAsync(AnyoneAsync), Restarts: true),
+            new("SIGKILL to all", Need.None, KillAllAsync, Restarts: true),
             new("SIGSTOP of the leader", Need.None, () => PauseAsync(LeaderAsync)),
             new("SIGSTOP of one", Need.None, () => PauseAsync(AnyoneAsync)),
             new("freezer on the leader", Need.Freezer, FreezeAsync),
@@ -41,11 +44,11 @@ internal sealed class FaultMenu(
             new("one pair cut", Need.Network, CutPairAsync),
             new("all apart", Need.Network, AllApartAsync),
             new("leader's cable pulled", Need.Network, PullCableAsync),
-            new("power cut of one", Need.PowerCut, () => CutPowerAsync(all: false)),
-            new("power cut of all", Need.PowerCut, () => CutPowerAsync(all: true)),
-            new("leader's disk full", Need.PowerCut, FillAsync),
-            new("EIO for one", Need.Trace, FailAsync),
-            new("rolling restart", Need.None, RollAsync),
+            new("power cut of one", Need.PowerCut, () => CutPowerAsync(all: false), Restarts: true),
+            new("power cut of all", Need.PowerCut, () => CutPowerAsync(all: true), Restarts: true),
+            new(DiskFull, Need.PowerCut, FillAsync),
+            new("EIO for one", Need.Trace, FailAsync, Restarts: true),
+            new("rolling restart", Need.None, RollAsync, Restarts: true),
         ];
         return all.Where(static fault => Needs.Missing(fault.Need) is null);
     }

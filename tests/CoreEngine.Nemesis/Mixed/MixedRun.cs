@@ -63,7 +63,8 @@ internal static class MixedRun
         return string.Create(CultureInfo.InvariantCulture, $"seed {seed}: {done} faults; {verdict}");
     }
 
-    private static async Task StepAsync(FaultMenu menu, Fault fault, Action<string> say)
+    /// <summary>Runs one fault, and waits until the cluster has recovered.</summary>
+    internal static async Task StepAsync(FaultMenu menu, Fault fault, Action<string> say)
     {
         long start = Stopwatch.GetTimestamp();
         string victim = "nobody yet";

@@ -1,0 +1,112 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Workload;
+using CoreEngine.Nemesis.Cluster;
+using CoreEngine.Nemesis.Machine;
+
+namespace CoreEngine.Nemesis.Upgrade;
+
+/// <summary>Upgrades a running cluster from a release to this build, one replica at a time, under load.</summary>
+/// <remarks>After each step every replica leads once and sends a snapshot, so that both builds act in every role
+/// towards each other. One client session lasts through the whole run.</remarks>
+internal sealed class UpgradeRun
+{
+    /// <summary>More than the log that a leader keeps for a lagging member.</summary>
+    private const long LagBytes = 80 << 20;
+
+    private readonly Stage _stage;
+    private readonly OverwriteLoad _overwrites;
+    private long _bytesDue;
+    private long _session;
+    private long _sequence = 1;
+
+    private UpgradeRun(Stage stage)
+    {
+        _stage = stage;
+        _overwrites = new OverwriteLoad(stage.Cluster);
+    }
+
+    private NemesisCluster Cluster => _stage.Cluster;
+
+    /// <summary>Returns a summary, or throws <see cref="NemesisException"/>.</summary>
+    internal static async Task<string> RunAsync(string releasedTool, Action<string> say)
+    {
+        using var stage = new Stage();
+        await stage.StartAsync(ClusterShape.WithDefaultOptions() with { Tool = releasedTool }, pipeline: 1);
+        say("three released replicas are serving");
+        var run = new UpgradeRun(stage);
+        await run._overwrites.DuringAsync(() => Volatile.Read(ref run._bytesDue), () => run.UpgradeAsync(say));
+        string verdict = await stage.JudgeAsync();
+        await run._overwrites.VerifyAsync();
+        await run.ContinueSessionAsync(stage.Cluster.Replica(1));
+        return verdict;
+    }
+
+    private async Task UpgradeAsync(Action<string> say)
+    {
+        await OpenSessionAsync();
+        foreach (NemesisReplica replica in Cluster.Replicas)
+        {
+            await replica.StopAsync();
+            replica.Tool = null;
+            await replica.StartAsync();
+            await Cluster.CaughtUpAsync(replica);
+            say($"replica {replica.Number} runs this build");
+            foreach (NemesisReplica leader in Cluster.Replicas)
+            {
+                NemesisReplica follower = Cluster.Replicas[(int)leader.Number % Cluster.Replicas.Count];
+                await Cluster.CallAsync(await Cluster.FindLeaderAsync(), ["CE.ADMIN", "TRANSFER", $"{leader.Number}"]);
+                await Cluster.WaitAsync(
+                    views => views[leader.Number - 1] is { IsLeader: true }, $"replica {leader.Number} does not lead");
+                await SendSnapshotAsync(leader, follower);
+                await ContinueSessionAsync(follower);
+                await _stage.Load.GoesOnAsync();
+                say($"  replica {leader.Number} led, and replica {follower.Number} caught up from its snapshot");
+            }
+        }
+    }
+
+    private async Task SendSnapshotAsync(NemesisReplica leader, NemesisReplica follower)
+    {
+        await follower.KillAsync();
+        long goal = Interlocked.Add(ref _bytesDue, LagBytes);
+        await Cluster.WaitAsync(_ => _overwrites.Bytes >= goal, "the large values were not written");
+        await Cluster.CallAsync(leader, ["CE.ADMIN", "SNAPSHOT"]);
+        await follower.StartAsync();
+        await Cluster.CaughtUpAsync(follower);
+    }
+
+    private async Task OpenSessionAsync()
+    {
+        using RespConnection connection = await Cluster.ConnectAsync(Cluster.Replica(1));
+        await connection.CallAsync("SESSION", "OPEN", "3600000");
+        _session = (await connection.ReadAsync()).Integer;
+        await connection.ReadAsync();
+        await IncrementAsync(connection, _sequence++);
+    }
+
+    /// <summary>Repeats the session's last increment, which must have no effect, and makes the next one.</summary>
+    private async Task ContinueSessionAsync(NemesisReplica replica)
+    {
+        using RespConnection connection = await Cluster.ConnectAsync(replica);
+        RespReply resumed = await connection.CallAsync("SESSION", "RESUME", $"{_session}", $"{_sequence}");
+        for (int i = 0; resumed.Type == RespReplyType.Array && i < resumed.Integer; i++)
+        {
+            await connection.ReadAsync();
+        }
+
+        await connection.CallAsync("SESSION", "REPEAT", $"{_sequence - 1}");
+        await IncrementAsync(connection, _sequence - 1);
+        await IncrementAsync(connection, _sequence++);
+    }
+
+    private static async Task IncrementAsync(RespConnection connection, long expected)
+    {
+        RespReply reply = await connection.CallAsync("INCR", "in-session");
+        if (reply.Integer != expected)
+        {
+            throw new NemesisException($"increment {expected} of the session returned {reply.Integer} {reply.String}");
+        }
+    }
+}

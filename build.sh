@@ -1,15 +1,20 @@
 #!/usr/bin/env bash
 # Builds, demonstrates, tests and measures CoreEngine.
 #   ./build.sh                  builds everything, leaves the tool at out/coreengine
-#   ./build.sh demo [args]      builds, then runs the demonstration
+#   ./build.sh demo [args]      builds the tool, then runs the demonstration
 #   ./build.sh test [args]      builds, then runs all tests; args go to "dotnet test" (such as --filter Raft_S1)
+#   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh bench [args]     builds, then runs the load tool
 #   ./build.sh types [args]     builds, then measures single types of the hot path; such as --filter '*Page*'
 #   ./build.sh nemesis [--minutes M] [--seed S]
 #                               builds, then breaks real replicas by all means of this machine, and judges them
+#   ./build.sh soak [--minutes M] [--seed S]
+#                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
+#   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
 #   ./build.sh mutants [args]   builds, then plants one bug after another: each must be found; --search, --only Name
 #   ./build.sh fuzz [targets]   builds, then gives hostile bytes to 25 decoders; --seconds S, --seed N
-#   ./build.sh check            verifies the format, then builds
+#   ./build.sh lint             checks the C# formatting and the shell scripts; the analyzers run in the build
+#   ./build.sh check            lint, then build
 # Missing tools are installed through apt-get when that is allowed; only the .NET SDK is required.
 set -euo pipefail
 
@@ -17,6 +22,7 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 configuration=Release
 framework=net10.0
 sdk_package=dotnet-sdk-10.0
+released=bdaa3b4
 
 # English output, for the sums below; no build servers that outlive the script and hold its output open.
 export DOTNET_CLI_UI_LANGUAGE=en DOTNET_NOLOGO=1 DOTNET_CLI_TELEMETRY_OPTOUT=1 MSBUILDDISABLENODEREUSE=1
@@ -107,18 +113,22 @@ want_test_tools() {
 
 want_nemesis_tools() {
     want "the faults that need them are left out: cut networks, power cuts, failing disk calls" \
-        ip:iproute2 nft:nftables nsenter:util-linux mkfs.ext4:e2fsprogs fallocate:util-linux strace:strace
+        ip:iproute2 nft:nftables nsenter:util-linux mkfs.ext4:e2fsprogs fallocate:util-linux strace:strace \
+        faketime:faketime
 }
 
 # What makes short runs of the compiler shorter: no profiling of its own code, and fewer collections.
 compiler_settings=(DOTNET_TieredPGO=0 DOTNET_GCgen0size=0x8000000)
 
-# Says nothing when all is well; else each error once. One compiler of its own serves all projects, and ends with the build.
+# Arguments go to "dotnet build". Prints each finished project, and each error once. One compiler server of its own
+# serves all projects, and ends with the build.
 compile() {
     local log status=0 id=coreengine-$$ base
     log=$(mktemp)
-    (cd "$root" && env "${compiler_settings[@]}" dotnet build CoreEngine.sln -c "$configuration" --nologo -v q \
-        -p:UseSharedCompilation=true -p:SharedCompilationId="$id") >"$log" 2>&1 || status=1
+    say "building $(basename "$1")"
+    (cd "$root" && env "${compiler_settings[@]}" dotnet build "$@" -c "$configuration" --nologo -v m \
+        -p:UseSharedCompilation=true -p:SharedCompilationId="$id") 2>&1 \
+        | tee "$log" | sed -un 's/^ *\([A-Za-z.]*\) -> .*/  built \1/p' >&2 || status=1
     base=$(cd "$root" && dotnet --info | sed -n 's/^ *Base Path: *//p')
     timeout 30 dotnet "$base/Roslyn/bincore/VBCSCompiler.dll" "-pipename:$id" -shutdown >/dev/null 2>&1 \
         || say "build.sh: the build's compiler did not end; it goes by itself after ten idle minutes"
@@ -158,8 +168,63 @@ WRAPPER
 build() {
     need_sdk
     want_compiler
-    compile || stop "the build failed"
+    compile CoreEngine.sln || stop "the build failed"
     lay_out
+}
+
+# Builds one project and its references. The analyzers take most of a build's time and are left to the full build.
+build_project() {
+    need_sdk
+    want_compiler
+    compile "$1" -p:RunAnalyzers=false || stop "the build failed"
+}
+
+pack() {
+    local project
+    build_project src/CoreEngine.Cli
+    lay_out
+    rm -rf "$root/out/packages"
+    for project in "$root"/src/*/*.csproj; do
+        grep -q '<IsPackable>true' "$project" || continue
+        (cd "$root" && dotnet pack "$project" -c "$configuration" --no-build --nologo -v q -o out/packages)
+    done
+    ls "$root"/out/packages/*.nupkg
+}
+
+lint() {
+    need_sdk
+    want "the shell scripts cannot be checked" shellcheck:shellcheck
+    cd "$root"
+    dotnet format whitespace --folder --verify-no-changes --exclude out '**/obj' '**/bin' \
+        || stop "the formatting differs; run: dotnet format whitespace CoreEngine.sln"
+    shellcheck build.sh .ci/run bench/*.sh tests/*/*.sh || stop "shellcheck failed"
+}
+
+run_nemesis() {
+    local settings
+    build_project tests/CoreEngine.Nemesis
+    mapfile -t settings < <(environment_of "$root/tests/CoreEngine.Nemesis")
+    exec env "${settings[@]}" \
+        dotnet "$root/tests/CoreEngine.Nemesis/bin/$configuration/$framework/CoreEngine.Nemesis.dll" "$@"
+}
+
+# Builds the tool of a commit once, under out/releases, and upgrades a cluster from it.
+upgrade() {
+    local commit tree tool
+    want "the release cannot be checked out" git:git
+    commit=$(git -C "$root" rev-parse --short --verify --quiet "$1^{commit}") \
+        || stop "commit $1 is not in this clone; in a shallow clone, run: git fetch --unshallow"
+    tree=$root/out/releases/$commit
+    tool=$tree/src/CoreEngine.Cli/bin/$configuration/$framework/CoreEngine.Cli
+    if [ ! -x "$tool" ]; then
+        want "the release writes no compressed data" /usr/include/lz4.h:liblz4-dev
+        mkdir -p "$tree"
+        # Keeps MSBuild from importing this tree's file into a release that has none.
+        printf '<Project />\n' >"$root/out/releases/Directory.Build.targets"
+        git -C "$root" archive "$commit" | tar -x -C "$tree"
+        build_project "$tree/src/CoreEngine.Cli"
+    fi
+    run_nemesis upgrade "$tool"
 }
 
 # Lines KEY=VALUE of the project's test.env: what that project's tests need and no other's.
@@ -177,14 +242,14 @@ count() {
 }
 
 test_projects() {
-    sed -n 's/^Project(.*"\(tests[^"]*\.csproj\)".*$/\1/p' "$root/CoreEngine.sln" | tr '\\' '/' | sort
+    sed -n 's/^Project(.*"\(tests[^"]*\.csproj\)".*$/\1/p' "$root/CoreEngine.sln" | tr '\134' '/' | sort
 }
 
 # One project; its output goes to the screen and to the log. Its exit code is the runner's.
 run_project() {
-    local project=$1 log=$2 settings
+    local project=$1 log=$2 settings totals
     shift 2
-    local totals=$root/$(dirname "$project")/bin/$configuration/$framework/commit-run.txt
+    totals=$root/$(dirname "$project")/bin/$configuration/$framework/commit-run.txt
     rm -f "$totals"
     mapfile -t settings < <(environment_of "$root/$(dirname "$project")")
     printf '%s\n' "== $(basename "$project" .csproj)${settings[*]:+ (${settings[*]})}"
@@ -278,8 +343,10 @@ main() {
     [ $# = 0 ] || shift
     case $command in
         build) build ;;
+        pack) pack ;;
         demo)
-            build
+            build_project src/CoreEngine.Cli
+            lay_out
             exec "$root/out/coreengine" demo "$@"
             ;;
         test)
@@ -297,10 +364,13 @@ main() {
             ;;
         nemesis)
             want_nemesis_tools
-            build
-            exec env $(environment_of "$root/tests/CoreEngine.Nemesis") \
-                dotnet "$root/tests/CoreEngine.Nemesis/bin/$configuration/$framework/CoreEngine.Nemesis.dll" "$@"
+            run_nemesis "$@"
             ;;
+        soak)
+            want_nemesis_tools
+            run_nemesis soak "$@"
+            ;;
+        upgrade) upgrade "${1:-$released}" ;;
         mutants)
             build
             exec "$root/tests/CoreEngine.Mutants/bin/$configuration/$framework/CoreEngine.Mutants" "$@"
@@ -310,12 +380,12 @@ main() {
             cd "$root"
             exec "$root/fuzz/CoreEngine.Fuzz/bin/$configuration/$framework/CoreEngine.Fuzz" "$@"
             ;;
+        lint) lint ;;
         check)
-            need_sdk
-            (cd "$root" && dotnet format whitespace CoreEngine.sln --verify-no-changes) || stop "the format differs"
+            lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test bench types mutants nemesis fuzz check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test pack bench types mutants nemesis soak upgrade fuzz lint check" ;;
     esac
 }
 

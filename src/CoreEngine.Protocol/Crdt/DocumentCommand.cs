@@ -27,6 +27,13 @@ internal enum DocumentCommand : byte
 
     /// <summary>Transactions that nobody took from here are carried out again.</summary>
     Return = 8,
+
+    /// <summary><see cref="Operations"/> with their own <see cref="Mutation.WriteStamp"/>: <c>u64 timestamp |
+    /// operations</c>.</summary>
+    TimedOperations = 9,
+
+    /// <summary>No custom type threw in a range of this log: <c>u64 first index | u64 last index</c>.</summary>
+    TypesSucceeded = 10,
 }
 
 /// <summary>What a state that was received is for.</summary>

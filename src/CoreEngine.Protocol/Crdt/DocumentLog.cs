@@ -33,6 +33,23 @@ internal static class DocumentLog
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), life);
     }
 
+    /// <summary>Writes the command for a client's operations.</summary>
+    /// <param name="wallStamp">If not 0, their <see cref="Mutation.WriteStamp"/>.</param>
+    internal static void WriteOperations(ByteBuffer target, ReadOnlySpan<byte> operations, ulong wallStamp)
+    {
+        target.Byte((byte)(wallStamp == 0 ? DocumentCommand.Operations : DocumentCommand.TimedOperations));
+        if (wallStamp != 0)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), wallStamp);
+        }
+
+        target.Raw(operations);
+    }
+
+    /// <summary>The operations in a command from <see cref="WriteOperations"/>.</summary>
+    internal static ReadOnlySpan<byte> OperationsOf(ReadOnlySpan<byte> command) =>
+        command[(command[0] == (byte)DocumentCommand.Operations ? 1 : 1 + sizeof(ulong))..];
+
     /// <summary>Carries out one command.</summary>
     /// <param name="stamp">The hybrid clock with which the log has recorded it.</param>
     /// <param name="reply">
@@ -45,7 +62,11 @@ internal static class DocumentLog
         switch (command.IsEmpty ? default : (DocumentCommand)command[0])
         {
             case DocumentCommand.Operations:
-                Execute(state, body, stamp, reply);
+                Execute(state, body, stamp, 0, reply);
+                break;
+            case DocumentCommand.TimedOperations when body.Length >= sizeof(ulong):
+                ulong wallStamp = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(body), EntryRules.StampMax / 2);
+                Execute(state, OperationsOf(command), stamp, wallStamp, reply);
                 break;
             case DocumentCommand.Interval:
                 ApplyResult result = state.Apply(body);
@@ -84,12 +105,13 @@ internal static class DocumentLog
         }
     }
 
-    private static void Execute(DocumentState state, ReadOnlySpan<byte> operations, ulong stamp, ByteBuffer reply)
+    private static void Execute(
+        DocumentState state, ReadOnlySpan<byte> operations, ulong stamp, ulong wallStamp, ByteBuffer reply)
     {
         int begin = reply.Length;
         Span<byte> head = reply.Take(1 + sizeof(ulong));
         head.Clear();
-        OperationRefusal refusal = state.Execute(operations, stamp, reply);
+        OperationRefusal refusal = state.Execute(operations, stamp, reply, wallStamp);
         if (refusal != OperationRefusal.None)
         {
             reply.Truncate(begin);

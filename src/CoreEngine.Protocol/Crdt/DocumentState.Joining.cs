@@ -269,6 +269,7 @@ internal sealed partial class DocumentState
         if (staged.View.Equals(Vector))
         {
             StagedJoin.Unite(Store, staged.Store);
+            Replaced?.Invoke();
         }
 
         staged.End();

@@ -61,6 +61,10 @@ internal sealed partial class DocumentState
     /// <summary>Told when another replica's state was joined as a whole.</summary>
     internal Action? Replaced { get; set; }
 
+    /// <summary>Whether events of other actors have arrived since this replica's last event. If not, that event
+    /// causally follows the whole state.</summary>
+    internal bool HasNewerRemoteEvents => _hasTakenIn;
+
     /// <summary>The greatest hybrid clock seen.</summary>
     internal ulong LatestStamp { get; private set; }
 
@@ -89,15 +93,17 @@ internal sealed partial class DocumentState
     /// <param name="operations">One after the other, as <see cref="Operation"/> writes them.</param>
     /// <param name="stamp">The hybrid clock of the command in the local log.</param>
     /// <param name="results">Takes a zig-zag varint for each operation: what it changed or made, by type.</param>
-    internal OperationRefusal Execute(ReadOnlySpan<byte> operations, ulong stamp, ByteBuffer results)
+    /// <param name="wallStamp">If not 0, the <see cref="Mutation.WriteStamp"/>.</param>
+    internal OperationRefusal Execute(
+        ReadOnlySpan<byte> operations, ulong stamp, ByteBuffer results, ulong wallStamp = 0)
     {
         if (Actor == 0)
         {
             return OperationRefusal.NoActor;
         }
 
-        LatestStamp = ulong.Max(LatestStamp + 1, stamp);
-        _mutation.Begin(Actor, Vector[Actor] + 1, LatestStamp);
+        LatestStamp = ulong.Max(LatestStamp + 1, ulong.Max(stamp, wallStamp));
+        _mutation.Begin(Actor, Vector[Actor] + 1, LatestStamp, wallStamp);
         OperationRefusal refusal = OperationRefusal.RefusedByType;
         try
         {
@@ -124,21 +130,23 @@ internal sealed partial class DocumentState
     /// <summary>Works out which events a transaction would be if the control group wrote it at this state; changes
     /// nothing.</summary>
     /// <param name="stamp">What a hybrid clock shows now.</param>
-    /// <param name="results">As of <see cref="Execute(ReadOnlySpan{byte}, ulong, ByteBuffer)"/>.</param>
+    /// <param name="results">As of <see cref="Execute(ReadOnlySpan{byte}, ulong, ByteBuffer, ulong)"/>.</param>
     /// <param name="change">One event at least: also a change that finds nothing to do takes its place in the order.
     /// </param>
     /// <param name="locked">Retired actors whose rights may still be in use: they are not handed on.</param>
+    /// <param name="wallStamp">If not 0, the <see cref="Mutation.WriteStamp"/>.</param>
     internal OperationRefusal WorkOut(
         ReadOnlySpan<byte> operations,
         ulong stamp,
         ByteBuffer results,
         out OrderedChange? change,
-        ICollection<int>? locked = null)
+        ICollection<int>? locked = null,
+        ulong wallStamp = 0)
     {
         ulong first = Vector[0] + 1;
         change = null;
         _mutation.Ended = EndedBut(locked ?? []);
-        _mutation.Begin(0, first, ulong.Max(LatestStamp + 1, stamp));
+        _mutation.Begin(0, first, ulong.Max(LatestStamp + 1, stamp), wallStamp);
         try
         {
             OperationRefusal refusal = ExecuteAll(operations, results);
@@ -157,7 +165,7 @@ internal sealed partial class DocumentState
                 Vector.Sequences.TrimEnd(0UL).ToArray(),
                 EventCodec.Names(events, new Dot(0, first).Value, new Dot(0, Dot.SequenceMax).Value),
                 _mutation.Count,
-                _mutation.IsStamped ? _mutation.Stamp : 0,
+                ulong.Min(_mutation.UsedStamp, _mutation.WriteStamp),
                 events);
             return change is null ? OperationRefusal.TooLarge : OperationRefusal.None;
         }
@@ -301,7 +309,7 @@ internal sealed partial class DocumentState
         }
 
         ulong first = Vector[Actor] + 1;
-        Events.Append(Actor, first, _mutation.Count, _mutation.Events, _mutation.IsStamped ? _mutation.Stamp : 0);
+        Events.Append(Actor, first, _mutation.Count, _mutation.Events, _mutation.UsedStamp);
         Vector[Actor] = first + (ulong)_mutation.Count - 1;
         if (_hasTakenIn)
         {

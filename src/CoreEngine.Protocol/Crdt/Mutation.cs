@@ -31,8 +31,12 @@ internal sealed class Mutation(DocumentState state)
     /// <summary>The transaction's hybrid clock: above every one that this replica has seen.</summary>
     internal ulong Stamp { get; private set; }
 
-    /// <summary>Set by a rule that writes the stamp into a value.</summary>
-    internal bool IsStamped { get; set; }
+    /// <summary>The timestamp of last-writer-wins entries: <see cref="Stamp"/>, or the wall clock while a clock jump
+    /// has left that in the future. It only orders concurrent writes, since a write removes those it has seen.</summary>
+    internal ulong WriteStamp { get; private set; }
+
+    /// <summary>The highest timestamp that a rule has written into a value; 0 if none has.</summary>
+    internal ulong UsedStamp { get; set; }
 
     /// <summary>Row of the object that the operation at hand names.</summary>
     internal int Object { get; set; }
@@ -65,11 +69,12 @@ internal sealed class Mutation(DocumentState state)
     internal bool IsTooLarge => _events.IsTooLong;
 
     /// <summary>A transaction begins.</summary>
-    internal void Begin(int actor, ulong first, ulong stamp)
+    internal void Begin(int actor, ulong first, ulong stamp, ulong wallStamp = 0)
     {
         Actor = actor;
         Stamp = stamp;
-        IsStamped = false;
+        WriteStamp = wallStamp == 0 ? stamp : wallStamp;
+        UsedStamp = 0;
         IsOverLimit = false;
         _next = first;
         _events.Clear();

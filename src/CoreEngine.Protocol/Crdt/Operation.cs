@@ -51,6 +51,10 @@ internal readonly ref struct Operation
 
     public ReadOnlySpan<byte> Value { get; private init; }
 
+    /// <summary>The value of a removal that must win over concurrent additions even if the element is absent here.
+    /// A removal without it, as in older logs, does nothing then.</summary>
+    internal static ReadOnlySpan<byte> EvenIfAbsent => [1];
+
     /// <summary>Takes the next operation of a transaction.</summary>
     internal static bool TryRead(scoped ref ByteReader source, out Operation operation)
     {

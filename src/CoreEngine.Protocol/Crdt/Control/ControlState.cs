@@ -26,6 +26,7 @@ internal sealed class ControlState
     private const ulong Version = 2;
 
     private readonly SortedDictionary<uint, ControlDocument> _documents = [];
+    private readonly Dictionary<string, uint> _numbers = new(StringComparer.Ordinal);
     private ControlMember[] _members = [];
 
     /// <summary>The newest command taken in.</summary>
@@ -46,6 +47,10 @@ internal sealed class ControlState
 
     /// <summary>Null when it is not registered.</summary>
     internal ControlDocument? Find(uint document) => _documents.GetValueOrDefault(document);
+
+    /// <summary>The ID of a document with this name; 0 if there is none. Commands must not depend on it: older logs
+    /// can register one name twice.</summary>
+    internal uint NumberOf(string name) => _numbers.GetValueOrDefault(name);
 
     /// <summary>Takes in a command. One that makes no sense changes nothing.</summary>
     /// <param name="stamp">The hybrid clock with which the log has recorded it.</param>
@@ -113,6 +118,7 @@ internal sealed class ControlState
             ControlDocument document = ControlDocument.Read(
                 ref reader, state.Actors.Count + 1, hasLives: version == Version);
             isSound = reader.IsSound && state._documents.TryAdd(document.Number, document);
+            _ = state._numbers.TryAdd(document.Name, document.Number);
         }
 
         return isSound && reader.IsComplete;
@@ -230,6 +236,7 @@ internal sealed class ControlState
         }
 
         _documents.Add(number, document);
+        _ = _numbers.TryAdd(name, number);
         return new ControlReply(ControlVerdict.Done, number);
     }
 

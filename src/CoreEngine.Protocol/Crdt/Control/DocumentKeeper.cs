@@ -41,6 +41,10 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// <summary>This replica may write.</summary>
     internal bool MayWrite => _hasBegun && State.Actor != 0 && !IsEnding;
 
+    /// <summary>As of the last turn, the actor ID is retired and its last event is not agreed yet, which takes a
+    /// report from every member. Any thread may read it.</summary>
+    internal bool AwaitsAllMembers { get; private set; }
+
     /// <summary>Why it never will, for people; null while it may.</summary>
     internal string? Refusal { get; private set; }
 
@@ -50,6 +54,8 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// <summary>Its number stands in the document's own log, and is not applied yet: on a slow medium that takes longer
     /// than the control group needs to answer.</summary>
     private bool IsBeginning => port.Applied < _beginsAt;
+
+    private string Label => DocumentLabel.Of(options.Document, options.Name);
 
     private DocumentState State => port.State;
 
@@ -87,6 +93,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             _toRetire = State.Actor;
         }
 
+        AwaitsAllMembers = IsEnding && !State.IsRetired;
         Begin();
         ReturnEdits();
         if (!port.IsAsking && Refusal is null)
@@ -204,8 +211,10 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         switch (_asked)
         {
             case ControlKind.Document when reply.Verdict == ControlVerdict.NameTaken:
-                Refusal = $"document {options.Document} of this cluster has another name than '{options.Name}'; give "
-                    + "the document another number or its own name";
+                Refusal = "its ID is registered under another name. Use that name or an unused ID.";
+                break;
+            case ControlKind.Document or ControlKind.Assign when reply.Verdict == ControlVerdict.Full:
+                Refusal = LimitReached(reply.Value);
                 break;
             case ControlKind.Document:
                 _isRegistered = reply.Verdict == ControlVerdict.Done;
@@ -227,8 +236,8 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
                 when IsStarting && reply.Verdict == ControlVerdict.Stale && reply.Value > _toldVersion:
                 (_isOlder, _toRetire) = (true, State.Actor);
                 port.Say(
-                    $"document {options.Document} '{options.Name}': this replica has less than it had told others: "
-                    + "its directory is an older copy, or lost something; it goes on under another number");
+                    $"{Label}: this replica has less data than it reported earlier, so its directory is an older copy "
+                    + "or has lost data. It continues under a new actor ID.");
                 break;
             case ControlKind.Report when reply.Verdict
                 is ControlVerdict.Forgotten or ControlVerdict.UnknownDocument or ControlVerdict.Malformed:
@@ -246,6 +255,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
+    private string LimitReached(ulong limit) =>
+        $"the cluster has reached its limit of {limit} {(_asked == ControlKind.Document ? "documents" : "actor IDs")}.";
+
     /// <summary>More of the control group's members have lost what they knew than it can do without.</summary>
     private void TellForgotten(ulong known)
     {
@@ -253,10 +265,10 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         {
             _hasForgotten = true;
             port.Say(
-                $"document {options.Document} '{options.Name}': this replica has taken {State.Vector[0]} orders of "
-                + $"the control group, which knows of {known}: too many of its members have lost their directories, or "
-                + "were given older copies of them; changes are still exchanged, but removals are kept for good, and "
-                + "nothing can be ordered; copy what you need into a document with another number");
+                $"{Label}: this replica has applied {State.Vector[0]} events of the control group, which knows of "
+                + $"{known}. Too many members lost their directories or were restored from older copies. Changes still "
+                + "replicate, but tombstones are never freed and ordered changes fail. Copy the data into a new "
+                + "document.");
         }
     }
 
@@ -326,8 +338,8 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         {
             _lostBefore = State.Lost;
             port.Say(
-                $"document {options.Document} '{options.Name}': this replica's last number was retired before others "
-                + $"had all that was written under it; {left} changes are made again under number {State.Actor}");
+                $"{Label}: this replica's actor ID was retired before all its changes had replicated. Reapplying "
+                + $"{left} changes as actor {State.Actor}.");
         }
 
         _command.Clear();
@@ -341,9 +353,8 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         if (State.Lost > _lostBefore)
         {
             port.Say(
-                $"document {options.Document} '{options.Name}': {State.Lost - _lostBefore} of the changes that were "
-                + "to be made again are lost: they were refused, as one is that takes more from a bounded counter than "
-                + "this replica has the rights for by now; DocumentStatus.ChangesLost counts them");
+                $"{Label}: {State.Lost - _lostBefore} changes were refused on being reapplied and are lost, for "
+                + "example withdrawals that this replica's rights no longer cover. See DocumentStatus.ChangesLost.");
         }
     }
 
@@ -353,10 +364,10 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     {
         ulong lost = State.Vector[actor] - State.CountedOf(actor);
         port.Stop(
-            $"document {options.Document} '{options.Name}' stopped: this replica's number {actor} was retired (its "
-            + $"directory is an older copy, or it was removed), its last {lost} events are on no other replica, and "
-            + "they are more than DocumentOptions.EventBytes lets it keep to make them again by itself; read from it "
-            + "what you want to keep, then open it with DocumentOptions.BeginsAnew, and write that again");
+            $"{Label} stopped: actor ID {actor} was retired because this replica was removed or restored from an older "
+            + $"copy. Its last {lost} events are on no other replica and exceed DocumentOptions.EventBytes, so they "
+            + "cannot be reapplied. A Document that is already open still serves local reads: save what you need, "
+            + "restart the engine, open it with DocumentOptions.BeginsAnew, and write it again.");
     }
 
     private bool IsCaughtUp()

@@ -24,7 +24,7 @@ public readonly ref struct ObjectPen
         get
         {
             // It may go into an entry: others must know how late it is.
-            _mutation.IsStamped = true;
+            _mutation.UsedStamp = _mutation.Stamp;
             return _mutation.Stamp;
         }
     }

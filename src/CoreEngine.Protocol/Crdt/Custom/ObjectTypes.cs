@@ -38,6 +38,7 @@ internal sealed class ObjectTypes
         }
 
         byte code = (byte)(operation.Code - OperationCode.Custom);
+        Calls++;
         try
         {
             return Execute(type, mutation, code, operation.Value, out result);
@@ -46,6 +47,7 @@ internal sealed class ObjectTypes
         {
             // The operation stands in the log, and would stop the document again whenever it is opened.
             Thrown = error;
+            Failures++;
             result = 0;
             return OperationRefusal.RefusedByType;
         }
@@ -54,6 +56,12 @@ internal sealed class ObjectTypes
     /// <summary>What a type has thrown last: the same as a refusal to the document, and a fault to who checks the type.
     /// </summary>
     internal Exception? Thrown { get; private set; }
+
+    /// <summary>The number of operations passed to custom types.</summary>
+    internal long Calls { get; private set; }
+
+    /// <summary>The number of those that threw.</summary>
+    internal long Failures { get; private set; }
 
     private static OperationRefusal Execute(
         IObjectType type, Mutation mutation, byte code, ReadOnlySpan<byte> argument, out long result)

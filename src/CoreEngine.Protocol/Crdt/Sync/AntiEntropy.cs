@@ -42,6 +42,11 @@ internal sealed class AntiEntropy
         int holders = _sync.Document.Vector.Covers(dot) ? 1 : 0;
         foreach (SyncPeer peer in _sync.Peers)
         {
+            if (peer.IsForked)
+            {
+                continue;
+            }
+
             holders += peer.Known.Covers(dot) ? 1 : 0;
         }
 
@@ -121,6 +126,12 @@ internal sealed class AntiEntropy
             case SyncMessage.Served:
                 Pulling.OnServed(_sync, sender, body);
                 break;
+            case SyncMessage.ClockRequest:
+                ClockCheck.OnRequest(_sync, sender);
+                break;
+            case SyncMessage.ClockReply:
+                ClockCheck.OnReply(_sync, sender, body);
+                break;
             default:
                 ReceiveState(sender, type, body);
                 break;
@@ -148,6 +159,7 @@ internal sealed class AntiEntropy
         {
             if (peer.IsUp)
             {
+                ClockCheck.Poll(_sync, peer);
                 Acknowledging.Answer(_sync, peer);
                 Pushing.Push(_sync, peer);
                 Pulling.Pull(_sync, peer);

@@ -138,7 +138,8 @@ internal static class Digests
 
         // Only what is durable here ever left: who has more of ours has it from another writer.
         int forked = apart == 0 && document.IsCopied(theirs) ? document.Actor : apart;
-        if (forked != 0)
+        peer.IsForked = forked != 0;
+        if (peer.IsForked)
         {
             sync.Port.Refused(RejectReason.Forked, forked, peer.Id);
             return true;

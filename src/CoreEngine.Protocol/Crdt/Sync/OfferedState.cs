@@ -1,5 +1,4 @@
 using System;
-using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
@@ -10,8 +9,6 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 /// <param name="Writer">The number under which the peer writes.</param>
 internal readonly record struct OfferedState(VersionVector View, ActorLives Lives, ulong LatestStamp, int Writer)
 {
-    private const long NsPerMs = 1_000_000;
-
     /// <param name="head">As <see cref="StagedState.WriteHead"/> wrote it there.</param>
     internal static bool TryRead(ReadOnlySpan<byte> head, out OfferedState offered)
     {
@@ -45,7 +42,7 @@ internal readonly record struct OfferedState(VersionVector View, ActorLives Live
         }
 
         int forked = isReplacing ? 0 : document.IsCopied(View) ? document.Actor : document.FindApart(View, Lives);
-        bool isFuture = (long)HybridClock.MillisecondsOf(LatestStamp) - (sync.WallNs / NsPerMs) > sync.Options.DriftMs;
+        bool isFuture = !ClockCheck.Accepts(sync, peer, LatestStamp);
         if (forked != 0 || isFuture)
         {
             sync.Counters.Refused++;

@@ -1,5 +1,4 @@
 using System;
-using CoreEngine.Protocol.Time;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
@@ -8,8 +7,6 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 /// the state when they are durable.</summary>
 internal static class Receiving
 {
-    private const long NsPerMs = 1_000_000;
-
     /// <summary>An interval came.</summary>
     internal static void OnInterval(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
@@ -26,7 +23,7 @@ internal static class Receiving
             return;
         }
 
-        RejectReason reason = Judge(sync, interval);
+        RejectReason reason = Judge(sync, peer, interval);
         if (reason != RejectReason.None)
         {
             sync.Counters.Refused++;
@@ -78,7 +75,7 @@ internal static class Receiving
                     SyncPeer? peer = AntiEntropy.Find(sync, id);
 
                     // Judged again: where its actor ends may have become known since it came.
-                    if (interval.Last <= before || peer is null || Judge(sync, interval) != RejectReason.None
+                    if (interval.Last <= before || peer is null || Judge(sync, peer, interval) != RejectReason.None
                         || TryTake(sync, peer, interval, sync.Early.Read(i, out _)))
                     {
                         sync.Early.Drop(i);
@@ -90,15 +87,14 @@ internal static class Receiving
         }
     }
 
-    private static RejectReason Judge(SyncState sync, in Interval interval)
+    private static RejectReason Judge(SyncState sync, SyncPeer peer, in Interval interval)
     {
         if (interval.First > sync.EndOf(interval.Actor))
         {
             return RejectReason.Fenced;
         }
 
-        long ahead = (long)HybridClock.MillisecondsOf(interval.LatestStamp) - (sync.WallNs / NsPerMs);
-        if (ahead > sync.Options.DriftMs)
+        if (!ClockCheck.Accepts(sync, peer, interval.LatestStamp))
         {
             return RejectReason.FutureStamp;
         }

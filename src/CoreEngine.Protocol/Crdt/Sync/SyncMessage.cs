@@ -44,4 +44,10 @@ internal enum SyncMessage : byte
 
     /// <summary>Names the ranges whose entries are wanted.</summary>
     Select = 14,
+
+    /// <summary>Requests the peer's wall clock: see <see cref="ClockCheck"/>. Older builds ignore it.</summary>
+    ClockRequest = 15,
+
+    /// <summary><c>varint wall clock in milliseconds | varint highest timestamp in the document</c>.</summary>
+    ClockReply = 16,
 }

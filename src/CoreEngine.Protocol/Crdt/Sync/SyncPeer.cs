@@ -25,6 +25,10 @@ internal sealed class SyncPeer(uint id)
     /// settled neither takes anything from the other: what an event refers to would be something else there.</summary>
     internal bool IsApart { get; set; }
 
+    /// <summary>Its last digest showed two writers with one actor ID, so <see cref="Known"/> may refer to other events
+    /// than ours and proves no copy.</summary>
+    internal bool IsForked { get; set; }
+
     /// <summary>What it says to have on its medium.</summary>
     internal VersionVector Known { get; } = new();
 
@@ -81,6 +85,15 @@ internal sealed class SyncPeer(uint id)
 
     /// <summary>The first actor that the next question is about, where there are too many for one.</summary>
     internal int PullFrom { get; set; }
+
+    /// <summary>The future timestamp for which its events are held back; 0 if none are.</summary>
+    internal ulong RefusedStamp { get; set; }
+
+    /// <summary>The highest timestamp it reported while its wall clock was correct.</summary>
+    internal ulong AcceptedStamp { get; set; }
+
+    /// <summary>The earliest time for the next <see cref="SyncMessage.ClockRequest"/>.</summary>
+    internal long ClockRequestAtNs { get; set; }
 
     /// <summary>Own events are pushed from what the peer has on.</summary>
     internal void BeginPush(int actor)

@@ -59,7 +59,7 @@ internal static class BoundedCounterRule
             return OperationRefusal.TooFewRights;
         }
 
-        result = Clamp(value - size);
+        result = Clamp(value - UInt128.Min(value, size));
         return Write(mutation, mutation.Actor, added: 0, size, to: -1, given: 0);
     }
 
@@ -121,7 +121,7 @@ internal static class BoundedCounterRule
         if (rights > 0)
         {
             OperationRefusal refusal = Write(mutation, 0, added: 0, rights, to: -1, given: 0);
-            Invariant.Holds(refusal == OperationRefusal.None);
+            mutation.IsOverLimit |= refusal != OperationRefusal.None;
         }
 
         mutation.Object = before;
@@ -190,7 +190,7 @@ internal static class BoundedCounterRule
             ulong left = RightsOf(store, mutation.Object, actor);
             if (left > 0 && Write(mutation, actor, added: 0, spent: 0, to: 0, left) == OperationRefusal.None)
             {
-                rights += left;
+                rights += ulong.Min(left, ulong.MaxValue - rights);
             }
         }
 

@@ -195,7 +195,7 @@ internal static class CounterRule
         added = 0;
         taken = 0;
         bool read = reset.TryVarint(out ulong number) && reset.TryVarint(out added) && reset.TryVarint(out taken);
-        actor = (int)number;
+        actor = int.CreateSaturating(number);
         return read;
     }
 

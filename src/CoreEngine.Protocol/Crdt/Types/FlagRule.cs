@@ -1,3 +1,5 @@
+using System;
+
 namespace CoreEngine.Protocol.Crdt.Types;
 
 /// <summary>Flags: sets of the one empty element, with additions or removals that win.</summary>
@@ -18,7 +20,7 @@ internal static class FlagRule
 
         bool turnsOn = operation.Code == OperationCode.Enable;
         result = wasOn == turnsOn ? 0 : 1;
-        if (!turnsOn && !wasOn)
+        if (!turnsOn && !wasOn && !operation.Value.SequenceEqual(Operation.EvenIfAbsent))
         {
             return OperationRefusal.None;
         }

@@ -35,9 +35,9 @@ internal static class LwwRule
         }
 
         mutation.RemoveAll(row, operation.Element);
-        mutation.IsStamped = true;
+        mutation.UsedStamp = ulong.Max(mutation.UsedStamp, mutation.WriteStamp);
         mutation.Scratch.Clear();
-        BinaryPrimitives.WriteUInt64LittleEndian(mutation.Scratch.Take(StampBytes), mutation.Stamp);
+        BinaryPrimitives.WriteUInt64LittleEndian(mutation.Scratch.Take(StampBytes), mutation.WriteStamp);
         mutation.Scratch.Raw(isRemoval ? default : operation.Value);
         mutation.Add(row, operation.Element, mutation.Scratch.Written, isRemoval ? RemovedMark : (byte)0);
         return OperationRefusal.None;

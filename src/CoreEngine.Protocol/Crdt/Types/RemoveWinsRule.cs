@@ -1,3 +1,5 @@
+using System;
+
 namespace CoreEngine.Protocol.Crdt.Types;
 
 /// <summary>
@@ -23,11 +25,11 @@ internal static class RemoveWinsRule
                 result = isPresent ? 0 : 1;
                 return OperationRefusal.None;
             case OperationCode.Remove:
-                if (isPresent)
+                if (isPresent || operation.Value.SequenceEqual(Operation.EvenIfAbsent))
                 {
                     mutation.RemoveAll(row, operation.Element);
                     mutation.Add(row, operation.Element, default, RemovedMark);
-                    result = 1;
+                    result = isPresent ? 1 : 0;
                 }
 
                 return OperationRefusal.None;

@@ -1,0 +1,20 @@
+using System.Globalization;
+using System.Text;
+
+namespace CoreEngine.Protocol.Crdt;
+
+/// <summary>Names documents in messages, with control characters escaped.</summary>
+internal static class DocumentLabel
+{
+    /// <summary>For example <c>document 7 'shop'</c>.</summary>
+    internal static string Of(uint number, string name)
+    {
+        var text = new StringBuilder().Append(CultureInfo.InvariantCulture, $"document {number} '");
+        foreach (char c in name)
+        {
+            _ = char.IsControl(c) ? text.Append(CultureInfo.InvariantCulture, $"\\u{(int)c:x4}") : text.Append(c);
+        }
+
+        return text.Append('\'').ToString();
+    }
+}

@@ -26,6 +26,7 @@ internal sealed class EngineHost
     private readonly DirectoryLock _lock;
     private readonly EngineShard[] _shards;
     private readonly ShardPlacement _placement;
+    private readonly DocumentOpenings _documents;
     private readonly TransportListener _listener;
     private readonly CredentialStore? _credentials;
     private readonly Task _stopped;
@@ -48,6 +49,7 @@ internal sealed class EngineHost
         _credentials = credentials;
         _shards = shards;
         _placement = placement;
+        _documents = new DocumentOpenings(this, placement);
         _seed = options.Seed != 0 ? options.Seed : BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
         _stopped = EndAsync();
     }
@@ -180,13 +182,9 @@ internal sealed class EngineHost
     }
 
     /// <summary>Any thread.</summary>
-    internal async ValueTask<Document> OpenDocumentAsync(
-        string name, DocumentOptions options, CancellationToken cancellationToken)
-    {
-        ControlGroup control = await ControlAsync(cancellationToken).ConfigureAwait(false);
-        return await DocumentOpening.OpenAsync(
-            this, control, name, options, cancellationToken).ConfigureAwait(false);
-    }
+    internal ValueTask<Document> OpenDocumentAsync(
+        string name, DocumentOptions options, CancellationToken cancellationToken) =>
+        _documents.OpenAsync(name, options, cancellationToken);
 
     internal async ValueTask DisposeAsync()
     {
@@ -251,6 +249,12 @@ internal sealed class EngineHost
         var host = new EngineHost(options, directoryLock, listener, credentials, shards, placement);
         Array.ForEach(shards, static shard => shard.Start());
         undo.Keep();
+        if (placement.Contains(ControlGroup.Number))
+        {
+            // Other replicas need this one's vote even if it opens no document. Opening one reports any failure.
+            _ = host.ControlAsync(CancellationToken.None);
+        }
+
         return host;
     }
 

@@ -37,6 +37,15 @@ internal sealed class ShardPlacement(int shards)
         }
     }
 
+    /// <summary>Whether a group is stored in this directory or has been opened.</summary>
+    internal bool Contains(uint group)
+    {
+        lock (_gate)
+        {
+            return _places.ContainsKey(group);
+        }
+    }
+
     /// <summary>Finds a group's shard, and keeps it there.</summary>
     /// <param name="group">Its number.</param>
     /// <param name="wanted">The shard that the host names; null: none.</param>

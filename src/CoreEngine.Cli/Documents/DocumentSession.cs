@@ -37,7 +37,7 @@ internal sealed class DocumentSession
     /// <returns>The text of the error; null when it can be done.</returns>
     internal string? Prepare(CommandCode code, RespReader reader, Document document)
     {
-        string? problem = FindProblem(code, reader);
+        string? problem = FindProblem(code, reader) ?? FindInvalidField(code, reader);
         if (problem is not null)
         {
             return problem;
@@ -85,6 +85,12 @@ internal sealed class DocumentSession
     /// <summary>Answers a command that changes nothing.</summary>
     internal async ValueTask ReadAsync(CommandCode code, RespReader reader, Document document, RespWriter output)
     {
+        if (FindInvalidField(code, reader) is { } problem)
+        {
+            output.Error(Encoding.UTF8.GetBytes(problem));
+            return;
+        }
+
         string key = reader.Count > 1 ? Encoding.UTF8.GetString(reader.Argument(1)) : string.Empty;
         byte[] element = reader.Count > 2 ? reader.Argument(2).ToArray() : [];
         switch (code)
@@ -162,6 +168,22 @@ internal sealed class DocumentSession
         return code == CommandCode.DocumentSetFields && reader.Count % 2 != 0
             ? "ERR C.HSET takes a value behind every field"
             : null;
+    }
+
+    /// <summary>Field names are decoded as text, which would merge different invalid byte sequences.</summary>
+    private static string? FindInvalidField(CommandCode code, RespReader reader)
+    {
+        bool hasFields = code
+            is CommandCode.DocumentSetFields or CommandCode.DocumentRemoveFields or CommandCode.DocumentField;
+        for (int i = 2; hasFields && i < reader.Count; i += code == CommandCode.DocumentSetFields ? 2 : 1)
+        {
+            if (!Utf8.IsValid(reader.Argument(i)))
+            {
+                return "ERR a field name must be valid UTF-8";
+            }
+        }
+
+        return null;
     }
 
     /// <summary>Reads an argument as a number.</summary>

@@ -51,20 +51,30 @@ internal sealed class ServedDocument : IAsyncDisposable
 
     private async Task OpenAsync(Engine engine, Action<string> log)
     {
-        try
+        bool isRetryable = true;
+        while (isRetryable && Document is null)
         {
-            Volatile.Write(
-                ref _document,
-                await engine.OpenDocumentAsync(Name, new DocumentOptions { Number = Number }, _end.Token));
-        }
-        catch (EngineOpenException error)
-        {
-            log($"document: {error.Message}");
-            Volatile.Write(ref _problem, $"NODOCUMENT the document cannot be opened: {error.Message}");
-        }
-        catch (OperationCanceledException) when (_end.IsCancellationRequested)
-        {
-            // The server ends before a majority was there.
+            try
+            {
+                Volatile.Write(
+                    ref _document,
+                    await engine.OpenDocumentAsync(Name, new DocumentOptions { Number = Number }, _end.Token));
+            }
+            catch (EngineOpenException error)
+            {
+                // Missing replicas may start and a full disk may be cleared at any time.
+                isRetryable = error.InnerException is TimeoutException;
+                string problem = $"NODOCUMENT the document {(isRetryable ? "is being" : "cannot be")} opened: "
+                    + error.Message;
+                if (Interlocked.Exchange(ref _problem, problem) != problem)
+                {
+                    log(error.Message);
+                }
+            }
+            catch (OperationCanceledException) when (_end.IsCancellationRequested)
+            {
+                return;
+            }
         }
     }
 }

@@ -171,7 +171,10 @@ internal sealed class DocumentLoad
     private async Task CommitAsync(SimulatedReplica replica, Document document, long amount, int copies)
     {
         int life = replica.Life;
-        DocumentReceipt receipt = await document.CommitAsync(_change).ConfigureAwait(false);
+        var before = new VersionVector(replica.Document!.State.Vector);
+
+        // Zero and one copy alternate. More are awaited below, where the wait stays on the simulator's thread.
+        DocumentReceipt receipt = await document.CommitAsync(_change, (int)(Acknowledged % 2)).ConfigureAwait(false);
         _world.Trace.Add(
             _world.Now,
             TraceKind.Answered,
@@ -186,9 +189,10 @@ internal sealed class DocumentLoad
         Acknowledged++;
         PairMin += amount;
         _world.Monitors.Documents.Promises.Acknowledged(replica, receipt);
-        if (copies > 1 && receipt.Coordinate.Dot.IsValid)
+        _world.Monitors.Documents.Receipts.Acknowledged(replica, receipt, before, mustWrite: amount != 0);
+        if (copies > 1)
         {
-            _world.Monitors.Documents.Promises.Await(replica, receipt.Coordinate.Dot, copies);
+            _world.Monitors.Documents.Promises.Await(replica, receipt.Token, before, copies);
             replica.Wake();
         }
     }

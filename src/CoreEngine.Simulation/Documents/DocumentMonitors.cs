@@ -27,6 +27,7 @@ internal sealed class DocumentMonitors
         Removals = new RemovalChecker(world);
         Cuts = new CutChecker(world, Held);
         Promises = new PromiseChecker(world, Held);
+        Receipts = new ReceiptChecker(world, Held);
         Numbers = new NumberChecker(world);
         Rights = new RightsChecker(world);
     }
@@ -42,6 +43,8 @@ internal sealed class DocumentMonitors
 
     /// <summary>What clients were told.</summary>
     internal PromiseChecker Promises { get; }
+
+    internal ReceiptChecker Receipts { get; }
 
     internal NumberChecker Numbers { get; }
 

@@ -34,8 +34,9 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
     }
 
     /// <summary>A client waits until so many replicas have a change.</summary>
-    internal void Await(SimulatedReplica replica, Dot dot, int copies) => _copies[replica.Number].Add(
-        new Copies(replica.Life, dot, copies, replica.Document!.Replication!.Waits.ForCopies(dot, copies)));
+    internal void Await(SimulatedReplica replica, DocumentToken token, VersionVector before, int copies) =>
+        _copies[replica.Number].Add(new Copies(
+            replica.Life, token.Dot, before, copies, replica.Document!.Replication!.Waits.ForCopies(token, copies)));
 
     /// <summary>A client that has seen something elsewhere reads here.</summary>
     internal void Await(SimulatedReplica replica, VersionVector seen, DocumentRead read) =>
@@ -74,8 +75,9 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
             int holders = held.Holders(asked.Dot);
             world.Check(
                 Monitor.DocumentHeld,
-                holders >= asked.Count,
+                !asked.Dot.IsValid || holders >= asked.Count,
                 $"replica {replica.Number} said that {asked.Count} media hold {asked.Dot}; {holders} do");
+            world.Monitors.Documents.Receipts.Copied(replica, asked.Before, asked.Count);
         }
     }
 
@@ -103,7 +105,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
         return lists;
     }
 
-    private readonly record struct Copies(int Life, Dot Dot, int Count, DocumentWaits.Wait Wait);
+    private readonly record struct Copies(int Life, Dot Dot, VersionVector Before, int Count, DocumentWaits.Wait Wait);
 
     private readonly record struct Session(int Life, VersionVector Seen, DocumentWaits.Wait Wait);
 }

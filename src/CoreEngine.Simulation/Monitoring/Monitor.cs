@@ -140,6 +140,8 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor RightsExclusive { get; } = new("rights exclusive", Monitoring.Component.Documents);
 
+    internal static Monitor DocumentReceipt { get; } = new("document receipt", Monitoring.Component.Observation);
+
     internal static Monitor DocumentSession { get; } = new("document session", Monitoring.Component.Observation);
 
     /// <summary>An assertion of the engine's own, named after the component whose code holds it.</summary>

@@ -50,20 +50,15 @@ public sealed class Document
     /// <summary>Why the document stopped at this replica; null while it runs.</summary>
     public EngineFault? Fault => _log.Fault;
 
+    internal DocumentIdentity Identity => _replication.Identity;
+
     /// <summary>The number under which this replica writes. Shard's thread only.</summary>
     internal int Actor => _replication.Machine.State.Actor;
 
     /// <summary>What the document looks like at this replica.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
-    public async ValueTask<DocumentStatus> StatusAsync(CancellationToken cancellationToken = default)
-    {
-        QueryResult<DocumentStatus> status = await _log.QueryAsync(
-            static (DocumentMachine _, DocumentReplication replication) => replication.Status,
-            _replication,
-            Read.Local,
-            cancellationToken).ConfigureAwait(false);
-        return status.Value ?? new DocumentStatus();
-    }
+    public async ValueTask<DocumentStatus> StatusAsync(CancellationToken cancellationToken = default) =>
+        await _replication.InspectAsync(() => _replication.Status, cancellationToken).ConfigureAwait(false);
 
     /// <summary>The counter of that name.</summary>
     public DocumentCounter Counter(string name, DocumentCounterKind kind = DocumentCounterKind.UpAndDown) =>
@@ -116,10 +111,8 @@ public sealed class Document
     public IAsyncEnumerable<DocumentNotice> WatchAsync(
         IDocumentObject? target = null, CancellationToken cancellationToken = default)
     {
-        ReadOnlyMemory<byte> path = target?.Path ?? default;
-        return target is null || !path.IsEmpty
-            ? _replication.Watches.WatchAsync(path, cancellationToken)
-            : throw new ArgumentException("the object belongs to no document: take it from Document", nameof(target));
+        byte[] path = target is null ? [] : ObjectHandle.Of(target).PathIn(Identity);
+        return _replication.Watches.WatchAsync(path, cancellationToken);
     }
 
     /// <summary>Waits until this replica shows all that the level asks for; then every reading here does.</summary>
@@ -142,10 +135,9 @@ public sealed class Document
         ArgumentOutOfRangeException.ThrowIfNegative(copies);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, _replication.Members);
         DocumentCall call = DocumentCall.Rent();
-        call.Command.Byte((byte)DocumentCommand.Operations);
-        call.Command.Raw(change.Operations);
+        DocumentLog.WriteOperations(call.Command, change.Operations, _replication.WallStamp());
         return _replication.Rights.Allows(change.Operations)
-            ? FinishAsync(call, Propose(call, copies, cancellationToken), copies, cancellationToken)
+            ? FinishAsync(call, Propose(call, cancellationToken), copies, cancellationToken)
             : ProveAsync(call, copies, cancellationToken);
     }
 
@@ -195,14 +187,15 @@ public sealed class Document
 
         QueryResult<(T Value, VersionVector Vector)> result = await _log.QueryAsync(
             static (DocumentMachine machine, (byte[] Path, Func<DotStore, int, T> Look) ask) =>
-            {
-                DotStore store = machine.State.Store;
-                int row = ask.Path.Length == 0 ? 0 : DocumentView.RowOf(store, ask.Path);
-                return (ask.Look(store, row), new VersionVector(machine.State.Vector));
-            },
+                Evaluate(machine.State, ask.Path, ask.Look),
             (path, look),
             Read.Local,
             cancellationToken).ConfigureAwait(false);
+        if (result.Point.Refusal.Code == RefusalCode.GroupFaulted && _replication.IsReadOnly)
+        {
+            return await ReadStoppedAsync(path, look, cancellationToken).ConfigureAwait(false);
+        }
+
         if (!result.Point.IsGranted)
         {
             return new Reading<T>(default, default, Guarantee.Floor, result.Point.Refusal);
@@ -236,13 +229,14 @@ public sealed class Document
         }
 
         throw new ArgumentException(
-            $"document '{Name}' was opened without the type {kind}: name it in DocumentOptions.Types", nameof(kind));
+            $"{Identity} was opened without custom type {kind}. Add it to DocumentOptions.Types.", nameof(kind));
     }
 
-    /// <summary>The change may have been filled from another document, which knows other types.</summary>
+    /// <summary>The change may have been filled at another replica, which knows other types.</summary>
     private void Check(DocumentChange change)
     {
         ArgumentNullException.ThrowIfNull(change);
+        Identity.VerifyOwns(change.Owner);
         foreach (byte type in change.Types)
         {
             _ = KindOf(type);
@@ -261,7 +255,7 @@ public sealed class Document
     /// <summary>The names of the objects in a map, or in the keyspace.</summary>
     internal static IReadOnlyList<string> KeysOf(DotStore store, int row)
     {
-        var names = new SortedSet<string>(StringComparer.Ordinal);
+        var names = new SortedSet<string>(StrictUtf8.ByteOrder);
         int child = row < 0 ? 0 : store.Objects[row].FirstChild;
         for (; child != 0; child = store.Objects[child].NextSibling)
         {
@@ -274,12 +268,22 @@ public sealed class Document
         return [.. names];
     }
 
-    private ValueTask<Receipt> Propose(DocumentCall call, int copies, CancellationToken cancellationToken) =>
-        _log.ProposeAsync(
-            call.Command.Written,
-            copies == 0 ? Durability.Memory : Durability.QuorumDurable,
-            call.Reply,
-            cancellationToken);
+    private static (T Value, VersionVector Vector) Evaluate<T>(
+        DocumentState state, byte[] path, Func<DotStore, int, T> look) =>
+        (look(state.Store, path.Length == 0 ? 0 : DocumentView.RowOf(state.Store, path)), new(state.Vector));
+
+    /// <summary>Gives no token: no other replica will ever have this state.</summary>
+    private async Task<Reading<T>> ReadStoppedAsync<T>(
+        byte[] path, Func<DotStore, int, T> look, CancellationToken cancellationToken)
+    {
+        T value = await _replication.InspectAsync(
+            () => Evaluate(_replication.Machine.State, path, look).Value, cancellationToken).ConfigureAwait(false);
+        return new Reading<T>(value, default, Guarantee.Floor, default);
+    }
+
+    /// <summary>Always waits for the local disk: only then is the change applied and its outcome known.</summary>
+    private ValueTask<Receipt> Propose(DocumentCall call, CancellationToken cancellationToken) =>
+        _log.ProposeAsync(call.Command.Written, Durability.QuorumDurable, call.Reply, cancellationToken);
 
     /// <summary>The change takes from a bounded counter, and this replica has not heard of a majority for long: it asks
     /// first.</summary>
@@ -288,7 +292,7 @@ public sealed class Document
     {
         if (await _replication.Rights.RenewAsync().WaitAsync(cancellationToken).ConfigureAwait(false))
         {
-            ValueTask<Receipt> pending = Propose(call, copies, cancellationToken);
+            ValueTask<Receipt> pending = Propose(call, cancellationToken);
             return await FinishAsync(call, pending, copies, cancellationToken).ConfigureAwait(false);
         }
 
@@ -296,7 +300,7 @@ public sealed class Document
         return new DocumentReceipt
         {
             Outcome = Outcome.Refused,
-            Refusal = new Refusal(RefusalCode.RightsExpired),
+            Refusal = new Refusal(_log.Runtime.IsClosing ? RefusalCode.Closing : RefusalCode.RightsExpired),
         };
     }
 
@@ -305,22 +309,40 @@ public sealed class Document
         DocumentCall call, ValueTask<Receipt> pending, int copies, CancellationToken cancellationToken)
     {
         Receipt receipt = await pending.ConfigureAwait(false);
-        DocumentReceipt made = call.ToReceipt(Number, receipt);
+        DocumentReceipt made = call.ToReceipt(Number, receipt, _replication.Machine);
+        bool threw = receipt.Outcome == Outcome.Committed && call.Effect == ChangeEffect.TypeThrew;
 
         // Also a process that stood still in between, or its disk, promises nothing by a lease that is over.
-        bool isPromised = _replication.Rights.AllowedUntilNow(call.Command.Written[1..]);
+        bool isPromised = _replication.Rights.AllowedUntilNow(DocumentLog.OperationsOf(call.Command.Written));
         call.Return();
         if (!isPromised && made.Outcome == Outcome.Acknowledged)
         {
             return made with { Outcome = Outcome.Unknown, Refusal = new Refusal(RefusalCode.RightsExpired) };
         }
 
-        if (copies < 2 || made.Outcome != Outcome.Acknowledged || !made.Coordinate.Dot.IsValid)
+        if (threw)
+        {
+            // The type might not throw again on replay, and the refused change would then take effect.
+            SnapshotResult snapshot = await _log.SnapshotAsync(cancellationToken).ConfigureAwait(false);
+            if (snapshot.IsTaken && snapshot.Index < receipt.Coordinate.Index)
+            {
+                snapshot = await _log.SnapshotAsync(cancellationToken).ConfigureAwait(false);
+            }
+
+            return snapshot.IsTaken ? made : made with { Outcome = Outcome.Unknown };
+        }
+
+        if (copies < 2 || made.Outcome != Outcome.Acknowledged)
         {
             return made;
         }
 
-        int held = await _replication.HeldByAsync(made.Coordinate.Dot, copies, cancellationToken).ConfigureAwait(false);
-        return held < copies ? made with { Outcome = Outcome.Unknown, Copies = held } : made with { Copies = held };
+        int held = await _replication.HeldByAsync(made.Token, copies, cancellationToken).ConfigureAwait(false);
+        return held >= copies ? made with { Copies = held } : made with
+        {
+            Outcome = Outcome.Unknown,
+            Copies = held,
+            Refusal = new Refusal(RefusalCode.TooFewCopies, (ulong)held, (ulong)copies),
+        };
     }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine;
@@ -17,16 +18,15 @@ public readonly record struct BoundedValue(long Value, long Rights);
 /// for as long as <see cref="DocumentOptions.RightsLease"/> says, then no more (RightsExpired): it may have been
 /// removed, and its rights given to others. They do not know what it took alone until then, and can take it too: where
 /// that must not be, take with <c>copies</c> of a majority.</remarks>
-public readonly record struct DocumentBoundedCounter : IDocumentObject
+public readonly record struct DocumentBoundedCounter : IDocumentObject, IHasHandle
 {
-    private readonly Document _document;
-    private readonly byte[] _path;
+    internal DocumentBoundedCounter(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
 
-    internal DocumentBoundedCounter(Document document, byte[] path) => (_document, _path) = (document, path);
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => _path;
+    ObjectHandle IHasHandle.Handle => Handle;
 
-    internal ReadOnlySpan<byte> Path => _path;
+    internal ObjectHandle Handle { get; }
 
     /// <summary>Adds an amount, or takes it: refused with TooFewRights when this replica may not take so much. The
     /// receipt's result is what is left, as far as this replica knows.</summary>
@@ -35,7 +35,7 @@ public readonly record struct DocumentBoundedCounter : IDocumentObject
     /// <param name="cancellationToken">Stops the wait, not the change.</param>
     public ValueTask<DocumentReceipt> AddAsync(
         long amount, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Add(this, amount), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Add(this, amount), copies, cancellationToken);
 
     /// <summary>Hands rights to another replica; the receipt's result is what this one keeps.</summary>
     /// <param name="actor">Under which that replica writes: <see cref="DocumentStatus.Actor"/> there.</param>
@@ -44,15 +44,15 @@ public readonly record struct DocumentBoundedCounter : IDocumentObject
     /// <param name="cancellationToken">Stops the wait, not the change.</param>
     public ValueTask<DocumentReceipt> GrantAsync(
         int actor, long amount, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Grant(this, actor, amount), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Grant(this, actor, amount), copies, cancellationToken);
 
     /// <summary>What is left, and what of it this replica may take.</summary>
     public ValueTask<Reading<BoundedValue>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default)
     {
-        Document document = _document;
+        Document document = Handle.Document;
         return document.ReadAsync(
-            _path,
+            Handle.Path,
             (store, row) => new BoundedValue(
                 BoundedCounterRule.Value(store, row),
                 (long)ulong.Min(long.MaxValue, BoundedCounterRule.RightsOf(store, row, document.Actor))),

@@ -7,6 +7,22 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
 
+/// <summary>What applying a change did.</summary>
+internal enum ChangeEffect : byte
+{
+    /// <summary>It wrote events.</summary>
+    Written,
+
+    /// <summary>It wrote nothing, and this replica's last event follows all that it saw.</summary>
+    None,
+
+    /// <summary>It wrote nothing, possibly because of another replica's events.</summary>
+    NoneAfterRemoteEvents,
+
+    /// <summary>A custom type threw.</summary>
+    TypeThrew,
+}
+
 /// <summary>One change on its way: its command, and the room for the answer. Pooled.</summary>
 internal sealed class DocumentCall
 {
@@ -18,9 +34,12 @@ internal sealed class DocumentCall
 
     internal ByteBuffer Command { get; private set; } = new(256);
 
-    /// <summary>Takes what the machine answers: <c>u8 refusal | u64 dot | first result | sum of
+    /// <summary>Takes what the machine answers: <c>u8 refusal | u64 dot | u8 effect | first result | sum of
     /// all</c>.</summary>
     internal Memory<byte> Reply => _reply;
+
+    /// <summary>Valid once the change is applied.</summary>
+    internal ChangeEffect Effect => (ChangeEffect)_reply[DocumentMachine.ReplyHeadBytes];
 
     internal static DocumentCall Rent() => Pool.TryDequeue(out DocumentCall? call) ? call : new DocumentCall();
 
@@ -39,13 +58,8 @@ internal sealed class DocumentCall
     }
 
     /// <summary>What the local log's receipt and the machine's reply say together.</summary>
-    internal DocumentReceipt ToReceipt(uint document, in Receipt receipt)
+    internal DocumentReceipt ToReceipt(uint document, in Receipt receipt, DocumentMachine machine)
     {
-        if (receipt.Outcome == Outcome.Acknowledged)
-        {
-            return new DocumentReceipt { Outcome = Outcome.Acknowledged, Medium = MediumClass.Process };
-        }
-
         if (receipt.Outcome != Outcome.Committed)
         {
             return new DocumentReceipt { Outcome = receipt.Outcome, Refusal = receipt.Refusal };
@@ -57,13 +71,19 @@ internal sealed class DocumentCall
             return new DocumentReceipt { Outcome = Outcome.Refused, Refusal = new Refusal(CodeOf(refusal)) };
         }
 
-        ulong dot = BinaryPrimitives.ReadUInt64LittleEndian(_reply.AsSpan(1));
-        var results = new ByteReader(_reply.AsSpan(0, receipt.ReplyLength)[DocumentMachine.ReplyHeadBytes..]);
+        var dot = new Dot(BinaryPrimitives.ReadUInt64LittleEndian(_reply.AsSpan(1)));
+        var results = new ByteReader(_reply.AsSpan(0, receipt.ReplyLength)[(DocumentMachine.ReplyHeadBytes + 1)..]);
         _ = results.TryVarint(out ulong result) & results.TryVarint(out ulong sum);
         return new DocumentReceipt
         {
             Outcome = Outcome.Acknowledged,
-            Coordinate = new DagCoordinate(document, new Dot(dot)),
+            Coordinate = new DagCoordinate(document, Effect == ChangeEffect.Written ? dot : default),
+            Basis = Effect switch
+            {
+                ChangeEffect.None => new DocumentToken(document, dot),
+                ChangeEffect.NoneAfterRemoteEvents => new DocumentToken(document, machine.Observed),
+                _ => default,
+            },
             Result = Varint.UnZigZag(result),
             Sum = Varint.UnZigZag(sum),
             Copies = 1,

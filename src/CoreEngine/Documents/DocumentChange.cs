@@ -1,6 +1,6 @@
 using System;
 using System.Collections.Generic;
-using System.Text;
+using CoreEngine.Documents;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
 using CoreEngine.Protocol.Wire;
@@ -24,42 +24,46 @@ public sealed class DocumentChange
     /// <summary>Kinds of the hosts' types that it has operations of.</summary>
     internal IReadOnlyList<byte> Types => _types;
 
+    /// <summary>The document that its objects belong to; null while it is empty.</summary>
+    internal DocumentIdentity? Owner { get; private set; }
+
     /// <summary>Begins anew.</summary>
     public DocumentChange Clear()
     {
         _operations.Clear();
         _types.Clear();
         Count = 0;
+        Owner = null;
         return this;
     }
 
     /// <summary>Adds an element to a set.</summary>
     public DocumentChange Add(DocumentSet set, ReadOnlySpan<byte> element) =>
-        Write(OperationCode.Add, set.Path, element, default);
+        Write(OperationCode.Add, set.Handle, element, default);
 
     /// <inheritdoc cref="Add(DocumentSet, ReadOnlySpan{byte})"/>
-    public DocumentChange Add(DocumentSet set, string element) => Add(set, Utf8(element));
+    public DocumentChange Add(DocumentSet set, string element) => Add(set, StrictUtf8.GetBytes(element));
 
     /// <inheritdoc cref="Add(DocumentSet, ReadOnlySpan{byte})"/>
     public DocumentChange Add(DocumentGrowingSet set, ReadOnlySpan<byte> element) =>
-        Write(OperationCode.Add, set.Path, element, default);
+        Write(OperationCode.Add, set.Handle, element, default);
 
     /// <inheritdoc cref="Add(DocumentSet, ReadOnlySpan{byte})"/>
-    public DocumentChange Add(DocumentGrowingSet set, string element) => Add(set, Utf8(element));
+    public DocumentChange Add(DocumentGrowingSet set, string element) => Add(set, StrictUtf8.GetBytes(element));
 
     /// <summary>Removes an element from a set.</summary>
     public DocumentChange Remove(DocumentSet set, ReadOnlySpan<byte> element) =>
-        Write(OperationCode.Remove, set.Path, element, default);
+        Write(OperationCode.Remove, set.Handle, element, default);
 
     /// <inheritdoc cref="Remove(DocumentSet, ReadOnlySpan{byte})"/>
-    public DocumentChange Remove(DocumentSet set, string element) => Remove(set, Utf8(element));
+    public DocumentChange Remove(DocumentSet set, string element) => Remove(set, StrictUtf8.GetBytes(element));
 
     /// <summary>Adds an amount to a counter, or takes it.</summary>
     public DocumentChange Add(DocumentCounter counter, long amount)
     {
         Span<byte> value = stackalloc byte[Varint.BytesMax];
         int length = Varint.Write(value, Varint.ZigZag(amount));
-        return Write(OperationCode.Increment, counter.Path, default, value[..length]);
+        return Write(OperationCode.Increment, counter.Handle, default, value[..length]);
     }
 
     /// <summary>Adds as much of an amount to a counter as it has room for, or takes it: at the ends of 64 bits it
@@ -68,7 +72,7 @@ public sealed class DocumentChange
     {
         Span<byte> value = stackalloc byte[Varint.BytesMax];
         int length = Varint.Write(value, Varint.ZigZag(amount));
-        return Write(OperationCode.IncrementWithin, counter.Path, default, value[..length]);
+        return Write(OperationCode.IncrementWithin, counter.Handle, default, value[..length]);
     }
 
     /// <summary>Adds an amount to a bounded counter, or takes it. What this replica has no rights for is refused, and
@@ -77,7 +81,7 @@ public sealed class DocumentChange
     {
         Span<byte> value = stackalloc byte[Varint.BytesMax];
         int length = Varint.Write(value, Varint.ZigZag(amount));
-        return Write(OperationCode.Increment, counter.Path, default, value[..length]);
+        return Write(OperationCode.Increment, counter.Handle, default, value[..length]);
     }
 
     /// <summary>Hands rights of a bounded counter to another replica.</summary>
@@ -94,34 +98,35 @@ public sealed class DocumentChange
         Span<byte> element = stackalloc byte[Varint.BytesMax];
         Span<byte> value = stackalloc byte[Varint.BytesMax];
         element = element[..Varint.Write(element, (ulong)actor)];
-        return Write(OperationCode.Grant, counter.Path, element, value[..Varint.Write(value, (ulong)amount)]);
+        return Write(OperationCode.Grant, counter.Handle, element, value[..Varint.Write(value, (ulong)amount)]);
     }
 
     /// <summary>Writes a field.</summary>
     public DocumentChange Set(DocumentFields fields, string field, ReadOnlySpan<byte> value) =>
-        Write(OperationCode.Assign, fields.Path, Utf8(field), value);
+        Write(OperationCode.Assign, fields.Handle, StrictUtf8.GetBytes(field), value);
 
     /// <inheritdoc cref="Set(DocumentFields, string, ReadOnlySpan{byte})"/>
-    public DocumentChange Set(DocumentFields fields, string field, string value) => Set(fields, field, Utf8(value));
+    public DocumentChange Set(DocumentFields fields, string field, string value) =>
+        Set(fields, field, StrictUtf8.GetBytes(value));
 
     /// <summary>Removes a field.</summary>
     public DocumentChange Remove(DocumentFields fields, string field) =>
-        Write(OperationCode.Remove, fields.Path, Utf8(field), default);
+        Write(OperationCode.Remove, fields.Handle, StrictUtf8.GetBytes(field), default);
 
     /// <summary>Writes a register.</summary>
     public DocumentChange Set(DocumentRegister register, ReadOnlySpan<byte> value) =>
-        Write(OperationCode.Assign, register.Path, default, value);
+        Write(OperationCode.Assign, register.Handle, default, value);
 
     /// <inheritdoc cref="Set(DocumentRegister, ReadOnlySpan{byte})"/>
-    public DocumentChange Set(DocumentRegister register, string value) => Set(register, Utf8(value));
+    public DocumentChange Set(DocumentRegister register, string value) => Set(register, StrictUtf8.GetBytes(value));
 
     /// <summary>Switches a flag.</summary>
     public DocumentChange Set(DocumentFlag flag, bool isOn) =>
-        Write(isOn ? OperationCode.Enable : OperationCode.Disable, flag.Path, default, default);
+        Write(isOn ? OperationCode.Enable : OperationCode.Disable, flag.Handle, default, default);
 
     /// <summary>Removes a key of a map with everything that is seen under it.</summary>
     public DocumentChange Remove(DocumentMap map, string key) =>
-        Write(OperationCode.Remove, map.Path, Utf8(key), default);
+        Write(OperationCode.Remove, map.Handle, StrictUtf8.GetBytes(key), default);
 
     /// <summary>Forgets all objects of a name, of whatever type, as far as they are seen. A bounded counter in which
     /// there is anything refuses that: others may be taking from it.</summary>
@@ -130,7 +135,8 @@ public sealed class DocumentChange
         ArgumentNullException.ThrowIfNull(document);
         foreach (ObjectKind kind in DocumentKinds.Named)
         {
-            _ = Write(OperationCode.Reset, DocumentMap.PathOf(default, kind, name), default, default);
+            var target = new ObjectHandle(document, DocumentMap.PathOf(default, kind, name));
+            _ = Write(OperationCode.Reset, target, default, default);
         }
 
         foreach (IObjectType type in document.Types)
@@ -148,8 +154,8 @@ public sealed class DocumentChange
     public DocumentChange Do(DocumentObject target, byte operation, ReadOnlySpan<byte> argument = default)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(operation, byte.MaxValue - (byte)OperationCode.Custom);
-        DocumentChange change = Write(OperationCode.Custom + operation, target.Path, default, argument);
-        _types.Add((byte)ObjectPath.KindOf(target.Path));
+        DocumentChange change = Write(OperationCode.Custom + operation, target.Handle, default, argument);
+        _types.Add((byte)ObjectPath.KindOf(target.Handle.Path));
         return change;
     }
 
@@ -157,22 +163,18 @@ public sealed class DocumentChange
     public DocumentChange Reset(IDocumentObject target)
     {
         ArgumentNullException.ThrowIfNull(target);
-        return Write(OperationCode.Reset, target.Path.Span, default, default);
+        return Write(OperationCode.Reset, ObjectHandle.Of(target), default, default);
     }
 
     internal DocumentChange Write(
         OperationCode code, ReadOnlySpan<byte> path, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
-        if (path.IsEmpty)
-        {
-            throw new ArgumentException("the object belongs to no document: take it from Document or DocumentMap");
-        }
-
         if (element.Length > CrdtLimits.ElementBytesMax || value.Length > CrdtLimits.ValueBytesMax)
         {
             throw new ArgumentException(
-                $"an element has at most {CrdtLimits.ElementBytesMax} bytes, a value {CrdtLimits.ValueBytesMax}; here "
-                + $"they have {element.Length} and {value.Length}: split them, or keep large values elsewhere");
+                $"An element can have at most {CrdtLimits.ElementBytesMax} bytes and a value "
+                + $"{CrdtLimits.ValueBytesMax}; these have {element.Length} and {value.Length}. Split them or store "
+                + "them elsewhere.");
         }
 
         Operation.Write(_operations, code, path, element, value);
@@ -180,9 +182,14 @@ public sealed class DocumentChange
         return this;
     }
 
-    internal static byte[] Utf8(string text)
+    private DocumentChange Write(
+        OperationCode code, ObjectHandle target, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
-        ArgumentNullException.ThrowIfNull(text);
-        return Encoding.UTF8.GetBytes(text);
+        byte[] path = target.PathIn(Owner);
+        bool removalWins = code is OperationCode.Remove or OperationCode.Disable
+            && ObjectPath.KindOf(path) is ObjectKind.RemoveWinsSet or ObjectKind.DisableWinsFlag;
+        _ = Write(code, path, element, removalWins ? Operation.EvenIfAbsent : value);
+        Owner ??= target.Owner?.Identity;
+        return this;
     }
 }

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Types;
 
@@ -11,16 +12,15 @@ namespace CoreEngine;
 /// <summary>Fields with one value each: of writes to the same field the latest wins, by hybrid clock.</summary>
 /// <remarks>For records that are read as a whole. Values that are to merge belong into a <see cref="DocumentMap"/>.
 /// </remarks>
-public readonly record struct DocumentFields : IDocumentObject
+public readonly record struct DocumentFields : IDocumentObject, IHasHandle
 {
-    private readonly Document _document;
-    private readonly byte[] _path;
+    internal DocumentFields(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
 
-    internal DocumentFields(Document document, byte[] path) => (_document, _path) = (document, path);
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => _path;
+    ObjectHandle IHasHandle.Handle => Handle;
 
-    internal ReadOnlySpan<byte> Path => _path;
+    internal ObjectHandle Handle { get; }
 
     /// <summary>Writes a field; the receipt's result is 1 when it had a value before.</summary>
     /// <param name="field">Its name.</param>
@@ -29,7 +29,7 @@ public readonly record struct DocumentFields : IDocumentObject
     /// <param name="cancellationToken">Stops the wait, not the change.</param>
     public ValueTask<DocumentReceipt> SetAsync(
         string field, string value, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Set(this, field, value), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Set(this, field, value), copies, cancellationToken);
 
     /// <summary>Removes a field; the receipt's result is 1 when it was there.</summary>
     /// <param name="field">Its name.</param>
@@ -37,15 +37,15 @@ public readonly record struct DocumentFields : IDocumentObject
     /// <param name="cancellationToken">Stops the wait, not the change.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
         string field, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Remove(this, field), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Remove(this, field), copies, cancellationToken);
 
     /// <summary>The value of a field; null when it has none.</summary>
     public ValueTask<Reading<byte[]?>> ReadAsync(
         string field, DocumentRead read = default, CancellationToken cancellationToken = default)
     {
-        byte[] wanted = DocumentChange.Utf8(field);
-        return _document.ReadAsync(
-            _path,
+        byte[] wanted = StrictUtf8.GetBytes(field);
+        return Handle.Document.ReadAsync(
+            Handle.Path,
             (store, row) => LwwRule.Latest(store, row, wanted) is >= 0 and int slot
                 ? LwwRule.ValueOf(store, slot).ToArray()
                 : null,
@@ -56,11 +56,11 @@ public readonly record struct DocumentFields : IDocumentObject
     /// <summary>All fields, sorted by name.</summary>
     public ValueTask<Reading<IReadOnlyDictionary<string, byte[]>>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(_path, All, read, cancellationToken);
+        Handle.Document.ReadAsync(Handle.Path, All, read, cancellationToken);
 
     private static IReadOnlyDictionary<string, byte[]> All(DotStore store, int row)
     {
-        var found = new SortedDictionary<string, byte[]>(StringComparer.Ordinal);
+        var found = new SortedDictionary<string, byte[]>(StrictUtf8.ByteOrder);
         for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
         {
             if (LwwRule.Latest(store, row, store.ElementOf(slot)) == slot)

@@ -2,19 +2,22 @@ using System;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 
 namespace CoreEngine;
 
 /// <summary>A set from which nothing is ever removed (G-set): who has seen an element may rely on it.</summary>
-public readonly record struct DocumentGrowingSet : IDocumentObject
+public readonly record struct DocumentGrowingSet : IDocumentObject, IHasHandle
 {
     private readonly DocumentSet _set;
 
     internal DocumentGrowingSet(Document document, byte[] path) => _set = new DocumentSet(document, path);
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => ((IDocumentObject)_set).Path;
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    internal ReadOnlySpan<byte> Path => _set.Path;
+    ObjectHandle IHasHandle.Handle => Handle;
+
+    internal ObjectHandle Handle => _set.Handle;
 
     /// <inheritdoc cref="DocumentSet.AddAsync"/>
     public ValueTask<DocumentReceipt> AddAsync(

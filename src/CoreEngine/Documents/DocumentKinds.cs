@@ -108,5 +108,5 @@ internal static class DocumentKinds
         where T : struct, Enum =>
         Enum.IsDefined(kind)
             ? (ObjectKind)Convert.ToByte(kind, System.Globalization.CultureInfo.InvariantCulture)
-            : throw new ArgumentOutOfRangeException(nameof(kind), kind, "there is no such kind of object");
+            : throw new ArgumentOutOfRangeException(nameof(kind), kind, "Unknown kind of object.");
 }

@@ -27,6 +27,8 @@ internal sealed class DocumentMachine : IStateMachine
     private readonly ByteBuffer _reply = new(256);
     private readonly ConcurrentQueue<DocumentSnapshot> _ended = new();
     private readonly long _eventBytesMax;
+    private VersionVector _observed = new();
+    private ulong _latestStamp;
 
     /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
     /// <param name="types">The host's own; each under its own kind.</param>
@@ -42,6 +44,14 @@ internal sealed class DocumentMachine : IStateMachine
 
     /// <summary>The shard's thread only.</summary>
     internal DocumentState State { get; private set; }
+
+    internal TypeReplayGuard ReplayGuard { get; } = new();
+
+    /// <summary>Any thread: the state at the last <see cref="ChangeEffect.NoneAfterRemoteEvents"/>.</summary>
+    internal VersionVector Observed => Volatile.Read(ref _observed);
+
+    /// <summary>Any thread: the hybrid clock of the next change is later than this.</summary>
+    internal ulong LatestStamp => Volatile.Read(ref _latestStamp);
 
     /// <summary>Told on the shard's thread that commands were applied.</summary>
     internal Action? Moved { get; set; }
@@ -59,18 +69,22 @@ internal sealed class DocumentMachine : IStateMachine
         foreach (CommittedEntry entry in batch)
         {
             _reply.Clear();
+            DocumentCommand kind = Verify(entry.Command);
+            ulong before = State.Vector[State.Actor];
             DocumentLog.Apply(State, entry.Command, entry.Stamp, _reply);
-            if (_reply.Length > 0 && _reply.Written[0] == (byte)OperationRefusal.TypeMissing
-                && entry.Command[0] == (byte)DocumentCommand.Operations)
+            bool threw = ReplayGuard.Observe(State.Types, entry.Index, isReplay: Moved is null);
+            Volatile.Write(ref _latestStamp, ulong.Max(entry.Stamp, State.LatestStamp));
+            bool isChange = kind is DocumentCommand.Operations or DocumentCommand.TimedOperations;
+            if (isChange && _reply.Written[0] == (byte)OperationRefusal.TypeMissing)
             {
                 throw new InvalidOperationException(
-                    "the document has operations of a host's own type that it was opened without: name the type in "
-                    + "DocumentOptions.Types");
+                    "The document's log has operations of a custom type that is missing. Add the type to "
+                    + "DocumentOptions.Types and restart the engine.");
             }
 
-            if (replies.IsWanted)
+            if (isChange && replies.IsWanted)
             {
-                Shorten(entry.Command);
+                Shorten(entry.Command, threw ? ChangeEffect.TypeThrew : EffectSince(before));
                 replies.Reply(entry, _reply.Written);
             }
         }
@@ -107,7 +121,7 @@ internal sealed class DocumentMachine : IStateMachine
         while (isSound && !read.IsCompleted);
         State = isSound && restore.TryEnd()
             ? state
-            : throw new InvalidOperationException("the document's snapshot contradicts itself");
+            : throw new InvalidOperationException("The document's snapshot is corrupt.");
     }
 
     private DocumentState Begin()
@@ -124,25 +138,50 @@ internal sealed class DocumentMachine : IStateMachine
 
     /// <summary>Of the results of a change the first and the sum are answered: a change may have more operations than a
     /// reply has room for.</summary>
-    private void Shorten(ReadOnlySpan<byte> command)
+    private void Shorten(ReadOnlySpan<byte> command, ChangeEffect effect)
     {
-        if (command.IsEmpty || command[0] != (byte)DocumentCommand.Operations || _reply.Length <= ReplyHeadBytes)
-        {
-            return;
-        }
-
-        var results = new ByteReader(_reply.Written[ReplyHeadBytes..]);
-        long sum = 0;
-        long? first = null;
-        while (!results.IsAtEnd && results.TryVarint(out ulong result))
-        {
-            first ??= Varint.UnZigZag(result);
-            sum = unchecked(sum + Varint.UnZigZag(result));
-        }
-
+        (long first, long sum) = ChangeResults.Summarize(
+            DocumentLog.OperationsOf(command), _reply.Written[ReplyHeadBytes..]);
         _reply.Truncate(ReplyHeadBytes);
-        _reply.Varint(Varint.ZigZag(first ?? 0));
+        _reply.Byte((byte)effect);
+        _reply.Varint(Varint.ZigZag(first));
         _reply.Varint(Varint.ZigZag(sum));
+    }
+
+    private DocumentCommand Verify(ReadOnlySpan<byte> command)
+    {
+        DocumentCommand kind = command.IsEmpty ? default : (DocumentCommand)command[0];
+        if (kind == DocumentCommand.TypesSucceeded)
+        {
+            ReplayGuard.Verify(command);
+        }
+
+        return command.IsEmpty || kind is >= DocumentCommand.Operations and <= DocumentCommand.TypesSucceeded
+            ? kind
+            : throw new InvalidOperationException(
+                $"The log has an unknown document command ({command[0]}). It belongs to a group with the same ID and "
+                + "name, or was written by a newer version.");
+    }
+
+    /// <param name="sequence">This replica's last event before the change.</param>
+    private ChangeEffect EffectSince(ulong sequence)
+    {
+        if (State.Vector[State.Actor] != sequence)
+        {
+            return ChangeEffect.Written;
+        }
+
+        if (!State.HasNewerRemoteEvents || _reply.Written[0] != (byte)OperationRefusal.None)
+        {
+            return ChangeEffect.None;
+        }
+
+        if (!_observed.Equals(State.Vector))
+        {
+            Volatile.Write(ref _observed, new VersionVector(State.Vector));
+        }
+
+        return ChangeEffect.NoneAfterRemoteEvents;
     }
 
     /// <summary>A piece stands behind its length, 4 bytes.</summary>

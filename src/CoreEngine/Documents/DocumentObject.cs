@@ -1,22 +1,22 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Protocol.Crdt.Custom;
 
 namespace CoreEngine;
 
 /// <summary>An object of a host's own type: see <see cref="IObjectType"/> and <see cref="DocumentOptions.Types"/>.
 /// </summary>
-public readonly record struct DocumentObject : IDocumentObject
+public readonly record struct DocumentObject : IDocumentObject, IHasHandle
 {
-    private readonly Document _document;
-    private readonly byte[] _path;
+    internal DocumentObject(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
 
-    internal DocumentObject(Document document, byte[] path) => (_document, _path) = (document, path);
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => _path;
+    ObjectHandle IHasHandle.Handle => Handle;
 
-    internal ReadOnlySpan<byte> Path => _path;
+    internal ObjectHandle Handle { get; }
 
     /// <summary>Does an operation of the type; the receipt's result is what the type made of it.</summary>
     /// <param name="operation">Its number, as the type defines it. One that needs an order is refused with NeedsOrder:
@@ -29,13 +29,13 @@ public readonly record struct DocumentObject : IDocumentObject
         ReadOnlyMemory<byte> argument = default,
         int copies = 1,
         CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Do(this, operation, argument.Span), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Do(this, operation, argument.Span), copies, cancellationToken);
 
     /// <summary>Its value, as the type writes it.</summary>
     public ValueTask<Reading<byte[]>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default)
     {
-        (Document document, byte[] path) = (_document, _path);
+        (Document document, byte[] path) = (Handle.Document, Handle.Path);
         return document.ReadAsync(path, (store, row) => document.ValueOf(store, row, path), read, cancellationToken);
     }
 }

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
 using CoreEngine.Protocol.Crdt.Types;
@@ -20,81 +21,80 @@ public interface IDocumentObject
 
 /// <summary>A counter: adds, takes unless its <see cref="DocumentCounterKind"/> forbids it, can be reset. Concurrent
 /// changes all count.</summary>
-public readonly record struct DocumentCounter : IDocumentObject
+public readonly record struct DocumentCounter : IDocumentObject, IHasHandle
 {
-    private readonly Document _document;
-    private readonly byte[] _path;
+    internal DocumentCounter(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
 
-    internal DocumentCounter(Document document, byte[] path) => (_document, _path) = (document, path);
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => _path;
+    ObjectHandle IHasHandle.Handle => Handle;
 
-    internal ReadOnlySpan<byte> Path => _path;
+    internal ObjectHandle Handle { get; }
 
     /// <summary>Adds an amount, or takes it; the receipt's result is the value that this replica has then.</summary>
     /// <param name="copies">Replicas that must have it on their media first.</param>
     public ValueTask<DocumentReceipt> AddAsync(
         long amount, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Add(this, amount), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Add(this, amount), copies, cancellationToken);
 
     /// <summary>Its value.</summary>
     public ValueTask<Reading<long>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(_path, static (store, row) => CounterRule.Value(store, row), read, cancellationToken);
+        Handle.Document.ReadAsync(
+            Handle.Path, static (store, row) => CounterRule.Value(store, row), read, cancellationToken);
 }
 
 /// <summary>A set. What becomes of an element that is added and removed at once its <see cref="DocumentSetKind"/> says:
 /// mostly it stays.</summary>
-public readonly record struct DocumentSet : IDocumentObject
+public readonly record struct DocumentSet : IDocumentObject, IHasHandle
 {
-    private readonly Document _document;
-    private readonly byte[] _path;
+    internal DocumentSet(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
 
-    internal DocumentSet(Document document, byte[] path) => (_document, _path) = (document, path);
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => _path;
+    ObjectHandle IHasHandle.Handle => Handle;
 
-    internal ReadOnlySpan<byte> Path => _path;
+    internal ObjectHandle Handle { get; }
 
     /// <summary>Adds an element; the receipt's result is 1 when it was new here.</summary>
     /// <param name="copies">Replicas that must have it on their media first.</param>
     public ValueTask<DocumentReceipt> AddAsync(
         string element, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Add(this, element), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Add(this, element), copies, cancellationToken);
 
     /// <summary>Removes an element as this replica sees it; the receipt's result is 1 when it was there.</summary>
     /// <param name="copies">Replicas that must have it on their media first.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
         string element, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Remove(this, element), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Remove(this, element), copies, cancellationToken);
 
     /// <summary>Whether an element is in it.</summary>
     public ValueTask<Reading<bool>> ContainsAsync(
         string element, DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        ContainsAsync(DocumentChange.Utf8(element), read, cancellationToken);
+        ContainsAsync(StrictUtf8.GetBytes(element), read, cancellationToken);
 
     /// <inheritdoc cref="ContainsAsync(string, DocumentRead, CancellationToken)"/>
     /// <param name="element">Not to be changed until the call has ended.</param>
     public ValueTask<Reading<bool>> ContainsAsync(
         ReadOnlyMemory<byte> element, DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(
-            _path, (store, row) => TwoPhaseRule.Contains(store, row, element.Span), read, cancellationToken);
+        Handle.Document.ReadAsync(
+            Handle.Path, (store, row) => TwoPhaseRule.Contains(store, row, element.Span), read, cancellationToken);
 
     /// <summary>How many elements are in it.</summary>
     public ValueTask<Reading<int>> CountAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(
-            _path, static (store, row) => Elements(store, row, static _ => true).Count, read, cancellationToken);
+        Handle.Document.ReadAsync(
+            Handle.Path, static (store, row) => Elements(store, row, static _ => true).Count, read, cancellationToken);
 
     /// <summary>Its elements, sorted by their bytes.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(
-            _path,
+        Handle.Document.ReadAsync(
+            Handle.Path,
             static (store, row) =>
             {
                 List<string> found = Elements(store, row, Encoding.UTF8.GetString);
-                found.Sort(StringComparer.Ordinal);
+                found.Sort(StrictUtf8.ByteOrder);
                 return (IReadOnlyList<string>)found;
             },
             read,
@@ -103,8 +103,8 @@ public readonly record struct DocumentSet : IDocumentObject
     /// <summary>Its elements, sorted, as bytes.</summary>
     public ValueTask<Reading<IReadOnlyList<byte[]>>> ReadBytesAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(
-            _path,
+        Handle.Document.ReadAsync(
+            Handle.Path,
             static (store, row) =>
             {
                 List<byte[]> found = Elements(store, row, static element => element.ToArray());
@@ -133,83 +133,83 @@ public readonly record struct DocumentSet : IDocumentObject
 
 /// <summary>A flag. What it is when it is switched on and off at once its <see cref="DocumentFlagKind"/> says: mostly
 /// on.</summary>
-public readonly record struct DocumentFlag : IDocumentObject
+public readonly record struct DocumentFlag : IDocumentObject, IHasHandle
 {
-    private readonly Document _document;
-    private readonly byte[] _path;
+    internal DocumentFlag(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
 
-    internal DocumentFlag(Document document, byte[] path) => (_document, _path) = (document, path);
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => _path;
+    ObjectHandle IHasHandle.Handle => Handle;
 
-    internal ReadOnlySpan<byte> Path => _path;
+    internal ObjectHandle Handle { get; }
 
     /// <summary>Switches it.</summary>
     /// <param name="copies">Replicas that must have it on their media first.</param>
     public ValueTask<DocumentReceipt> SetAsync(
         bool isOn, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Set(this, isOn), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Set(this, isOn), copies, cancellationToken);
 
     /// <summary>Whether it is on.</summary>
     public ValueTask<Reading<bool>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(_path, static (store, row) => FlagRule.IsOn(store, row), read, cancellationToken);
+        Handle.Document.ReadAsync(
+            Handle.Path, static (store, row) => FlagRule.IsOn(store, row), read, cancellationToken);
 }
 
 /// <summary>Keys with objects of their own. What a key keeps that is removed and changed at once the map's
 /// <see cref="DocumentMapKind"/> says: mostly only the change.</summary>
-public readonly record struct DocumentMap : IDocumentObject
+public readonly record struct DocumentMap : IDocumentObject, IHasHandle
 {
-    private readonly Document _document;
-    private readonly byte[] _path;
+    internal DocumentMap(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
 
-    internal DocumentMap(Document document, byte[] path) => (_document, _path) = (document, path);
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => _path;
+    ObjectHandle IHasHandle.Handle => Handle;
 
-    internal ReadOnlySpan<byte> Path => _path;
+    internal ObjectHandle Handle { get; }
 
     /// <summary>The counter at a key.</summary>
     public DocumentCounter Counter(string key, DocumentCounterKind kind = DocumentCounterKind.UpAndDown) =>
-        new(_document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The set at a key.</summary>
     public DocumentSet Set(string key, DocumentSetKind kind = DocumentSetKind.AdditionWins) =>
-        new(_document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The set at a key from which nothing is removed, but with the key.</summary>
-    public DocumentGrowingSet GrowingSet(string key) => new(_document, Under(ObjectKind.GrowSet, key));
+    public DocumentGrowingSet GrowingSet(string key) => new(Handle.Document, Under(ObjectKind.GrowSet, key));
 
     /// <summary>The register at a key.</summary>
     public DocumentRegister Register(string key, DocumentRegisterKind kind = DocumentRegisterKind.Latest) =>
-        new(_document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The fields at a key.</summary>
-    public DocumentFields Fields(string key) => new(_document, Under(ObjectKind.LwwMap, key));
+    public DocumentFields Fields(string key) => new(Handle.Document, Under(ObjectKind.LwwMap, key));
 
     /// <summary>The flag at a key.</summary>
     public DocumentFlag Flag(string key, DocumentFlagKind kind = DocumentFlagKind.OnWins) =>
-        new(_document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The map at a key.</summary>
     public DocumentMap Map(string key, DocumentMapKind kind = DocumentMapKind.KeepsChange) =>
-        new(_document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The object of a host's own type at a key.</summary>
     /// <param name="type">One of <see cref="DocumentOptions.Types"/>.</param>
     /// <param name="key">Names it.</param>
-    public DocumentObject Object(IObjectType type, string key) => new(_document, Under(_document.KindOf(type), key));
+    public DocumentObject Object(IObjectType type, string key) =>
+        new(Handle.Document, Under(Handle.Document.KindOf(type), key));
 
     /// <summary>Removes a key with all that is seen under it.</summary>
     /// <param name="copies">Replicas that must have it on their media first.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
         string key, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Remove(this, key), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Remove(this, key), copies, cancellationToken);
 
     /// <summary>The keys under which there is anything, sorted by their bytes.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> KeysAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(_path, Document.KeysOf, read, cancellationToken);
+        Handle.Document.ReadAsync(Handle.Path, Document.KeysOf, read, cancellationToken);
 
     /// <summary>What is under a key, by the methods that lead there, such as <c>Counter</c> or <c>Set.RemovalWins</c>,
     /// sorted. More than one is a conflict, mostly of replicas that made the key at the same time: all are kept until
@@ -217,15 +217,16 @@ public readonly record struct DocumentMap : IDocumentObject
     public ValueTask<Reading<IReadOnlyList<string>>> KindsAsync(
         string key, DocumentRead read = default, CancellationToken cancellationToken = default)
     {
-        byte[] name = DocumentChange.Utf8(key);
-        return _document.ReadAsync(
-            _path, (store, row) => (IReadOnlyList<string>)KindsOf(store, row, name), read, cancellationToken);
+        byte[] name = StrictUtf8.GetBytes(key);
+        return Handle.Document.ReadAsync(
+            Handle.Path, (store, row) => (IReadOnlyList<string>)KindsOf(store, row, name), read, cancellationToken);
     }
 
     private static List<string> KindsOf(DotStore store, int row, ReadOnlySpan<byte> key)
     {
         var names = new List<string>();
-        for (int kind = 0; MapRule.TryNextAt(store, row, key, ref kind);)
+        bool isRemoved = row < 0 || UpdateWinsRule.IsHidden(store, row, key);
+        for (int kind = 0; !isRemoved && MapRule.TryNextAt(store, row, key, ref kind);)
         {
             names.Add(DocumentKinds.NameOf((ObjectKind)kind));
         }
@@ -234,17 +235,17 @@ public readonly record struct DocumentMap : IDocumentObject
         return names;
     }
 
-    private byte[] Under(ObjectKind kind, string key) => PathOf(_path, kind, key);
+    private byte[] Under(ObjectKind kind, string key) => PathOf(Handle.Path, kind, key);
 
     internal static byte[] PathOf(ReadOnlySpan<byte> parent, ObjectKind kind, string key)
     {
-        byte[] name = DocumentChange.Utf8(key);
+        byte[] name = StrictUtf8.GetBytes(key);
         int depth = parent.IsEmpty ? 0 : parent[0];
         if (name.Length > CrdtLimits.NameBytesMax || depth >= CrdtLimits.DepthMax)
         {
             throw new ArgumentException(
-                $"a name has at most {CrdtLimits.NameBytesMax} bytes (here {name.Length}), and maps lie at most "
-                + $"{CrdtLimits.DepthMax} deep in each other",
+                $"A name can have at most {CrdtLimits.NameBytesMax} bytes and objects nest at most "
+                + $"{CrdtLimits.DepthMax} deep; this one has {name.Length} bytes at depth {depth + 1}.",
                 nameof(key));
         }
 

@@ -1,64 +1,76 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
-using CoreEngine.Protocol.Crdt.Custom;
 using CoreEngine.Protocol.Crdt.Sync;
 
 namespace CoreEngine.Documents;
 
 /// <summary>Opens a document: its own log, its part in the shard's turns, and its word with the control
 /// group.</summary>
-internal static class DocumentOpening
+internal sealed class DocumentOpening(EngineHost host, Group control, string name, DocumentOptions options)
 {
-    internal static async ValueTask<Document> OpenAsync(
-        EngineHost host,
-        ControlGroup control,
-        string name,
-        DocumentOptions options,
-        CancellationToken cancellationToken)
+    private Task<Document>? _started;
+    private volatile Group? _log;
+    private volatile DocumentReplication? _document;
+
+    internal DocumentIdentity Identity { get; } = new(host.Cluster, options.Number, name);
+
+    /// <summary>The document's log is open or being opened.</summary>
+    internal bool OwnsLog => _started is { IsCompleted: false } || _log is not null;
+
+    /// <summary>Local data is being loaded, which depends on no other replica and has no timeout.</summary>
+    internal bool IsRecovering => _started is not null && _document is null && !host.Loop.IsLogFull;
+
+    /// <summary>Advances while data arrives from other replicas, unless more data would not help.</summary>
+    internal ulong Progress => _document is { Keeper.AwaitsAllMembers: false } ? _log!.Frontiers.Applied : 0;
+
+    private DocumentOptions Options => options;
+
+    internal async Task RegisterAsync(CancellationToken cancellationToken)
     {
-        Check(options.Types);
-        Group log = await OpenLogAsync(host, name, options, cancellationToken).ConfigureAwait(false);
-
-        // Nobody is told of a state that is still being recovered.
-        while (!(await log.ReadAsync(Read.Linearizable, cancellationToken).ConfigureAwait(false)).IsGranted)
+        if (await DocumentRegistration.RegisterAsync(control, Identity, cancellationToken).ConfigureAwait(false)
+            is { } error)
         {
-            if (log.Fault is { } fault)
-            {
-                throw new EngineOpenException($"document '{name}' stopped while it was opened: {fault.Reason}");
-            }
+            throw CannotOpen(error);
         }
-
-        EngineLoop loop = host.Loop;
-        var joined = new TaskCompletionSource<DocumentReplication>(TaskCreationOptions.RunContinuationsAsynchronously);
-        loop.Post(
-            () => joined.SetResult(Join(
-                loop, log.Runtime, control.Group.Runtime, options, host.Incarnation, ClockBound.Default)),
-            () => joined.SetException(
-                new EngineOpenException($"the engine stopped while document '{name}' was opened")));
-        DocumentReplication document = await joined.Task.ConfigureAwait(false);
-        string? refusal = await document.Begun.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        return refusal is null ? new Document(log, document, control.Group) : throw new EngineOpenException(refusal);
     }
 
-    private static void Check(IReadOnlyList<IObjectType> types)
+    /// <summary>Opens the log and starts replication, once. Completes when this replica may write.</summary>
+    internal Task<Document> StartAsync() => _started ??= RunAsync();
+
+    /// <summary>Returns this opening, after checking that a later call asks for the same.</summary>
+    internal DocumentOpening ResumeFor(DocumentOpening retry)
     {
-        var kinds = new HashSet<byte>();
-        foreach (IObjectType type in types)
+        DocumentOptions other = retry.Options;
+        DocumentOptions expected = options with
         {
-            if (type.Kind < (byte)ObjectKind.Custom || !kinds.Add(type.Kind))
-            {
-                throw new ArgumentException(
-                    $"DocumentOptions.Types: the kind {type.Kind} of {type.GetType().Name} is "
-                    + (type.Kind < (byte)ObjectKind.Custom ? "the engine's: take one from 64 to 255" : "taken"),
-                    nameof(types));
-            }
-        }
+            Types = other.Types,
+            OpenTimeout = other.OpenTimeout,
+            BeginsAnew = options.BeginsAnew && other.BeginsAnew,
+        };
+        return retry.Identity == Identity && other == expected && KindsOf(options).SetEquals(KindsOf(other))
+            ? this
+            : throw retry.CannotOpen(
+                $"an earlier call has already loaded {Identity}. Retry with the same name and options, or restart "
+                + "the engine to change them.");
+
+        static HashSet<(byte, Type)> KindsOf(DocumentOptions source) =>
+            [.. source.Types.Select(static type => (type.Kind, type.GetType()))];
+    }
+
+    /// <summary>Says what the opening is waiting for.</summary>
+    internal Task<string> ExplainAsync(CancellationToken cancellationToken)
+    {
+        var done = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+        host.Loop.Post(
+            () => done.SetResult(OpeningStall.Explain(host.Loop, control, _document)),
+            () => done.SetResult("The engine has stopped."));
+        return done.Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>From here on the document takes part in the shard's turns. Shard's thread.</summary>
@@ -95,9 +107,36 @@ internal static class DocumentOpening
         return document;
     }
 
-    /// <summary>What is damaged here others have: the document begins anew and is given back.</summary>
-    private static async ValueTask<Group> OpenLogAsync(
-        EngineHost host, string name, DocumentOptions options, CancellationToken cancellationToken)
+    private async Task<Document> RunAsync()
+    {
+        Group log = _log = await OpenLogAsync().ConfigureAwait(false);
+
+        // Other replicas must not see a state that is still being recovered.
+        while (!(await log.ReadAsync(Read.Linearizable).ConfigureAwait(false)).IsGranted)
+        {
+            if (log.Fault is { } fault)
+            {
+                throw CannotOpen(fault.Reason);
+            }
+
+            await Task.Delay(host.Options.Heartbeat).ConfigureAwait(false);
+        }
+
+        EngineLoop loop = host.Loop;
+        var joined = new TaskCompletionSource<DocumentReplication>(TaskCreationOptions.RunContinuationsAsynchronously);
+        loop.Post(
+            () => joined.SetResult(
+                Join(loop, log.Runtime, control.Runtime, options, host.Incarnation, ClockBound.Default)),
+            () => joined.SetException(CannotOpen("the engine has stopped.")));
+        DocumentReplication document = _document = await joined.Task.ConfigureAwait(false);
+        string? refusal = await document.Begun.Task.ConfigureAwait(false);
+        return refusal is null ? new Document(log, document, control) : throw CannotOpen(refusal);
+    }
+
+    private EngineOpenException CannotOpen(string reason) => new($"Cannot open {Identity}: {reason}");
+
+    /// <summary>A corrupt log is discarded if other replicas can supply the document.</summary>
+    private async ValueTask<Group> OpenLogAsync()
     {
         GroupOptions local = new()
         {
@@ -111,19 +150,18 @@ internal static class DocumentOpening
         try
         {
             return await host.OpenGroupAsync(
-                name, new DocumentMachine(options.EventBytes, options.Types), local, cancellationToken)
+                name, new DocumentMachine(options.EventBytes, options.Types), local, CancellationToken.None)
                 .ConfigureAwait(false);
         }
         catch (EngineOpenException damage) when (damage.IsDamage && host.Options.Peers.Count > 0)
         {
             host.Options.Log?.Invoke(
-                $"document {options.Number} '{name}' begins anew and is fetched from the other replicas: "
-                + damage.Message);
+                $"{Identity} is corrupt here and will be downloaded from the other replicas: {damage.Message}");
             return await host.OpenGroupAsync(
                 name,
                 new DocumentMachine(options.EventBytes, options.Types),
                 local with { BeginsAnew = true },
-                cancellationToken)
+                CancellationToken.None)
                 .ConfigureAwait(false);
         }
     }

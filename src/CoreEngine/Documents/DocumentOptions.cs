@@ -36,6 +36,9 @@ public sealed record DocumentOptions
     /// they keep its entries all the same. Default none.</summary>
     public IReadOnlyList<IObjectType> Types { get; init; } = [];
 
+    /// <summary>x</summary>
+    public TimeSpan OpenTimeout { get; init; } = TimeSpan.FromSeconds(10);
+
     /// <summary>Snapshots of the document's own log.</summary>
     public SnapshotOptions Snapshots { get; init; } = new() { LogBytes = 64 * 1024 * 1024, KeptLogBytes = 0 };
 

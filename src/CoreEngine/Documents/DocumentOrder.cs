@@ -1,5 +1,3 @@
-using System;
-using System.Collections.Generic;
 using System.Numerics;
 using System.Threading;
 using System.Threading.Tasks;
@@ -26,6 +24,9 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
     private Task _last = Task.CompletedTask;
     private int _waiting;
 
+    /// <summary>Why the previous change failed, if the cluster was unavailable; otherwise default.</summary>
+    private Refusal _unavailable;
+
     /// <summary>Orders a change.</summary>
     internal async ValueTask<DocumentReceipt> CommitAsync(
         byte[] operations, DocumentCondition? condition, CancellationToken cancellationToken)
@@ -46,8 +47,20 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
         try
         {
+            long deadlineNs = document.Loop.FreshNow() + document.Loop.ProposalTimeoutNs;
             await before.WaitAsync(cancellationToken).ConfigureAwait(false);
-            return await TryAsync(new Attempt(operations, condition), cancellationToken).ConfigureAwait(false);
+            if (_unavailable.Code != RefusalCode.None && document.Loop.FreshNow() >= deadlineNs)
+            {
+                // Otherwise each queued change would add its own timeout to the wait of all later ones.
+                return Refused(_unavailable);
+            }
+
+            DocumentReceipt receipt = await TryAsync(new Attempt(operations, condition), cancellationToken)
+                .ConfigureAwait(false);
+            _unavailable = receipt.Refusal.Code is RefusalCode.NoLeader or RefusalCode.NoQuorum or RefusalCode.Behind
+                ? receipt.Refusal
+                : default;
+            return receipt;
         }
         finally
         {
@@ -124,7 +137,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
         QueryResult<Refusal> made = await log.QueryAsync(
             static (DocumentMachine machine, (Attempt Attempt, DocumentReplication Document) ask) =>
-                ask.Attempt.WorkOut(machine.State, ask.Document.Loop.WallNs, ask.Document.Rights.Locked),
+                ask.Attempt.WorkOut(machine.State, ask.Document),
             (attempt, document),
             Read.Local,
             cancellationToken).ConfigureAwait(false);
@@ -136,7 +149,8 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
         // All replicas will need what it rests on before they can go on: it must not be lost with this one.
         int majority = (document.Members / 2) + 1;
-        int held = await document.HeldByAsync(attempt.Own, majority, cancellationToken).ConfigureAwait(false);
+        var own = new DocumentToken(document.Number, attempt.Own);
+        int held = await document.HeldByAsync(own, majority, cancellationToken).ConfigureAwait(false);
         return held < majority
             ? new Refusal(RefusalCode.NoQuorum, (ulong)(document.Loop.ProposalTimeoutNs / 1_000_000))
             : default;
@@ -185,9 +199,9 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         internal long Sum { get; private set; }
 
         /// <summary>Shard's thread.</summary>
-        internal Refusal WorkOut(DocumentState state, long wallNs, ICollection<int> locked)
+        internal Refusal WorkOut(DocumentState state, DocumentReplication document)
         {
-            if (condition is not null && !condition(new DocumentView(state)))
+            if (condition is not null && !condition(new DocumentView(state, document.Identity)))
             {
                 return new Refusal(RefusalCode.ConditionFailed);
             }
@@ -195,22 +209,16 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             var results = new ByteBuffer(64);
             var clock = new HybridClock(state.LatestStamp);
             OperationRefusal refusal = state.WorkOut(
-                operations, clock.Next(wallNs), results, out OrderedChange? change, locked);
+                operations,
+                clock.Next(document.Loop.WallNs),
+                results,
+                out OrderedChange? change,
+                document.Rights.Locked,
+                document.WallStamp());
             Change = change;
             Own = state.Actor == 0 ? default : new Dot(state.Actor, state.Vector[state.Actor]);
-            Read(results.Written);
+            (Result, Sum) = ChangeResults.Summarize(operations, results.Written);
             return refusal == OperationRefusal.None ? default : new Refusal(DocumentCall.CodeOf(refusal));
-        }
-
-        private void Read(ReadOnlySpan<byte> results)
-        {
-            (Result, Sum) = (0, 0);
-            var reader = new ByteReader(results);
-            for (bool isFirst = true; reader.TryVarint(out ulong result); isFirst = false)
-            {
-                Result = isFirst ? Varint.UnZigZag(result) : Result;
-                Sum = unchecked(Sum + Varint.UnZigZag(result));
-            }
         }
     }
 }

@@ -40,7 +40,10 @@ public readonly record struct DocumentReceipt
     public Refusal Refusal { get; init; }
 
     /// <summary>For reads that must see this change, at any replica.</summary>
-    public DocumentToken Token => new(Coordinate.Document, Coordinate.Dot);
+    public DocumentToken Token => Basis.IsValid ? Basis : new(Coordinate.Document, Coordinate.Dot);
+
+    /// <summary>For a change that wrote no event, the state that made it unnecessary.</summary>
+    internal DocumentToken Basis { get; init; }
 
     /// <summary>What the reply promises: causal order and whole transactions; when committed also its place among the
     /// ordered changes.</summary>
@@ -61,6 +64,7 @@ public readonly record struct DocumentReceipt
             CultureInfo.InvariantCulture,
             $"Committed at {Coordinate}, proven by voters {Certificate.Voters:b}, {Guarantee}"),
         Outcome.Refused => $"Refused ({Refusal})",
+        _ when Refusal.Code == RefusalCode.TooFewCopies => $"Unknown ({Refusal})",
         _ => "Unknown: not decided in time; it may or may not take effect",
     };
 }

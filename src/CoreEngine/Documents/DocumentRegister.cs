@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Types;
 
@@ -10,28 +11,27 @@ namespace CoreEngine;
 
 /// <summary>One value; what it keeps of values that are written at once its <see cref="DocumentRegisterKind"/> says:
 /// mostly the latest, by hybrid clock.</summary>
-public readonly record struct DocumentRegister : IDocumentObject
+public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
 {
-    private readonly Document _document;
-    private readonly byte[] _path;
+    internal DocumentRegister(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
 
-    internal DocumentRegister(Document document, byte[] path) => (_document, _path) = (document, path);
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
-    ReadOnlyMemory<byte> IDocumentObject.Path => _path;
+    ObjectHandle IHasHandle.Handle => Handle;
 
-    internal ReadOnlySpan<byte> Path => _path;
+    internal ObjectHandle Handle { get; }
 
     /// <summary>Writes the value.</summary>
     /// <param name="copies">Replicas that must have it on their media first.</param>
     public ValueTask<DocumentReceipt> SetAsync(
         string value, int copies = 1, CancellationToken cancellationToken = default) =>
-        _document.CommitAsync(Document.Rent().Set(this, value), copies, cancellationToken);
+        Handle.Document.CommitAsync(Document.Rent().Set(this, value), copies, cancellationToken);
 
     /// <summary>The value; null when nothing was written. Of several that were written at once the greatest.</summary>
     public ValueTask<Reading<string?>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(
-            _path,
+        Handle.Document.ReadAsync(
+            Handle.Path,
             static (store, row) => TryRead(store, row, out ReadOnlySpan<byte> value)
                 ? Encoding.UTF8.GetString(value)
                 : null,
@@ -41,8 +41,8 @@ public readonly record struct DocumentRegister : IDocumentObject
     /// <summary>The value as bytes; null when nothing was written.</summary>
     public ValueTask<Reading<byte[]?>> ReadBytesAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(
-            _path,
+        Handle.Document.ReadAsync(
+            Handle.Path,
             static (store, row) => TryRead(store, row, out ReadOnlySpan<byte> value) ? value.ToArray() : null,
             read,
             cancellationToken);
@@ -51,7 +51,7 @@ public readonly record struct DocumentRegister : IDocumentObject
     /// its kind is <see cref="DocumentRegisterKind.All"/>.</summary>
     public ValueTask<Reading<IReadOnlyList<byte[]>>> ReadAllAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        _document.ReadAsync(_path, All, read, cancellationToken);
+        Handle.Document.ReadAsync(Handle.Path, All, read, cancellationToken);
 
     /// <summary>The value that shows.</summary>
     internal static bool TryRead(DotStore store, int row, out ReadOnlySpan<byte> value)

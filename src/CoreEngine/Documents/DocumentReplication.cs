@@ -8,6 +8,7 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
 using CoreEngine.Protocol.Crdt.Sync;
+using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Documents;
 
@@ -16,6 +17,9 @@ namespace CoreEngine.Documents;
 /// <remarks>Shard's thread, but for what is marked.</remarks>
 internal sealed class DocumentReplication : ISyncPort
 {
+    /// <summary>The minimum time between log lines about rejected events.</summary>
+    private const long WarningPeriodNs = 10_000_000_000;
+
     private readonly EngineLoop _loop;
     private readonly GroupRuntime _log;
     private readonly DocumentMachine _machine;
@@ -26,6 +30,8 @@ internal sealed class DocumentReplication : ISyncPort
     private int _members = 1;
     private ulong _controlSeen;
     private ulong _membersEpoch;
+    private long _wallOffsetNs;
+    private (RejectReason Reason, long UntilNs) _warned;
 
     internal DocumentReplication(EngineLoop loop, GroupRuntime log, SyncOptions options)
     {
@@ -35,8 +41,11 @@ internal sealed class DocumentReplication : ISyncPort
         _machine.Moved = OnMoved;
         _sync = new AntiEntropy(loop.Replica, _machine.State, this, options);
         _waits = new DocumentWaits(this, _machine, _sync);
-        Watches = new DocumentWatches(this);
+        Watches = new DocumentWatches(_machine.State);
+        Identity = new DocumentIdentity(loop.Log.Identity.Cluster, log.Number, log.Name);
     }
+
+    internal DocumentIdentity Identity { get; }
 
     /// <summary>The document's number.</summary>
     internal uint Number => _log.Number;
@@ -81,8 +90,21 @@ internal sealed class DocumentReplication : ISyncPort
     internal long DeadlineNs =>
         _log.Fault is not null ? long.MaxValue
         : long.Min(
-            long.Min(_sync.DeadlineNs, _waits.DeadlineNs),
+            long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
             long.Min(Rights.DeadlineNs, Keeper?.DeadlineNs ?? long.MaxValue));
+
+    /// <summary>The document was stopped with its state intact, so local reads are still served.</summary>
+    internal bool IsReadOnly { get; set; }
+
+    /// <summary>Any thread: the wall clock as a timestamp if a clock jump has left the hybrid clock in the future,
+    /// where it no longer orders concurrent writes by time; otherwise 0.</summary>
+    internal ulong WallStamp()
+    {
+        ulong limit = default(HybridClock).Next(_loop.WallNs + HybridClock.DriftNsDefault);
+        return _machine.LatestStamp <= limit
+            ? 0
+            : default(HybridClock).Next(_loop.FreshNow() + Volatile.Read(ref _wallOffsetNs));
+    }
 
     /// <summary>Its part of a turn.</summary>
     /// <returns>True when something was done.</returns>
@@ -96,6 +118,8 @@ internal sealed class DocumentReplication : ISyncPort
             return false;
         }
 
+        Volatile.Write(ref _wallOffsetNs, _loop.WallNs - _loop.Now);
+        _machine.ReplayGuard.Record(this);
         FollowMembers();
         if (!_hasMoved && _loop.Now < DeadlineNs && !IsControlNew())
         {
@@ -191,6 +215,11 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>A message of another replica.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
+        if (_log.Fault is not null)
+        {
+            return;
+        }
+
         if (header.Sequence >= DocumentWaits.FirstMessage)
         {
             _waits.Receive(header, body);
@@ -203,14 +232,43 @@ internal sealed class DocumentReplication : ISyncPort
         _hasMoved = true;
     }
 
-    /// <summary>Any thread: waits until an event is on the media of so many replicas, this one included.</summary>
-    /// <returns>How many had it when the wait ended: fewer when the proposals' timeout ended it.</returns>
-    internal Task<int> HeldByAsync(Dot dot, int copies, CancellationToken cancellationToken) =>
-        _waits.HeldByAsync(dot, copies).WaitAsync(cancellationToken);
+    /// <summary>Any thread: waits until enough replicas, including this one, have a token's events on disk.</summary>
+    /// <returns>How many had them when the wait ended; fewer than requested after a timeout.</returns>
+    internal async Task<int> HeldByAsync(DocumentToken token, int copies, CancellationToken cancellationToken)
+    {
+        DocumentWaits.Wait wait = _waits.ForCopies(token, copies);
+        _ = await wait.Done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return wait.Holders;
+    }
 
-    /// <summary>Any thread: waits until the state shows all that the level asks for.</summary>
-    internal Task<Refusal> ReachAsync(DocumentRead read, CancellationToken cancellationToken) =>
-        _waits.ReachAsync(read).WaitAsync(cancellationToken);
+    /// <summary>Any thread: waits until the local state satisfies a read.</summary>
+    internal async Task<Refusal> ReachAsync(DocumentRead read, CancellationToken cancellationToken)
+    {
+        DocumentWaits.Wait wait = _waits.ForState(read);
+        _ = await wait.Done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return wait.Refusal;
+    }
+
+    /// <summary>Any thread: runs a function between turns, or at once if the shard has stopped. Unlike a query, this
+    /// works after the document has stopped.</summary>
+    internal Task<T> InspectAsync<T>(Func<T> inspect, CancellationToken cancellationToken)
+    {
+        var done = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
+        _loop.Post(Run, Run);
+        return done.Task.WaitAsync(cancellationToken);
+
+        void Run()
+        {
+            try
+            {
+                done.SetResult(inspect());
+            }
+            catch (Exception error) when (!done.Task.IsCompleted)
+            {
+                done.SetException(error);
+            }
+        }
+    }
 
     /// <summary>Sends a message to another replica of the document.</summary>
     internal bool TrySend(uint peer, ulong type, ReadOnlySpan<byte> body, Lane lane)
@@ -247,8 +305,20 @@ internal sealed class DocumentReplication : ISyncPort
 
     void ISyncPort.Refused(RejectReason reason, int actor, uint peer)
     {
-        _loop.Options.Log?.Invoke(
-            $"document {Number} '{Name}': events of actor {actor} from replica {peer} are refused: {reason}");
+        if (reason != _warned.Reason || _loop.Now >= _warned.UntilNs)
+        {
+            _warned = (reason, _loop.Now + WarningPeriodNs);
+            string cause = reason switch
+            {
+                RejectReason.FutureStamp => "They are more than DocumentOptions.ClockDrift ahead of this replica's "
+                    + "clock, and will be accepted once both clocks agree.",
+                RejectReason.Forked => "Two data directories wrote with this actor ID, which will be retired.",
+                _ => "The actor ID was retired; its replica will reapply them under a new one.",
+            };
+            _loop.Options.Log?.Invoke(
+                $"{Identity}: events of actor {actor} from replica {peer} are refused: {reason}. {cause}");
+        }
+
         if (reason == RejectReason.Forked)
         {
             Keeper?.Retire(actor);
@@ -258,8 +328,7 @@ internal sealed class DocumentReplication : ISyncPort
     void ISyncPort.Lacks(int actor) => Keeper?.Reopen(actor);
 
     void ISyncPort.Differs(uint peer) => _loop.Options.Log?.Invoke(
-        $"document {Number} '{Name}': replica {peer} has the same events and another state; what differs is compared "
-        + "and made good");
+        $"{Identity}: replica {peer} has the same events but a different state. Repairing the difference.");
 
     /// <summary>The log has applied something: others are told in a turn of its own, at once.</summary>
     private void OnMoved()

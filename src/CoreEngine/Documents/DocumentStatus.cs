@@ -107,12 +107,12 @@ public sealed record DocumentPeer
 
     internal static DocumentPeer Of(SyncPeer peer, VersionVector vector)
     {
-        long lag = 0;
+        ulong lag = 0;
         for (int actor = 0; actor < vector.Length; actor++)
         {
-            lag += (long)(vector[actor] - ulong.Min(vector[actor], peer.Known[actor]));
+            lag += vector[actor] - ulong.Min(vector[actor], peer.Known[actor]);
         }
 
-        return new DocumentPeer { Replica = peer.Id, IsLinked = peer.IsUp, Lag = lag };
+        return new DocumentPeer { Replica = peer.Id, IsLinked = peer.IsUp, Lag = long.CreateSaturating(lag) };
     }
 }

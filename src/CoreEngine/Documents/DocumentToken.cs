@@ -33,6 +33,9 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     /// <summary>False for <c>default</c>.</summary>
     public bool IsValid => Document != 0;
 
+    /// <summary>The one event that the token stands for; not valid if it holds a vector.</summary>
+    internal Dot Dot => _dot;
+
     /// <summary>What both have seen; they belong to one document, or one was never given out.</summary>
     /// <exception cref="ArgumentException">The tokens belong to different documents.</exception>
     public DocumentToken Join(in DocumentToken other)
@@ -44,7 +47,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
 
         if (Document != other.Document)
         {
-            throw new ArgumentException("tokens of different documents do not join; keep one for each", nameof(other));
+            throw new ArgumentException("Cannot join tokens of different documents. Keep one for each.", nameof(other));
         }
 
         VersionVector joined = ToVector();
@@ -90,7 +93,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     public override bool Equals(object? obj) => obj is DocumentToken other && Equals(other);
 
     /// <inheritdoc/>
-    public override int GetHashCode() => (int)Document;
+    public override int GetHashCode() => Document.GetHashCode();
 
     /// <summary>Both have come equally far.</summary>
     public static bool operator ==(DocumentToken left, DocumentToken right) => left.Equals(right);

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers;
 using System.Text;
+using CoreEngine.Documents;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
 using CoreEngine.Protocol.Crdt.Types;
@@ -18,8 +19,10 @@ public readonly ref struct DocumentView
 {
     private readonly DotStore _store;
     private readonly ObjectTypes _types;
+    private readonly DocumentIdentity _document;
 
-    internal DocumentView(DocumentState state) => (_store, _types) = (state.Store, state.Types);
+    internal DocumentView(DocumentState state, DocumentIdentity document) =>
+        (_store, _types, _document) = (state.Store, state.Types, document);
 
     /// <summary>The row of an object; -1 when there is nothing in it, or it lies under a key that was removed.
     /// </summary>
@@ -31,16 +34,16 @@ public readonly ref struct DocumentView
 
     /// <summary>Whether an element is in a set.</summary>
     public bool Contains(DocumentSet set, string element) =>
-        TwoPhaseRule.Contains(_store, RowOf(_store, set.Path), DocumentChange.Utf8(element));
+        TwoPhaseRule.Contains(_store, RowOf(set.Handle), StrictUtf8.GetBytes(element));
 
     /// <summary>Whether an element is in a set that only grows.</summary>
     public bool Contains(DocumentGrowingSet set, string element) =>
-        TwoPhaseRule.Contains(_store, RowOf(_store, set.Path), DocumentChange.Utf8(element));
+        TwoPhaseRule.Contains(_store, RowOf(set.Handle), StrictUtf8.GetBytes(element));
 
     /// <summary>The value of a field; null when it has none.</summary>
     public string? Read(DocumentFields fields, string field)
     {
-        int slot = LwwRule.Latest(_store, RowOf(_store, fields.Path), DocumentChange.Utf8(field));
+        int slot = LwwRule.Latest(_store, RowOf(fields.Handle), StrictUtf8.GetBytes(field));
         return slot < 0 ? null : Encoding.UTF8.GetString(LwwRule.ValueOf(_store, slot));
     }
 
@@ -48,32 +51,34 @@ public readonly ref struct DocumentView
     public byte[] Read(DocumentObject target)
     {
         var value = new ArrayBufferWriter<byte>();
-        bool read = _types.TryRead(_store, RowOf(_store, target.Path), ObjectPath.KindOf(target.Path), value);
+        bool read = _types.TryRead(_store, RowOf(target.Handle), ObjectPath.KindOf(target.Handle.Path), value);
         return read ? value.WrittenSpan.ToArray() : throw new ArgumentException(
-            "the document was opened without the object's type: name it in DocumentOptions.Types", nameof(target));
+            "The document was opened without the object's type. Add it to DocumentOptions.Types.", nameof(target));
     }
 
     /// <summary>Whether there is anything under a key of a map.</summary>
     public bool Contains(DocumentMap map, string key)
     {
-        int row = RowOf(_store, map.Path);
-        byte[] name = DocumentChange.Utf8(key);
+        int row = RowOf(map.Handle);
+        byte[] name = StrictUtf8.GetBytes(key);
         return row >= 0 && !UpdateWinsRule.IsHidden(_store, row, name) && MapRule.KindsAt(_store, row, name) > 0;
     }
 
     /// <summary>A counter's value.</summary>
-    public long Read(DocumentCounter counter) => CounterRule.Value(_store, RowOf(_store, counter.Path));
+    public long Read(DocumentCounter counter) => CounterRule.Value(_store, RowOf(counter.Handle));
 
     /// <summary>What is left of a bounded counter, as far as this replica knows.</summary>
     public long Read(DocumentBoundedCounter counter) =>
-        BoundedCounterRule.Value(_store, RowOf(_store, counter.Path));
+        BoundedCounterRule.Value(_store, RowOf(counter.Handle));
 
     /// <summary>A register's value; null when nothing was written.</summary>
     public string? Read(DocumentRegister register) =>
-        DocumentRegister.TryRead(_store, RowOf(_store, register.Path), out ReadOnlySpan<byte> value)
+        DocumentRegister.TryRead(_store, RowOf(register.Handle), out ReadOnlySpan<byte> value)
             ? Encoding.UTF8.GetString(value)
             : null;
 
     /// <summary>Whether a flag is on.</summary>
-    public bool Read(DocumentFlag flag) => FlagRule.IsOn(_store, RowOf(_store, flag.Path));
+    public bool Read(DocumentFlag flag) => FlagRule.IsOn(_store, RowOf(flag.Handle));
+
+    private int RowOf(ObjectHandle target) => RowOf(_store, target.PathIn(_document));
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
@@ -10,13 +11,15 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Hosts that wait for a document: until others have a change, or until this replica has what a reader must
-/// see.</summary>
-/// <remarks>What is asynchronous may be called from any thread; the rest is the shard's.</remarks>
+/// <summary>Callers that wait until other replicas have a change, or until this replica can serve a read.</summary>
+/// <remarks>Waits can be started from any thread; everything else runs on the shard thread.</remarks>
 internal sealed class DocumentWaits(DocumentReplication document, DocumentMachine machine, AntiEntropy sync)
 {
-    /// <summary>Message types from here on are these: a reader asks what others have, and is told.</summary>
+    /// <summary>Message types from here on request and report version vectors.</summary>
     internal const ulong FirstMessage = 64;
+
+    /// <summary>Waits in flight, including cancelled ones that have not timed out yet.</summary>
+    internal const int WaitsMax = 64 * 1024;
 
     private const ulong AskVector = FirstMessage;
     private const ulong TellVector = FirstMessage + 1;
@@ -24,129 +27,143 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     private readonly List<Wait> _waits = [];
     private readonly VersionVector _vector = new();
     private readonly ByteBuffer _body = new(64);
-    private ulong _round;
 
-    /// <summary>When the first of them gives up. Monotonic nanoseconds.</summary>
+    /// <summary>The last request. Its start is random, so that replies to an earlier process do not match.</summary>
+    private ulong _round = (ulong)document.Loop.Life << 31;
+    private long _requestAtNs;
+    private int _count;
+
+    /// <summary>The next timeout or repeated request. Monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; } = long.MaxValue;
 
-    /// <summary>Waits until an event is on the media of so many replicas.</summary>
-    /// <returns>How many had it when the wait ended.</returns>
-    internal async Task<int> HeldByAsync(Dot dot, int copies)
-    {
-        Wait wait = ForCopies(dot, copies);
-        _ = await wait.Done.Task.ConfigureAwait(false);
-        return wait.Holders;
-    }
+    private Refusal Stopped => new(document.Log.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted);
 
-    /// <summary>Waits until the state shows what a reading must.</summary>
-    internal async Task<Refusal> ReachAsync(DocumentRead read) =>
-        await ForState(read).Done.Task.ConfigureAwait(false) ? default : new Refusal(RefusalCode.Behind);
+    /// <summary>Starts waiting until enough replicas have everything that a token covers on disk.</summary>
+    internal Wait ForCopies(in DocumentToken token, int copies) =>
+        Start(new Wait { Token = token, Copies = copies }, default);
 
-    /// <summary>Begins to wait until an event is on the media of so many replicas.</summary>
-    internal Wait ForCopies(Dot dot, int copies)
-    {
-        var wait = new Wait { Dot = dot.Value, Copies = copies };
-        document.Loop.Post(() => Begin(wait), () => Lose(wait));
-        return wait;
-    }
-
-    /// <summary>Begins to wait until the state shows what a reading must.</summary>
+    /// <summary>Starts waiting until the local state satisfies a read.</summary>
     internal Wait ForState(DocumentRead read)
     {
-        var wait = new Wait { Token = read.Token, Missing = read.Replicas - 1 };
-        document.Loop.Post(() =>
-        {
-            Begin(wait);
-            Ask(wait);
-        }, () => Lose(wait));
-        return wait;
+        Refusal refusal = read.Token.IsValid && read.Token.Document != document.Number
+            ? new Refusal(RefusalCode.TokenOfAnotherDocument, read.Token.Document, document.Number)
+            : read.Replicas > document.Members
+            ? new Refusal(RefusalCode.TooFewMembers, (ulong)read.Replicas, (ulong)document.Members)
+            : default;
+        return Start(new Wait { Token = read.Token, Missing = read.Replicas - 1 }, refusal);
     }
 
-    /// <summary>Ends the waits that are over.</summary>
+    /// <summary>Completes the waits that are satisfied or timed out, and polls peers for the others.</summary>
     internal void Look(long nowNs)
     {
         DeadlineNs = long.MaxValue;
         int kept = 0;
+        ulong round = 0;
         for (int i = 0; i < _waits.Count; i++)
         {
             Wait wait = _waits[i];
             bool isReached = IsReached(wait);
             if (isReached || nowNs >= wait.DeadlineNs)
             {
-                _ = wait.Done.TrySetResult(isReached);
+                End(wait, isReached ? default : new Refusal(RefusalCode.Behind));
             }
             else
             {
                 DeadlineNs = long.Min(DeadlineNs, wait.DeadlineNs);
+                round = wait.NeedsVectors ? wait.Round : round;
                 _waits[kept++] = wait;
             }
         }
 
         _waits.RemoveRange(kept, _waits.Count - kept);
+        if (round > _round || (round != 0 && nowNs >= _requestAtNs))
+        {
+            RequestVectors(nowNs);
+        }
+
+        DeadlineNs = round == 0 ? DeadlineNs : long.Min(DeadlineNs, _requestAtNs);
     }
 
     /// <summary>The document has stopped.</summary>
     internal void EndAll()
     {
-        _waits.ForEach(static wait => wait.Done.TrySetResult(false));
+        foreach (Wait wait in _waits)
+        {
+            End(wait, Stopped);
+        }
+
         _waits.Clear();
         DeadlineNs = long.MaxValue;
     }
 
-    /// <summary>Another replica asks what we have, or tells what it had when we asked.</summary>
+    /// <summary>Handles a request for our version vector, or a reply with a peer's.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (header.Sequence == AskVector)
-        {
-            _body.Clear();
-            _body.Raw(body[..int.Min(body.Length, sizeof(ulong))]);
-            machine.State.Vector.Write(_body);
-            _ = document.TrySend(header.From, TellVector, _body.Written, Lane.Control);
-            return;
-        }
-
-        if (header.Sequence != TellVector || body.Length < sizeof(ulong))
+        if (body.Length < sizeof(ulong))
         {
             return;
         }
 
         ulong round = BinaryPrimitives.ReadUInt64LittleEndian(body);
         var reader = new ByteReader(body[sizeof(ulong)..]);
-        Wait? asked = _waits.Find(wait => wait.Round == round);
-        if (asked is not null && !asked.Answered.Contains(header.From) && _vector.TryRead(ref reader))
+        if (header.Sequence == AskVector)
         {
-            asked.Answered.Add(header.From);
-            asked.Missing--;
-            asked.Wanted.Join(_vector);
+            _body.Clear();
+            _body.Raw(body[..sizeof(ulong)]);
+            machine.State.Vector.Write(_body);
+            _ = document.TrySend(header.From, TellVector, _body.Written, Lane.Control);
+        }
+        else if (header.Sequence == TellVector && round <= _round && _vector.TryRead(ref reader))
+        {
+            foreach (Wait wait in _waits)
+            {
+                wait.Accept(header.From, round, _vector);
+            }
         }
     }
 
-    /// <summary>The engine has stopped.</summary>
-    private static void Lose(Wait wait) => wait.Done.TrySetResult(false);
+    private Wait Start(Wait wait, Refusal refusal)
+    {
+        refusal = Interlocked.Increment(ref _count) > WaitsMax ? new Refusal(RefusalCode.QueueFull, WaitsMax) : refusal;
+        if (refusal.Code == RefusalCode.None)
+        {
+            document.Loop.Post(() => Begin(wait), () => End(wait, Stopped));
+        }
+        else
+        {
+            End(wait, refusal);
+        }
+
+        return wait;
+    }
 
     private void Begin(Wait wait)
     {
         wait.DeadlineNs = document.Loop.Now + document.Loop.ProposalTimeoutNs;
+        wait.Round = _round + 1;
+        wait.Generation = GenerationOf(wait.Token.Dot);
         _waits.Add(wait);
 
-        // Whether it is over already is seen in this turn.
+        // It may be satisfied already: check in this turn.
         DeadlineNs = 0;
     }
 
-    /// <summary>What others had before the call began does not count: they are asked now.</summary>
-    private void Ask(Wait wait)
+    private void End(Wait wait, Refusal refusal)
     {
-        if (wait.Missing <= 0)
-        {
-            return;
-        }
+        _ = Interlocked.Decrement(ref _count);
+        wait.Refusal = refusal;
+        _ = wait.Done.TrySetResult(refusal.Code == RefusalCode.None);
+    }
 
-        wait.Round = ++_round;
+    /// <summary>One request serves all waits. It is repeated, because a peer may be restarting.</summary>
+    private void RequestVectors(long nowNs)
+    {
+        _requestAtNs = nowNs + (document.Loop.Options.Heartbeat.Ticks * 100);
         Span<byte> round = stackalloc byte[sizeof(ulong)];
-        BinaryPrimitives.WriteUInt64LittleEndian(round, wait.Round);
-        foreach (SyncPeer peer in sync.Members)
+        BinaryPrimitives.WriteUInt64LittleEndian(round, ++_round);
+        for (int i = 0; i < sync.Peers.Count; i++)
         {
-            _ = document.TrySend(peer.Id, AskVector, round, Lane.Control);
+            _ = document.TrySend(sync.Peers[i].Id, AskVector, round, Lane.Control);
         }
     }
 
@@ -154,7 +171,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     {
         if (wait.Copies > 0)
         {
-            wait.Holders = sync.HoldersOf(wait.Dot);
+            wait.Holders = CountHolders(wait);
             return wait.Holders >= wait.Copies;
         }
 
@@ -162,34 +179,74 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         return wait.Missing <= 0 && wait.Token.IsCoveredBy(vector) && vector.Includes(wait.Wanted);
     }
 
-    /// <summary>Somebody who waits: for copies of an event, or for a state.</summary>
+    private int CountHolders(Wait wait)
+    {
+        if (wait.Token.Dot is { IsValid: true } dot)
+        {
+            // In a directory restored from an older copy, another event can replace this one under the same dot.
+            bool isReplaced = machine.State.Ends.ContainsKey(dot.Actor) && GenerationOf(dot) != wait.Generation;
+            return isReplaced ? 1 : int.Max(1, sync.HoldersOf(dot.Value));
+        }
+
+        int holders = 1;
+        for (int i = 0; i < sync.Peers.Count; i++)
+        {
+            SyncPeer peer = sync.Peers[i];
+            bool hasAll = wait.Answered.Contains(peer.Id) || wait.Token.IsCoveredBy(peer.Known);
+            holders += hasAll && !peer.IsForked ? 1 : 0;
+        }
+
+        return holders;
+    }
+
+    private ulong GenerationOf(Dot dot) => dot.IsValid ? machine.State.Lives.At(dot.Actor, dot.Sequence) : 0;
+
+    /// <summary>One caller's wait, for copies or for a state.</summary>
     internal sealed class Wait
     {
-        internal ulong Dot { get; init; }
-
-        /// <summary>Replicas that must have the event; 0: a state is waited for.</summary>
-        internal int Copies { get; init; }
-
-        /// <summary>Replicas that have it.</summary>
-        internal int Holders { get; set; }
-
-        /// <summary>What the state must show.</summary>
+        /// <summary>The events that must be copied, or be visible here.</summary>
         internal DocumentToken Token { get; init; }
 
-        /// <summary>What others had when they were asked: it must show that too.</summary>
+        /// <summary>The replicas that must have the events; 0 when waiting for a state.</summary>
+        internal int Copies { get; init; }
+
+        /// <summary>The replicas known to have them, including this one.</summary>
+        internal int Holders { get; set; } = 1;
+
+        /// <summary>The actor generation that wrote the token's event.</summary>
+        internal ulong Generation { get; set; }
+
+        /// <summary>What peers reported for a quorum read.</summary>
         internal VersionVector Wanted { get; } = new();
 
-        /// <summary>Replicas whose answer is missing.</summary>
+        /// <summary>The replies that a quorum read still needs.</summary>
         internal int Missing { get; set; }
 
+        /// <summary>The first request sent after the wait began. Earlier replies do not count.</summary>
         internal ulong Round { get; set; }
 
-        /// <summary>Who has answered.</summary>
+        /// <summary>The peers whose reply has counted.</summary>
         internal List<uint> Answered { get; } = [];
 
         internal long DeadlineNs { get; set; }
 
-        /// <summary>True when it was reached in time.</summary>
+        /// <summary>Why the wait failed; set before <see cref="Done"/> completes.</summary>
+        internal Refusal Refusal { get; set; }
+
+        /// <summary>True if the wait was satisfied in time.</summary>
         internal TaskCompletionSource<bool> Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        /// <summary>Peers acknowledge our own events by themselves, but not those of other replicas.</summary>
+        internal bool NeedsVectors => Copies > 0 ? !Token.Dot.IsValid : Missing > 0;
+
+        internal void Accept(uint peer, ulong round, VersionVector vector)
+        {
+            if (NeedsVectors && round >= Round && !Answered.Contains(peer) && Token.IsCoveredBy(vector))
+            {
+                Answered.Add(peer);
+                Missing--;
+                Wanted.Join(vector);
+            }
+        }
     }
 }

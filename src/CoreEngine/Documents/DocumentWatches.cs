@@ -1,137 +1,157 @@
 using System;
 using System.Collections.Generic;
 using System.Runtime.CompilerServices;
-using System.Text;
 using System.Threading;
 using System.Threading.Channels;
 using CoreEngine.Protocol.Crdt;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Who wants to hear of changes. Costs nothing while nobody does.</summary>
-/// <remarks>Shard's thread, but for <see cref="WatchAsync"/>. A watcher that is slow loses notices, never the shard
-/// time: it is told that it did.</remarks>
-internal sealed class DocumentWatches(DocumentReplication document)
+/// <summary>A document's watchers. Thread-safe; costs nothing while there are none.</summary>
+/// <remarks>A slow watcher never delays the shard: it loses notices and is told so.</remarks>
+internal sealed class DocumentWatches(DocumentState state)
 {
     private const int NoticesMax = 1024;
 
+    private readonly Lock _gate = new();
     private readonly List<Watcher> _watchers = [];
-    private readonly HashSet<DocumentNotice> _told = [];
+    private readonly HashSet<DocumentNotice> _sent = [];
+    private bool _hasEnded;
 
-    /// <summary>Any thread: the changes of an object and of all that lies in it, from now on.</summary>
+    /// <summary>The number of registered watchers.</summary>
+    internal int Count => _watchers.Count;
+
+    /// <summary>Registers a watcher before it returns, not when enumeration starts.</summary>
     /// <param name="path">Empty for the whole document.</param>
-    internal async IAsyncEnumerable<DocumentNotice> WatchAsync(
-        ReadOnlyMemory<byte> path, [EnumeratorCancellation] CancellationToken cancellationToken)
+    internal IAsyncEnumerable<DocumentNotice> WatchAsync(byte[] path, CancellationToken cancellationToken)
     {
-        var watcher = new Watcher(path);
-        document.Loop.Post(() => Add(watcher), () => watcher.Notices.Writer.TryComplete());
+        var first = new StrongBox<Watcher?>();
+        first.Value = Add(new Watcher(path, first, cancellationToken));
+        return EnumerateAsync(first, path, cancellationToken);
+    }
+
+    /// <summary>The document has stopped: all watches end after their buffered notices.</summary>
+    internal void EndAll()
+    {
+        lock (_gate)
+        {
+            _hasEnded = true;
+            _watchers.ForEach(static watcher => watcher.Notices.Writer.TryComplete());
+            _watchers.Clear();
+        }
+    }
+
+    /// <param name="first">The watcher for the first enumeration. Only the sequence and its enumerators keep this box
+    /// alive, so its collection shows that the application has dropped them.</param>
+    private async IAsyncEnumerable<DocumentNotice> EnumerateAsync(
+        StrongBox<Watcher?> first, byte[] path, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        Watcher watcher = Interlocked.Exchange(ref first.Value, null)
+            ?? Add(new Watcher(path, first, cancellationToken));
         try
         {
             while (await watcher.Notices.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
             {
-                while (watcher.Notices.Reader.TryRead(out DocumentNotice notice))
+                if (watcher.Notices.Reader.TryRead(out DocumentNotice notice))
                 {
                     yield return notice;
-                }
-
-                if (Interlocked.Exchange(ref watcher.Missed, 0) != 0)
-                {
-                    yield return new DocumentNotice("", "", true);
                 }
             }
         }
         finally
         {
-            document.Loop.Post(() => Remove(watcher));
-        }
-    }
-
-    /// <summary>The document has stopped: nobody hears anything more.</summary>
-    internal void EndAll()
-    {
-        _watchers.ForEach(static watcher => watcher.Notices.Writer.TryComplete());
-        _watchers.Clear();
-    }
-
-    private void Add(Watcher watcher)
-    {
-        _watchers.Add(watcher);
-        DocumentState state = document.Machine.State;
-        state.Changing = () => Tell(state.Store);
-        state.Replaced = () => _watchers.ForEach(static one => one.Miss());
-    }
-
-    private void Remove(Watcher watcher)
-    {
-        _ = _watchers.Remove(watcher);
-        if (_watchers.Count == 0)
-        {
-            document.Machine.State.Changing = null;
-            document.Machine.State.Replaced = null;
-        }
-    }
-
-    private void Tell(DotStore store)
-    {
-        foreach (Watcher watcher in _watchers)
-        {
-            int row = watcher.Path.IsEmpty ? 0 : store.Objects.Find(watcher.Path.Span);
-            _told.Clear();
-            foreach (int change in store.Changes)
+            GC.KeepAlive(first);
+            lock (_gate)
             {
-                int slot = change < 0 ? ~change : change;
-                if (row >= 0 && IsWithin(store.Objects, store[slot].Object, row))
-                {
-                    DocumentNotice notice = NoticeOf(store, slot);
-                    if (_told.Add(notice) && !watcher.Notices.Writer.TryWrite(notice))
-                    {
-                        watcher.Miss();
-                    }
-                }
+                _ = _watchers.Remove(watcher);
             }
         }
     }
 
-    private static bool IsWithin(ObjectTable objects, int row, int holder)
+    private Watcher Add(Watcher watcher)
     {
-        while (row != holder && row != 0)
+        lock (_gate)
         {
-            row = objects[row].Parent;
-        }
+            if (_hasEnded)
+            {
+                watcher.Notices.Writer.Complete();
+                return watcher;
+            }
 
-        return row == holder;
+            if (_watchers.Count == _watchers.Capacity)
+            {
+                RemoveAbandoned();
+            }
+
+            _watchers.Add(watcher);
+            state.Changing ??= OnChanging;
+            state.Replaced ??= OnReplaced;
+            return watcher;
+        }
     }
 
-    private static DocumentNotice NoticeOf(DotStore store, int slot)
-    {
-        int row = store[slot].Object;
-        bool hasElements = store.Objects[row].Kind
-            is ObjectKind.Set or ObjectKind.GrowSet or ObjectKind.TwoPhaseSet or ObjectKind.RemoveWinsSet
-            or ObjectKind.LwwMap;
-        string element = hasElements ? Encoding.UTF8.GetString(store.ElementOf(slot)) : "";
-        string key = "";
-        for (; row != 0; row = store.Objects[row].Parent)
-        {
-            string name = Encoding.UTF8.GetString(store.Objects.NameOf(row));
-            key = key.Length == 0 ? name : $"{name}/{key}";
-        }
+    private void RemoveAbandoned() => _watchers.RemoveAll(static watcher => watcher.IsAbandoned);
 
-        return new DocumentNotice(key, element, false);
+    private void OnReplaced()
+    {
+        lock (_gate)
+        {
+            _watchers.ForEach(static watcher => watcher.Send(new DocumentNotice("", "", IsMissed: true)));
+        }
     }
 
-    private sealed class Watcher(ReadOnlyMemory<byte> path)
+    private void OnChanging()
     {
-        internal int Missed;
-
-        internal ReadOnlyMemory<byte> Path => path;
-
-        internal Channel<DocumentNotice> Notices { get; } = Channel.CreateBounded<DocumentNotice>(NoticesMax);
-
-        /// <summary>It is behind: what is in its channel wakes it, and then it is told.</summary>
-        internal void Miss()
+        lock (_gate)
         {
-            _ = Interlocked.Exchange(ref Missed, 1);
-            _ = Notices.Writer.TryWrite(new DocumentNotice("", "", true));
+            RemoveAbandoned();
+            state.Changing = _watchers.Count == 0 ? null : state.Changing;
+            foreach (Watcher watcher in _watchers)
+            {
+                Notify(watcher, state.Store);
+            }
+        }
+    }
+
+    private void Notify(Watcher watcher, DotStore store)
+    {
+        int row = watcher.Path.Length == 0 ? 0 : store.Objects.Find(watcher.Path);
+        if (row < 0)
+        {
+            return;
+        }
+
+        _sent.Clear();
+        foreach (int change in store.Changes)
+        {
+            if (ChangeNotices.Of(store, change < 0 ? ~change : change, row) is { } notice && _sent.Add(notice))
+            {
+                watcher.Send(notice);
+            }
+        }
+    }
+
+    private sealed class Watcher(byte[] path, object owner, CancellationToken cancellationToken)
+    {
+        private readonly WeakReference _owner = new(owner);
+        private bool _hasOverflowed;
+
+        internal byte[] Path => path;
+
+        internal bool IsAbandoned => !_owner.IsAlive || cancellationToken.IsCancellationRequested;
+
+        /// <summary>Has one extra slot for the notice that reports an overflow.</summary>
+        internal Channel<DocumentNotice> Notices { get; } = Channel.CreateBounded<DocumentNotice>(NoticesMax + 1);
+
+        internal void Send(DocumentNotice notice)
+        {
+            bool isFull = Notices.Reader.Count >= NoticesMax;
+            if (!isFull || !_hasOverflowed)
+            {
+                _ = Notices.Writer.TryWrite(isFull ? new DocumentNotice("", "", IsMissed: true) : notice);
+            }
+
+            _hasOverflowed = isFull;
         }
     }
 }

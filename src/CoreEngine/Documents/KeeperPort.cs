@@ -33,5 +33,9 @@ internal sealed class KeeperPort(EngineLoop loop, GroupRuntime control, Document
 
     public void Say(string text) => loop.Options.Log?.Invoke(text);
 
-    public void Stop(string reason) => loop.Fail(document.Log, new EngineFault(reason, null));
+    public void Stop(string reason)
+    {
+        document.IsReadOnly = true;
+        loop.Fail(document.Log, new EngineFault(reason, null));
+    }
 }

@@ -1,0 +1,22 @@
+using System;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt;
+
+namespace CoreEngine.Documents;
+
+/// <summary>Identifies a document across replicas and restarts.</summary>
+internal sealed record DocumentIdentity(ClusterId Cluster, uint Number, string Name)
+{
+    public override string ToString() => DocumentLabel.Of(Number, Name);
+
+    /// <summary>Throws if an object or change has an owner other than this document.</summary>
+    internal void VerifyOwns(DocumentIdentity? owner)
+    {
+        if (owner is not null && owner != this)
+        {
+            throw new ArgumentException(
+                $"The object belongs to {owner}{(owner.Cluster == Cluster ? "" : " of another cluster")}, not to "
+                + $"{this}. A change, condition or watch can only use objects of its own document.");
+        }
+    }
+}

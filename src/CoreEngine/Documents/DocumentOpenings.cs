@@ -1,0 +1,139 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Custom;
+
+namespace CoreEngine.Documents;
+
+/// <summary>Tracks an engine's calls to open documents, so that each one ends and can be retried.</summary>
+/// <remarks>Thread-safe.</remarks>
+internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement)
+{
+    private static readonly TimeSpan CheckPeriod = TimeSpan.FromMilliseconds(250);
+
+    private readonly Lock _gate = new();
+
+    /// <summary>Documents that are open or have a call in flight.</summary>
+    private readonly HashSet<uint> _claimed = [];
+
+    /// <summary>Openings whose caller left after the log was started. A log cannot be closed, so the next call for
+    /// the document resumes them.</summary>
+    private readonly Dictionary<uint, DocumentOpening> _abandoned = [];
+
+    /// <summary>Counts first openings: while they complete, the others are queued rather than stalled.</summary>
+    private long _created;
+
+    internal async ValueTask<Document> OpenAsync(
+        string name, DocumentOptions options, CancellationToken cancellationToken)
+    {
+        options = options with { Types = CopyOf(options.Types) };
+        cancellationToken.ThrowIfCancellationRequested();
+        ControlGroup control = await host.ControlAsync(cancellationToken).ConfigureAwait(false);
+        DocumentOpening opening = Claim(new DocumentOpening(host, control.Group, name, options));
+        try
+        {
+            if (!placement.Contains(options.Number))
+            {
+                // Register first: the local log would keep a refused name for good.
+                await WaitAsync(opening, opening.RegisterAsync, options, cancellationToken).ConfigureAwait(false);
+                _ = Interlocked.Increment(ref _created);
+            }
+
+            Task<Document> started = opening.StartAsync();
+            await WaitAsync(opening, started.WaitAsync, options, cancellationToken).ConfigureAwait(false);
+            return await started.ConfigureAwait(false);
+        }
+        catch
+        {
+            lock (_gate)
+            {
+                _ = _claimed.Remove(options.Number);
+                if (opening.OwnsLog)
+                {
+                    _abandoned[options.Number] = opening;
+                }
+            }
+
+            throw;
+        }
+    }
+
+    private static IObjectType[] CopyOf(IReadOnlyList<IObjectType> types)
+    {
+        if (types is null || types.Any(static type => type is null))
+        {
+            throw new ArgumentException("DocumentOptions.Types must not be null or contain null.", nameof(types));
+        }
+
+        var kinds = new HashSet<byte>();
+        foreach (IObjectType type in types)
+        {
+            if (type.Kind < (byte)ObjectKind.Custom || !kinds.Add(type.Kind))
+            {
+                throw new ArgumentException(
+                    $"DocumentOptions.Types: kind {type.Kind} of {type.GetType().Name} is taken. Give each type its "
+                    + "own kind from 64 to 255.",
+                    nameof(types));
+            }
+        }
+
+        return [.. types];
+    }
+
+    private DocumentOpening Claim(DocumentOpening wanted)
+    {
+        uint number = wanted.Identity.Number;
+        lock (_gate)
+        {
+            DocumentOpening opening = _abandoned.GetValueOrDefault(number) is { OwnsLog: true } earlier
+                ? earlier.ResumeFor(wanted)
+                : wanted;
+            _ = _abandoned.Remove(number);
+            return _claimed.Add(number) ? opening : throw new ArgumentException(
+                $"Document {number} is open already, or is being opened. Open it once and share the Document, which "
+                + "is thread-safe.");
+        }
+    }
+
+    /// <summary>Runs a step until it ends, is cancelled, or has made no progress for the timeout.</summary>
+    private async Task WaitAsync(
+        DocumentOpening opening,
+        Func<CancellationToken, Task> step,
+        DocumentOptions options,
+        CancellationToken cancellationToken)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task work = step(stop.Token);
+        (ulong, long) seen = (opening.Progress, Interlocked.Read(ref _created));
+        TimeSpan stalled = TimeSpan.Zero;
+        while (stalled < options.OpenTimeout || options.OpenTimeout == Timeout.InfiniteTimeSpan)
+        {
+            await work.WaitAsync(CheckPeriod, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (cancellationToken.IsCancellationRequested)
+            {
+                // Disposing the linked source could otherwise unlink it before it is cancelled.
+                await stop.CancelAsync().ConfigureAwait(false);
+                throw new OperationCanceledException(cancellationToken);
+            }
+
+            if (work.IsCompleted)
+            {
+                await work.ConfigureAwait(false);
+                return;
+            }
+
+            (ulong, long) now = (opening.Progress, Interlocked.Read(ref _created));
+            stalled = now == seen && !opening.IsRecovering ? stalled + CheckPeriod : TimeSpan.Zero;
+            seen = now;
+        }
+
+        await stop.CancelAsync().ConfigureAwait(false);
+        throw new EngineOpenException(
+            $"Cannot open {opening.Identity}: no progress within DocumentOptions.OpenTimeout ({options.OpenTimeout}). "
+            + $"{await opening.ExplainAsync(cancellationToken).ConfigureAwait(false)} The call can be retried.",
+            new TimeoutException());
+    }
+}

@@ -1,0 +1,41 @@
+using System.Linq;
+using CoreEngine.Loop;
+using CoreEngine.Protocol.Crdt.Control;
+
+namespace CoreEngine.Documents;
+
+/// <summary>Explains why opening a document makes no progress. Shard thread only.</summary>
+internal static class OpeningStall
+{
+    /// <param name="document">Null until the document's log is recovered.</param>
+    internal static string Explain(EngineLoop loop, Group control, DocumentReplication? document)
+    {
+        if (loop.IsLogFull)
+        {
+            return "The disk is full: free some space.";
+        }
+
+        ControlState state = ((ControlMachine)control.Runtime.Machine).State;
+        uint[] members = [.. state.Members.ToArray().Select(static member => member.Replica)];
+        if (!members.Contains(loop.Replica) && (members.Length > 0 || loop.Options.Join))
+        {
+            return $"Replica {loop.Replica} is not a member: add it through Document.Control at another replica.";
+        }
+
+        uint[] peers = members.Length > 0
+            ? [.. members.Where(member => member != loop.Replica)]
+            : [.. loop.Options.Peers.Select(static peer => peer.Replica)];
+        uint[] down = [.. peers.Where(peer => !loop.Peers.IsLinked(peer))];
+        string need = control.Runtime.Configuration.Epoch == 0
+            ? "The cluster's first document needs every initial member to be running and to open a document."
+            : document is { Keeper.AwaitsAllMembers: true }
+            ? "This replica needs a new actor ID, for which every member must have the document open."
+            : "The first opening at a replica needs a majority of the members, and one that has the document's data.";
+        string stall = control.ExplainProgress().Statement;
+        return need + (down.Length > 0 ? $" Unreachable: {List(down)}." : $" Connected: {List(peers)}.")
+            + (stall.Length > 0 ? $" Control group: {stall.TrimEnd('.')}." : "");
+    }
+
+    private static string List(uint[] replicas) =>
+        replicas.Length == 0 ? "none" : string.Join(", ", replicas.Select(static replica => $"replica {replica}"));
+}

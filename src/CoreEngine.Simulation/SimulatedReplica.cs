@@ -481,6 +481,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         QuiesceAfter = TimeSpan.FromMilliseconds(world.Options.QuiesceAfterMs),
         ProposalTimeout = TimeSpan.FromMilliseconds(world.Options.ProposalTimeoutMs),
         FeatureLevel = FeatureLevel,
+        CounterStart = uint.MaxValue - number,
         ScrubBytesPerSecond = world.Options.ScrubBytesPerSecond,
         ScrubEvery = TimeSpan.FromMilliseconds(world.Options.ScrubEveryMs),
         GatherFor = TimeSpan.FromMicroseconds(world.Options.GatherMicros),

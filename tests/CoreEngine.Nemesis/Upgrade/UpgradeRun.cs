@@ -1,4 +1,5 @@
 using System;
+using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Workload;
@@ -70,12 +71,16 @@ internal sealed class UpgradeRun
     private async Task SendSnapshotAsync(NemesisReplica leader, NemesisReplica follower)
     {
         await follower.KillAsync();
+        ulong followerEnd = (await Cluster.ViewAsync(leader)).Appended;
         long goal = Interlocked.Add(ref _bytesDue, LagBytes);
         await Cluster.WaitAsync(_ => _overwrites.Bytes >= goal, "the large values were not written");
         await Cluster.CallAsync(leader, ["CE.ADMIN", "SNAPSHOT"]);
+        await Cluster.CallAsync(leader, ["CE.ADMIN", "STATUS"], reply => Trimmed(reply) > followerEnd);
         await follower.StartAsync();
         await Cluster.CaughtUpAsync(follower);
     }
+
+    private static ulong Trimmed(RespReply status) => (ulong)JsonNode.Parse(status.Text.Span)!["trimmed"]!;
 
     private async Task OpenSessionAsync()
     {

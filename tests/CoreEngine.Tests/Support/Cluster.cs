@@ -1,10 +1,9 @@
 using System;
-using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Net;
-using System.Net.Sockets;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Demo;
 using CoreEngine.Model;
 using Xunit;
 
@@ -131,28 +130,6 @@ internal sealed class Cluster : IAsyncDisposable
         _scratch.Dispose();
     }
 
-    /// <summary>
-    /// Ports below the range of outgoing connections, one of which could take a port between its finding and its use.
-    /// </summary>
-    private static IPEndPoint[] FreeAddresses(int count)
-    {
-        var listeners = new List<TcpListener>();
-        while (listeners.Count < count)
-        {
-            var listener = new TcpListener(IPAddress.Loopback, Random.Shared.Next(10_000, 30_000));
-            try
-            {
-                listener.Start();
-                listeners.Add(listener);
-            }
-            catch (SocketException error) when (error.SocketErrorCode == SocketError.AddressAlreadyInUse)
-            {
-                listener.Dispose();
-            }
-        }
-
-        IPEndPoint[] addresses = [.. listeners.Select(static listener => (IPEndPoint)listener.LocalEndpoint)];
-        listeners.ForEach(static listener => listener.Dispose());
-        return addresses;
-    }
+    private static IPEndPoint[] FreeAddresses(int count) =>
+        [.. FreePorts.Find(count).Select(static port => new IPEndPoint(IPAddress.Loopback, port))];
 }

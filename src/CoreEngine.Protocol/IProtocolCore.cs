@@ -218,6 +218,8 @@ internal readonly record struct CoreStatus(
 /// <param name="IsLeased">Leader: it holds a lease now.</param>
 /// <param name="IsResting">Nothing happens in the group, and nobody is to be heard: see <see
 /// cref="Raft.Quiescence"/>.</param>
+/// <param name="MissingInitialMembers">The initial members that bootstrap is waiting for, one bit each in the order of
+/// their IDs.</param>
 internal readonly record struct CoreProgress(
     long QuorumHeardNs,
     long MediumWaitsSinceNs,
@@ -226,7 +228,8 @@ internal readonly record struct CoreProgress(
     ulong LagMax,
     ulong ClosedStamp = 0,
     bool IsLeased = false,
-    bool IsResting = false);
+    bool IsResting = false,
+    ulong MissingInitialMembers = 0);
 
 /// <summary>A replica's part in its group.</summary>
 internal enum Role : byte

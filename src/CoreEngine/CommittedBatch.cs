@@ -1,4 +1,6 @@
 using System;
+using System.Diagnostics.CodeAnalysis;
+using System.Threading;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
@@ -47,10 +49,13 @@ public readonly ref struct CommittedBatch
         public readonly CommittedEntry Current => new(_record, _command);
 
         /// <summary>Goes to the next entry that belongs to the host.</summary>
+        /// <exception cref="OperationCanceledException">The engine is being disposed and its close timeout has
+        /// expired. The remaining entries stay in the log.</exception>
         public bool MoveNext()
         {
             while (!_rest.IsEmpty)
             {
+                _progress.ThrowIfInterrupted();
                 if (EntryCodec.TryReadCommand(_rest, out int length, out _command))
                 {
                     _record = _rest[..length];
@@ -135,6 +140,7 @@ public readonly ref struct CommittedEntry
 internal sealed class BatchProgress
 {
     private RestoredCommands? _restored;
+    private bool _isInterrupted;
 
     /// <summary>Knows what the machine has seen before; null where there are no sessions.</summary>
     internal SessionStage? Stage { get; set; }
@@ -151,4 +157,20 @@ internal sealed class BatchProgress
     /// <summary>The machine must not see this entry.</summary>
     internal bool Hides(EntryFlags flags, ulong index) =>
         (flags & EntryFlags.Key) != 0 && Stage is not null && Stage.Hides(flags, index);
+
+    /// <summary>Any thread.</summary>
+    internal void Interrupt() => Volatile.Write(ref _isInterrupted, true);
+
+    /// <summary>Ending the enumeration quietly instead would let the application record the batch as applied.</summary>
+    internal void ThrowIfInterrupted()
+    {
+        if (Volatile.Read(ref _isInterrupted))
+        {
+            ThrowInterrupted();
+        }
+    }
+
+    [DoesNotReturn]
+    private static void ThrowInterrupted() => throw new OperationCanceledException(
+        "The engine is being disposed and CloseTimeout has expired; the rest of the batch stays in the log.");
 }

@@ -23,6 +23,7 @@ namespace CoreEngine;
 [SuppressMessage("Design", "CA1001", Justification = "the end of the last shard releases the port and the lock")]
 internal sealed class EngineHost
 {
+    private readonly HostLog _log;
     private readonly DirectoryLock _lock;
     private readonly EngineShard[] _shards;
     private readonly ShardPlacement _placement;
@@ -37,6 +38,7 @@ internal sealed class EngineHost
 
     private EngineHost(
         EngineOptions options,
+        HostLog log,
         DirectoryLock directoryLock,
         TransportListener listener,
         CredentialStore? credentials,
@@ -51,6 +53,7 @@ internal sealed class EngineHost
         _placement = placement;
         _documents = new DocumentOpenings(this, placement);
         _seed = options.Seed != 0 ? options.Seed : BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
+        _log = log;
         _stopped = EndAsync();
     }
 
@@ -117,11 +120,12 @@ internal sealed class EngineHost
 
     internal static EngineHost Open(EngineOptions given)
     {
-        EngineOptions options = given with { Log = new HostLog(given.Log).Write };
         using var undo = new UndoStack();
+        HostLog log = undo.Push(new HostLog(given.Log));
+        EngineOptions options = given with { Log = log.Write };
         try
         {
-            return Open(options, undo);
+            return Open(options, log, undo);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or SocketException)
         {
@@ -199,10 +203,16 @@ internal sealed class EngineHost
             Array.ForEach(_shards, static shard => shard.Close());
         }
 
-        await _stopped.ConfigureAwait(false);
+        if (await ShutdownWait.WaitAsync(_stopped, _shards, Options.CloseTimeout).ConfigureAwait(false) is { } cause)
+        {
+            string message = $"Replica {Options.Replica} did not shut down within CloseTimeout: {cause}. No committed "
+                + "data is lost. Shutdown continues in the background; call DisposeAsync again to wait for it.";
+            _log.Write(message);
+            throw new TimeoutException(message);
+        }
     }
 
-    private static EngineHost Open(EngineOptions options, UndoStack undo)
+    private static EngineHost Open(EngineOptions options, HostLog log, UndoStack undo)
     {
         if (!Directory.Exists(options.Directory))
         {
@@ -246,9 +256,10 @@ internal sealed class EngineHost
 
         Array.ForEach(transports, static opened => opened.Start());
         listener.Acceptor.Start();
-        var host = new EngineHost(options, directoryLock, listener, credentials, shards, placement);
+        var host = new EngineHost(options, log, directoryLock, listener, credentials, shards, placement);
         Array.ForEach(shards, static shard => shard.Start());
         undo.Keep();
+        log.Flush();
         if (placement.Contains(ControlGroup.Number))
         {
             // Other replicas need this one's vote even if it opens no document. Opening one reports any failure.
@@ -316,6 +327,8 @@ internal sealed class EngineHost
         _credentials?.Dispose();
         _listener.Dispose();
         _lock.Dispose();
+        await Task.WhenAll(_shards.Select(static shard => shard.Loop.Calls.Drained)).ConfigureAwait(false);
+        _log.Dispose();
     }
 
     /// <summary>Disposes what was opened so far when opening fails half way.</summary>

@@ -68,11 +68,13 @@ internal sealed class EngineShard
     internal async ValueTask<Group> OpenGroupAsync(
         GroupRequest request, GroupMembership membership, CancellationToken cancellationToken)
     {
-        var done = new TaskCompletionSource<Group>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Loop.Post(() => _openings.Add(request, membership, done, cancellationToken));
-        Task ended = await Task.WhenAny(done.Task, Stopped).WaitAsync(cancellationToken).ConfigureAwait(false);
-        return ended == done.Task
-            ? await done.Task.ConfigureAwait(false)
+        var opening = new GroupOpenings.Opening(request, membership);
+        using CancellationTokenRegistration registration =
+            cancellationToken.Register(() => opening.Cancel(cancellationToken));
+        Loop.Post(() => _openings.Add(opening));
+        Task<Group> done = opening.Done.Task;
+        return await Task.WhenAny(done, Stopped).ConfigureAwait(false) == done
+            ? await done.ConfigureAwait(false)
             : throw new EngineOpenException(
                 $"shard {Number} of the engine stopped: {Loop.Fault?.Reason ?? "it is being disposed"}");
     }
@@ -95,17 +97,17 @@ internal sealed class EngineShard
         try
         {
             ShardCore.Enter(Loop.Options, Number);
+            using Timer watchdog = BlockedShard.Watch(Loop);
             TurnUntilStopped();
         }
         catch (Exception error)
         {
             // The outermost frame: whatever broke stops this shard, never the host's process.
-            Loop.Stop(new EngineFault(
-                $"shard {Number} of replica {Loop.Replica} failed: {error.Message}", error));
+            Guard(() => Loop.Stop(new EngineFault(
+                $"shard {Number} of replica {Loop.Replica} failed: {error.Message}", error)));
             Loop.Options.Log?.Invoke($"fault: {error}");
         }
 
-        _meter.Dispose();
         TearDown();
         _stopped.SetResult();
     }
@@ -146,27 +148,41 @@ internal sealed class EngineShard
         var fault = Loop.Fault ?? new EngineFault("the engine was disposed", null);
         foreach (GroupRuntime group in Loop.Groups)
         {
-            Loop.Fail(group, fault);
-        }
-
-        Loop.Requests.Close();
-        Loop.Documents.End();
-
-        // A worker may still be inside the host's machine: it answers its queries first, and touches nothing of this
-        // shard afterwards.
-        foreach (GroupRuntime group in Loop.Groups)
-        {
-            group.Applier.WaitUntilIdle();
+            Guard(() => Loop.Fail(group, fault));
             group.Snapshots.Mute();
         }
 
-        Loop.IsStopped = true;
-        Loop.DrainAll();
-        Loop.Transport.Dispose();
+        Guard(Loop.Requests.Close);
+        Guard(Loop.Documents.End);
+        _meter.Dispose();
 
-        // The ring first: until its threads have ended, the log's buffers may still be read or written.
-        Loop.Ring.Dispose();
-        Loop.Log.Dispose();
-        Loop.Snapshots.Dispose();
+        // A worker that is still in application code has its own copy of the batch and needs nothing released below.
+        Loop.Calls.Inline = null;
+        Loop.Calls.Close();
+        Loop.IsStopped = true;
+        Guard(Loop.DrainAll);
+        Guard(Loop.Transport.Dispose);
+
+        // The ring first: until its threads have ended, the log's buffers may still be read or written. If it cannot
+        // be drained, they are not freed.
+        Guard(() =>
+        {
+            Loop.Ring.Dispose();
+            Loop.Log.Dispose();
+            Loop.Snapshots.Dispose();
+        });
+    }
+
+    /// <summary>Runs one step of the shutdown. If it throws, the process survives and later steps still run.</summary>
+    private void Guard(Action step)
+    {
+        try
+        {
+            step();
+        }
+        catch (Exception error)
+        {
+            Loop.Options.Log?.Invoke($"shard {Number} of replica {Loop.Replica} did not shut down cleanly: {error}");
+        }
     }
 }

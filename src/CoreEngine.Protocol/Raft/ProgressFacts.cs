@@ -27,7 +27,23 @@ internal static class ProgressFacts
             LagMax(state),
             state.CommitProof.Stamp,
             Lease.Holds(state, state.NowNs),
-            state.IsQuiescent);
+            state.IsQuiescent,
+            Founding.IsOpen(state) ? MissingInitialMembers(state) : 0);
+    }
+
+    /// <summary>Those that have not replied; once all have, those that have not confirmed the same members.</summary>
+    private static ulong MissingInitialMembers(RaftState state)
+    {
+        int self = state.Options.Founders!.PlaceOf(state.Options.Replica);
+        ulong silent = 0;
+        ulong unconfirmed = 0;
+        for (int i = 0; i < state.Founders!.Length; i++)
+        {
+            silent |= i != self && state.Founders[i] == 0 ? 1UL << i : 0;
+            unconfirmed |= state.FounderTables![i] != state.FounderTables[self] ? 1UL << i : 0;
+        }
+
+        return silent != 0 ? silent : unconfirmed;
     }
 
     private static long QuorumHeardNs(RaftState state)

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.Metrics;
 using System.Globalization;
+using System.Threading;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
 using CoreEngine.Model.Modes;
@@ -15,10 +16,8 @@ namespace CoreEngine.Diagnostics;
 /// and is looked at when a collector asks. Groups are summed, or the worst is told: the number of series does not grow
 /// with the number of groups.
 /// </summary>
-internal sealed class EngineMeter : IDisposable
+internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
 {
-    private const double Second = 1_000_000_000;
-
     private readonly Meter _meter;
     private readonly EngineLoop _loop;
     private GroupRuntime[] _groups = [];
@@ -33,8 +32,7 @@ internal sealed class EngineMeter : IDisposable
             "coreengine.flush.duration", "s", "From a write's start until it is durable; one at a time is measured.");
         Histogram<double> commit = _meter.CreateHistogram<double>(
             "coreengine.commit.duration", "s", "From a proposal's entry into the log until it is committed; sampled.");
-        loop.Latencies = new LatencyTaps(
-            nanoseconds => flush.Record(nanoseconds / Second), nanoseconds => commit.Record(nanoseconds / Second));
+        loop.Latencies = new LatencyTaps(new LatencyRecorder(loop, flush).Add, new LatencyRecorder(loop, commit).Add);
         AddGroups();
         AddShard();
         _ = _meter.CreateObservableGauge(
@@ -47,7 +45,26 @@ internal sealed class EngineMeter : IDisposable
     /// <summary>The shard's thread: a group takes part.</summary>
     internal void Add(GroupRuntime group) => _groups = [.. _groups, group];
 
-    public void Dispose() => _meter.Dispose();
+    /// <summary>Disposes the meter on a worker, because that calls the application's listeners.</summary>
+    public void Dispose()
+    {
+        _loop.Calls.Begin(this, "a metrics listener", null);
+        _loop.Workers.Run(this);
+    }
+
+    void IThreadPoolWorkItem.Execute()
+    {
+        try
+        {
+            _meter.Dispose();
+        }
+        catch (Exception error)
+        {
+            _loop.Options.Log?.Invoke($"a metrics listener threw at shutdown: {error.Message}");
+        }
+
+        _loop.Calls.End(this);
+    }
 
     private void AddGroups()
     {
@@ -88,6 +105,8 @@ internal sealed class EngineMeter : IDisposable
             "{group}",
             "Groups led here under a lease.",
             () => Sum(static (n, _) => n.Core.IsLeased ? 1 : 0));
+        Gauge("coreengine.groups.stopped", "{group}", "Groups that have stopped here after a fault.",
+            () => Array.FindAll(_groups, static group => group.Fault is not null).Length);
         Gauge("coreengine.leaders", "{group}", "Groups led here.", () => Sum(static (_, s) => IsLeader(s) ? 1 : 0));
         _ = _meter.CreateObservableGauge(
             "coreengine.mode", Modes, "{group}", "Groups by mode: how much they may promise now.");

@@ -31,30 +31,33 @@ internal readonly record struct StallPatience(long HearNs, long LeadNs, long App
 /// </remarks>
 internal static class StallExplainer
 {
-    private const string HostText =
-        "a host that was resumed on the shard's own thread does not return (Resumption.Inline); let it propose with "
-        + "Resumption.Pool, or await Task.Yield() before it blocks or computes";
-
     /// <summary>The report for a group at a time of its own monotonic clock.</summary>
     internal static ProgressReport Explain(GroupRuntime group, long nowNs)
     {
+        EngineFault? fault = group.Fault;
         (FrontierValues at, CoreStatus status, ProgressNotes notes) = group.View.ReadAll();
+        if (fault is not null)
+        {
+            return Report(ProgressCondition.Stopped, nowNs - notes.TurnNs, $"the group has stopped: {fault.Reason}");
+        }
+
         StallPatience patience = StallPatience.Of(group.EngineOptions);
-        long hostSince = group.HostSince;
-        if (IsOver(hostSince, patience.HearNs, nowNs))
+        GroupRuntime? inline = group.InlineGroup;
+        long blockedSince = inline?.InlineSince ?? group.HostSince;
+        (ProgressCondition failing, long since) = Find(status, notes, blockedSince, patience, nowNs);
+        if (IsOver(blockedSince, patience.HearNs, nowNs))
         {
-            return new ProgressReport(ProgressCondition.Apply, TimeSpan.FromTicks((nowNs - hostSince) / 100), HostText);
+            string text = inline is null ? BlockedShard.ContinuationText : BlockedShard.Describe(inline);
+            return Report(failing, nowNs - since, text);
         }
 
-        nowNs = hostSince != 0 ? hostSince : nowNs;
-        (ProgressCondition failing, long since) = Find(status, notes, group.InlineSince, patience, nowNs);
-        if (failing == ProgressCondition.None)
+        ulong missing = notes.Core.MissingInitialMembers;
+        if (missing != 0 && failing is ProgressCondition.Quorum or ProgressCondition.Authority)
         {
-            return new ProgressReport(failing, TimeSpan.Zero, string.Empty);
+            return Report(failing, nowNs - since, BootstrapWait.Describe(group.EngineOptions, missing));
         }
 
-        TimeSpan failingFor = TimeSpan.FromTicks(long.Max(0, nowNs - since) / 100);
-        return new ProgressReport(failing, failingFor, Text(failing, at, status, notes));
+        return Report(failing, failing == ProgressCondition.None ? 0 : nowNs - since, Text(failing, at, status, notes));
     }
 
     /// <summary>Which condition fails, and since when.</summary>
@@ -96,6 +99,9 @@ internal static class StallExplainer
             ? (ProgressCondition.Room, isHeld ? notes.QueueHeldSinceNs : notes.TurnNs)
             : (ProgressCondition.None, 0);
     }
+
+    private static ProgressReport Report(ProgressCondition failing, long forNs, string statement) =>
+        new(failing, TimeSpan.FromTicks(long.Max(0, forNs) / 100), statement);
 
     private static bool IsOver(long sinceNs, long patienceNs, long nowNs) =>
         sinceNs != 0 && nowNs - sinceNs >= patienceNs;

@@ -42,22 +42,40 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
     [ThreadStatic]
     private static EngineLoop? _inside;
 
-    /// <summary>Guards the two counts, which are equal when no worker is in here.</summary>
-    private readonly object _out = new();
-    private long _jobsStarted;
-    private long _jobsEnded;
+    private bool? _isInline;
+
+    /// <summary>When the state machine was last seen free. Monotonic nanoseconds.</summary>
+    private long? _freeAtNs;
+
+    /// <summary>The position in <see cref="_queries"/> of the one that is running; -1 for none.</summary>
+    private int _runningQuery = -1;
+
+    /// <summary>The state machine's InlineSafe, as read in the first step.</summary>
+    internal bool IsInline => _isInline == true;
+
+    /// <summary>One call has held the state machine for longer than the proposal timeout.</summary>
+    internal bool IsStalled { get; private set; }
+
+    /// <summary>When the current call will count as stalled. Monotonic nanoseconds.</summary>
+    internal long StallDeadline { get; private set; } = long.MaxValue;
 
     /// <summary>
     /// Does what can be done now. Returns true when something was, or when more is left for the next turn.
     /// </summary>
     internal bool Step(EngineLoop loop)
     {
+        if (_isInline is null && !TryReadInlineSafe(loop))
+        {
+            return true;
+        }
+
+        RefuseReadsIfStalled(loop);
         if (group.Snapshots.HoldsApply)
         {
             return Volatile.Read(ref _state) == Done && FinishJob(loop);
         }
 
-        return group.Machine.InlineSafe ? StepInline(loop) : StepOnWorker(loop);
+        return IsInline ? StepInline(loop) : StepOnWorker(loop);
     }
 
     /// <summary>A worker is in the machine.</summary>
@@ -75,8 +93,8 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
         ulong.Min(group.Frontiers.Committed, group.Suffix.Holes.ReadableBehind(group.Frontiers.Applied)),
         group.Snapshots.IsDue ? group.Frontiers.Durable : ulong.MaxValue);
 
-    /// <summary>The group stopped: queries that a worker had in hand are answered once it is through.</summary>
-    internal void Abandon(EngineLoop loop)
+    /// <summary>The group stopped: queries held by a worker are refused, since it may never return.</summary>
+    internal void Abandon(EngineLoop loop, RefusalCode code)
     {
         if (Volatile.Read(ref _state) == Done)
         {
@@ -84,6 +102,8 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
             ResumeQueries(loop);
             ReturnMemory(loop);
         }
+
+        AbandonQueries(loop, new Refusal(code), spared: -1);
     }
 
     /// <summary>The shard's thread: nobody is inside the machine, nor inside the session table.</summary>
@@ -92,19 +112,11 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
     /// <summary>True on a worker that is inside a machine of this shard.</summary>
     internal static bool IsInside(EngineLoop loop) => _inside == loop;
 
-    /// <summary>
-    /// Blocks until no worker is in the machine, nor about to wake the ring. For the end of the shard.
-    /// </summary>
-    internal void WaitUntilIdle()
-    {
-        lock (_out)
-        {
-            while (_jobsEnded != _jobsStarted)
-            {
-                Monitor.Wait(_out);
-            }
-        }
-    }
+    /// <summary>Any thread, at shutdown: makes the batch throw at its next entry.</summary>
+    internal void Interrupt() => _progress.Interrupt();
+
+    internal Refusal BusyRefusal(EngineLoop loop) =>
+        new(RefusalCode.StateMachineBusy, (ulong)(loop.Now - _freeAtNs!.Value) / 1_000_000);
 
     /// <summary>The worker's part.</summary>
     public void Execute()
@@ -114,7 +126,7 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
         try
         {
             RunQueries();
-            Apply(_memory!.Copy.AsSpan(0, _copyLength));
+            Apply(group.Fault is null ? _memory!.Copy.AsSpan(0, _copyLength) : default);
         }
         catch (Exception error)
         {
@@ -123,13 +135,65 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
         }
 
         _inside = null;
+        loop.Calls.End(this);
         Volatile.Write(ref _state, Done);
         loop.Schedule.Signal(group);
-        loop.Ring.Wake();
-        lock (_out)
+        loop.Calls.Wake(loop.Ring);
+    }
+
+    private bool TryReadInlineSafe(EngineLoop loop)
+    {
+        try
         {
-            _jobsEnded++;
-            Monitor.PulseAll(_out);
+            _isInline = group.Machine.InlineSafe;
+            return true;
+        }
+        catch (Exception error)
+        {
+            loop.Fail(group, new EngineFault($"InlineSafe of group '{group.Name}' threw: {error.Message}", error));
+            return false;
+        }
+    }
+
+    private void MarkFree(EngineLoop loop)
+    {
+        // The engine's own state machines do not block, and their readers must wait out a long restore.
+        bool isOwn = group.Options.IsLocal || group.Number == 0;
+        _freeAtNs = loop.Now;
+        IsStalled = false;
+        StallDeadline = isOwn ? long.MaxValue : loop.Now + loop.ProposalTimeoutNs;
+    }
+
+    private void RefuseReadsIfStalled(EngineLoop loop)
+    {
+        if (_freeAtNs is null || !(IsRunning || group.Snapshots.HoldsApply))
+        {
+            MarkFree(loop);
+        }
+        else if (loop.Now >= StallDeadline)
+        {
+            IsStalled = true;
+            StallDeadline = long.MaxValue;
+            loop.Options.Log?.Invoke($"group {group.Number} '{group.Name}': {BusyRefusal(loop)}");
+
+            // A slow query keeps its own caller waiting, and nobody else.
+            AbandonQueries(loop, BusyRefusal(loop), Volatile.Read(ref _runningQuery));
+        }
+
+        if (IsStalled)
+        {
+            group.Reads.DrainRefused(group, BusyRefusal(loop), loop.Completions);
+        }
+    }
+
+    private void AbandonQueries(EngineLoop loop, in Refusal refusal, int spared)
+    {
+        for (int i = 0; i < _queries.Count; i++)
+        {
+            if (i != spared && _queries[i].Request.TryAbandon(refusal))
+            {
+                loop.Completions.Add(_queries[i].Request);
+            }
         }
     }
 
@@ -211,11 +275,7 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
         _repliesWanted = group.Pending.Count + group.Forwarded > 0;
         _loop = loop;
         _state = Running;
-        lock (_out)
-        {
-            _jobsStarted++;
-        }
-
+        loop.Calls.Begin(this, "Apply or a query", group);
         loop.Workers.Run(this);
         return true;
     }
@@ -223,6 +283,7 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
     private bool FinishJob(EngineLoop loop)
     {
         _state = Idle;
+        MarkFree(loop);
         ResumeQueries(loop);
         if (_error is not null)
         {
@@ -300,6 +361,7 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
     {
         foreach (ReadyRead read in _queries)
         {
+            Volatile.Write(ref _runningQuery, _runningQuery + 1);
             if (read.Point.IsGranted && read.Request.Level.Level == ReadLevel.AsOf)
             {
                 VersionedReads.Run(group, read);
@@ -309,6 +371,8 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
                 read.Request.Run(group.Machine, read.Point);
             }
         }
+
+        Volatile.Write(ref _runningQuery, -1);
     }
 
     private void ResumeQueries(EngineLoop loop)

@@ -12,6 +12,9 @@ internal sealed partial class EngineLoop
 
     private int _parked;
 
+    /// <summary>Any thread: the calls into application code that have not returned.</summary>
+    internal ApplicationCalls Calls { get; } = new();
+
     /// <summary>Monotonic nanoseconds, read again: for what must not be believed of a process that stood still since
     /// the turn began.</summary>
     internal long FreshNow() => long.Max(Now, _clock());

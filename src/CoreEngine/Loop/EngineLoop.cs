@@ -347,9 +347,9 @@ internal sealed partial class EngineLoop
     internal void Drain(GroupRuntime group)
     {
         RefusalCode code = group.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted;
-        group.Applier.Abandon(this);
+        group.Applier.Abandon(this, code);
         Ingress.RefuseAll(this, group, new Refusal(code));
-        group.Reads.DrainRefused(group, code, Completions);
+        group.Reads.DrainRefused(group, new Refusal(code), Completions);
         if (group.IsTransferPending)
         {
             group.Transfers.EndAll(new Refusal(code));

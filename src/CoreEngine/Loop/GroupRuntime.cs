@@ -202,8 +202,15 @@ internal sealed partial class GroupRuntime
     internal long InlineSince
     {
         get => Volatile.Read(ref _inlineSince);
-        set => Volatile.Write(ref _inlineSince, value);
+        set
+        {
+            Volatile.Write(ref _inlineSince, value);
+            _loop.Calls.Inline = value != 0 ? this : null;
+        }
     }
+
+    /// <inheritdoc cref="ApplicationCalls.Inline"/>
+    internal GroupRuntime? InlineGroup => _loop.Calls.Inline;
 
     /// <summary>Any thread. Since when the shard's own thread is inside a host that it has resumed; 0 while it is not.
     /// </summary>
@@ -235,7 +242,11 @@ internal sealed partial class GroupRuntime
     }
 
     /// <summary>The first fault stays.</summary>
-    internal void Fail(EngineFault fault) => Interlocked.CompareExchange(ref _fault, fault, null);
+    internal void Fail(EngineFault fault)
+    {
+        View.Stop(Frontiers.Values, _loop.Now);
+        Interlocked.CompareExchange(ref _fault, fault, null);
+    }
 
     /// <summary>The shard takes the next read in.</summary>
     internal bool TryDequeue(out IReadRequest? request)
@@ -350,6 +361,7 @@ internal sealed partial class GroupRuntime
         FrontierValues frontiers = Frontiers.Values;
         ProgressNotes notes = View.Notes.Next(_loop.Now, _lastFrontiers, this, _loop.IsLogFull);
         _lastFrontiers = frontiers;
+        Diagnostics.BootstrapWait.Log(_loop, this, View.Notes, notes);
         View.Publish(frontiers, status, notes);
         Waiters.Advance(Frontiers.Values);
     }

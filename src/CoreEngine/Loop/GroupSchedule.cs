@@ -224,7 +224,7 @@ internal sealed class GroupSchedule
     /// a signal. A deadline that nobody may act on would turn the loop without rest.</summary>
     private static long DeadlineOf(GroupRuntime group) =>
         group.Fault is not null ? long.MaxValue
-        : group.Applier.IsRunning || group.Snapshots.HoldsApply ? group.Deadline
+        : group.Applier.IsRunning || group.Snapshots.HoldsApply ? long.Min(group.Deadline, group.Applier.StallDeadline)
         : long.Min(group.Deadline, group.Reads.Deadline);
 
     private void NoteLed(GroupRuntime group)

@@ -283,7 +283,7 @@ internal static class Ingress
         long patience = leaderless ? loop.LeaderlessPatienceNs : loop.ProposalTimeoutNs;
         if (loop.Now - group.QueueHeldSince >= patience || !group.Options.Forward && leaderless)
         {
-            RefuseAll(loop, group, refusal);
+            RefuseAll(loop, group, Diagnostics.BootstrapWait.Annotate(group, refusal));
         }
     }
 }

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using CoreEngine.Diagnostics;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
@@ -17,6 +18,7 @@ namespace CoreEngine.Loop;
 internal sealed class Reads(ClockBound clock, long heartbeatNs, long patienceNs)
 {
     private const int BatchesMax = 64;
+    private const int ImmediateMax = 32 * 1024;
     private const int PumpHeartbeats = 20;
 
     private static readonly int Classes = Enum.GetValues<ReadClass>().Length;
@@ -36,7 +38,7 @@ internal sealed class Reads(ClockBound clock, long heartbeatNs, long patienceNs)
     internal bool IsWaiting => _batches.Count - (_isPumping ? 1 : 0) > 0 || _places.Count > 0 || _now.Count > 0;
 
     /// <summary>False while reads must stay in the queue: a loop that looked for them would spin.</summary>
-    internal bool HasRoom => _batches.Count < BatchesMax;
+    internal bool HasRoom => _batches.Count < BatchesMax && _now.Count < ImmediateMax;
 
     /// <summary>When something must be done at the latest. Monotonic nanoseconds.</summary>
     internal long Deadline =>
@@ -80,7 +82,7 @@ internal sealed class Reads(ClockBound clock, long heartbeatNs, long patienceNs)
     /// <summary>Takes waiting reads in. Returns true when there were any.</summary>
     internal bool Drain(EngineLoop loop, GroupRuntime group)
     {
-        if (!group.HasReadsQueued || !HasRoom)
+        if (!group.HasReadsQueued || !HasRoom || group.Applier.IsStalled)
         {
             return false;
         }
@@ -131,7 +133,7 @@ internal sealed class Reads(ClockBound clock, long heartbeatNs, long patienceNs)
             batch.IsAnswered = true;
             batch.Index = outcome.Index;
             batch.Proof = outcome.Proof;
-            batch.Refusal = outcome.Refusal;
+            batch.Refusal = BootstrapWait.Annotate(group, outcome.Refusal);
             if (batch.IsGranted && outcome.LimboLast > 0)
             {
                 DeferTouched(loop, group, batch, outcome.LimboLast);
@@ -213,10 +215,10 @@ internal sealed class Reads(ClockBound clock, long heartbeatNs, long patienceNs)
         }
     }
 
-    /// <summary>The group stopped: every read that waits here or in the queue is refused.</summary>
-    internal void DrainRefused(GroupRuntime group, RefusalCode code, Completions completions)
+    /// <summary>The group stopped or stalled: every read that waits here or in the queue is refused.</summary>
+    internal void DrainRefused(GroupRuntime group, in Refusal refusal, Completions completions)
     {
-        var point = ReadResult.Refused(new Refusal(code));
+        var point = ReadResult.Refused(refusal);
         foreach (ReadBatch batch in _batches)
         {
             foreach (IReadRequest request in batch.Requests)
@@ -236,6 +238,7 @@ internal sealed class Reads(ClockBound clock, long heartbeatNs, long patienceNs)
         _now.Clear();
         _isPumping = false;
         _pumpAt = long.MaxValue;
+        _pumpUntil = long.MinValue;
         _places.Refuse(group, point, completions);
         while (group.TryDequeue(out IReadRequest? request))
         {

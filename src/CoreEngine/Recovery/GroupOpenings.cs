@@ -16,14 +16,7 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
     private readonly Queue<Opening> _waiting = new();
 
     /// <summary>Puts an opening behind those that wait.</summary>
-    /// <param name="done">Told the group, or why there is none.</param>
-    /// <param name="cancellationToken">Gives up, unless a record of the group is staged already.</param>
-    internal void Add(
-        GroupRequest request,
-        GroupMembership membership,
-        TaskCompletionSource<Group> done,
-        CancellationToken cancellationToken) =>
-        _waiting.Enqueue(new Opening(request, membership, done, cancellationToken));
+    internal void Add(Opening opening) => _waiting.Enqueue(opening);
 
     /// <summary>Opens as many as the log takes now; the others go on when it has written.</summary>
     /// <returns>True when any has ended: what it staged is to be submitted.</returns>
@@ -41,11 +34,14 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
 
     private bool TryEnd(Opening opening)
     {
-        if (opening.Step == OpeningStep.None && opening.CancellationToken.IsCancellationRequested)
+        lock (opening.Gate)
         {
-            return opening.Done.TrySetCanceled(opening.CancellationToken);
+            return opening.Done.Task.IsCanceled || TryComplete(opening);
         }
+    }
 
+    private bool TryComplete(Opening opening)
+    {
         try
         {
             GroupRuntime? group = TryOpen(opening);
@@ -66,9 +62,11 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
     private GroupRuntime? TryOpen(Opening opening)
     {
         uint number = opening.Request.Options.Group;
-        if (loop.Find(number) is not null)
+        if (loop.Find(number) is { } open)
         {
-            throw new ArgumentException($"group {number} is open already");
+            throw new ArgumentException(
+                $"group {number} is open already, as '{open.Name}'; reuse its handle, or give '{opening.Request.Name}' "
+                + "an ID of its own with GroupOptions.Group (DocumentOptions.Number for a document)");
         }
 
         RecoveredGroup recovered = opening.Recovered ??= recovery.Find(number);
@@ -88,11 +86,8 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
         return group;
     }
 
-    private sealed class Opening(
-        GroupRequest request,
-        GroupMembership membership,
-        TaskCompletionSource<Group> done,
-        CancellationToken cancellationToken)
+    /// <summary>One call to open a group.</summary>
+    internal sealed class Opening(GroupRequest request, GroupMembership membership)
     {
         internal OpeningStep Step;
 
@@ -100,10 +95,20 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
 
         internal GroupMembership Membership => membership;
 
-        internal TaskCompletionSource<Group> Done => done;
+        internal TaskCompletionSource<Group> Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        internal CancellationToken CancellationToken => cancellationToken;
+        internal Lock Gate { get; } = new();
 
         internal RecoveredGroup? Recovered { get; set; }
+
+        /// <summary>Any thread. Has no effect once a record is staged: a group must not open without its caller
+        /// getting the handle.</summary>
+        internal void Cancel(CancellationToken token)
+        {
+            lock (Gate)
+            {
+                _ = Step == OpeningStep.None && Done.TrySetCanceled(token);
+            }
+        }
     }
 }

@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Diagnostics;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
@@ -22,7 +23,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
     private ConcurrentQueue<TaskCompletionSource<SnapshotResult>?>? _asked;
     private int _waiters;
-    private List<TaskCompletionSource<SnapshotResult>>? _waiting;
+    private List<(TaskCompletionSource<SnapshotResult> Waiter, ulong Applied)>? _waiting;
     private LoopBell? _bell;
     private SnapshotTaking? _taking;
     private SnapshotRestoring? _restoring;
@@ -75,6 +76,11 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     /// <summary>Any thread: a snapshot is wanted now. Null: nobody waits for it.</summary>
     internal void Ask(TaskCompletionSource<SnapshotResult>? waiter)
     {
+        if (RefuseIfStopped(waiter))
+        {
+            return;
+        }
+
         if (waiter is not null && Interlocked.Increment(ref _waiters) > WaitersMax)
         {
             _ = Interlocked.Decrement(ref _waiters);
@@ -84,10 +90,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
         Asked().Enqueue(waiter);
         loop.RequestArrived(group);
-        if (group.Fault is not null)
-        {
-            Refuse(new Refusal(RefusalCode.GroupFaulted));
-        }
+        _ = RefuseIfStopped(waiter);
     }
 
     /// <summary>The machine has taken in entries.</summary>
@@ -118,17 +121,14 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     /// done.</summary>
     internal bool Step()
     {
-        bool any = false;
-        while (TryTakeAsked(out TaskCompletionSource<SnapshotResult>? waiter))
+        // A state machine that threw in this turn holds half a batch and must not be captured.
+        if (group.Fault is not null)
         {
-            any = true;
-            _isAsked = true;
-            if (waiter is not null)
-            {
-                (_waiting ??= []).Add(waiter);
-            }
+            return false;
         }
 
+        bool any = AcceptRequests();
+        RefuseIfBlocked();
         any |= StepTransfers();
         if (_restoring is not null)
         {
@@ -160,6 +160,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         _transfers?.Stop();
         _taking?.Cancel();
         _restoring?.Cancel();
+        _ = AcceptRequests();
         Refuse(new Refusal(RefusalCode.GroupFaulted));
     }
 
@@ -408,23 +409,72 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         return Interlocked.CompareExchange(ref _asked, queue, null) ?? queue;
     }
 
-    private void End(in SnapshotResult result)
+    /// <summary>Any thread, so it must not touch the other waiters.</summary>
+    private bool RefuseIfStopped(TaskCompletionSource<SnapshotResult>? waiter)
     {
-        _isAsked = false;
+        bool isStopped = group.Fault is not null;
+        if (isStopped)
+        {
+            _ = waiter?.TrySetResult(new SnapshotResult { Refusal = new Refusal(RefusalCode.GroupFaulted) });
+        }
+
+        return isStopped;
+    }
+
+    private bool AcceptRequests()
+    {
+        bool any = false;
         while (TryTakeAsked(out TaskCompletionSource<SnapshotResult>? waiter))
         {
+            any = true;
+            _isAsked = true;
             if (waiter is not null)
             {
-                (_waiting ??= []).Add(waiter);
+                _hasNone = false;
+                (_waiting ??= []).Add((waiter, group.Frontiers.Applied));
             }
         }
 
-        foreach (TaskCompletionSource<SnapshotResult> waiter in _waiting ?? [])
+        return any;
+    }
+
+    /// <summary>Callers do not wait for a blocked state machine, or for a first leader that does not come.</summary>
+    private void RefuseIfBlocked()
+    {
+        if (_waiting is not { Count: > 0 })
         {
-            waiter.TrySetResult(result);
+            return;
         }
 
-        _ = Interlocked.Add(ref _waiters, -(_waiting?.Count ?? 0));
-        _waiting?.Clear();
+        long leaderless = group.View.Notes.LeaderlessSinceNs;
+        if (group.Applier.IsStalled)
+        {
+            Reply(new SnapshotResult { Refusal = group.Applier.BusyRefusal(loop) });
+        }
+        else if (group.Frontiers.Applied == 0 && _restoring is null
+            && leaderless != 0 && loop.Now - leaderless >= loop.LeaderlessPatienceNs)
+        {
+            Refuse(BootstrapWait.Annotate(group, new Refusal(RefusalCode.NoLeader)));
+        }
+    }
+
+    private void End(in SnapshotResult result)
+    {
+        Reply(result);
+        _isAsked = _waiting is { Count: > 0 };
+    }
+
+    /// <summary>A caller that came after the capture waits for the next snapshot, which covers its writes.</summary>
+    private void Reply(in SnapshotResult result)
+    {
+        for (int i = (_waiting?.Count ?? 0) - 1; i >= 0; i--)
+        {
+            if (!result.IsTaken || _waiting![i].Applied <= result.Index)
+            {
+                _ = Interlocked.Decrement(ref _waiters);
+                _ = _waiting![i].Waiter.TrySetResult(result);
+                _waiting.RemoveAt(i);
+            }
+        }
     }
 }

@@ -28,11 +28,13 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private readonly SnapshotSource _source;
     private readonly Pipe _pipe;
     private readonly ChunkDecoder _decoder;
-    private readonly CancellationTokenSource _cancel = LoopBell.NewEnd();
+    private readonly StreamCancellation _cancellation;
     private readonly byte[] _chunk = new byte[SnapshotFormat.SlabBytes];
     private int _length;
     private long _next = SnapshotFormat.FirstChunk;
     private Exception? _error;
+    private Exception? _machineError;
+    private ulong _digest;
     private int _job;
     private bool _isFlushing;
     private Task? _decoded;
@@ -55,6 +57,8 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
             resumeWriterThreshold: PauseBytes / 2,
             useSynchronizationContext: false));
         _decoder = new ChunkDecoder(file.Manifest, _pipe.Writer);
+        _cancellation = new StreamCancellation(loop, group);
+        loop.Calls.Begin(this, nameof(IStateMachine.RestoreAsync), group);
         loop.Workers.Run(new Stream(this));
     }
 
@@ -95,7 +99,14 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
             return true;
         }
 
-        if (isRestored)
+        if (isRestored && _machineError is not null)
+        {
+            Fail(_machineError, "the state machine threw and nothing was deleted, so fix RestoreAsync and restart");
+            return true;
+        }
+
+        // What the state machine left unread is still decoded, to verify it.
+        if (isRestored && _decoder.IsAtEnd)
         {
             return End();
         }
@@ -106,7 +117,8 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     /// <summary>The group or the shard stops.</summary>
     internal void Cancel()
     {
-        _cancel.Cancel();
+        _cancellation.Request();
+        _pipe.Reader.CancelPendingRead();
         _source.Close();
         IsOver = true;
     }
@@ -182,18 +194,23 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
     private bool End()
     {
-        if (!_decoder.IsAtEnd)
+        if (_digest != File.Manifest.StateDigest)
         {
-            Fail(new InvalidDataException("the machine restored without reading its whole state"));
-            return true;
-        }
+            string mismatch =
+                $"the restored state has digest {_digest:x16}, at the capture it was {File.Manifest.StateDigest:x16}";
 
-        ulong digest = _group.Machine.StateDigest;
-        if (digest != File.Manifest.StateDigest)
-        {
-            Fail(new InvalidDataException(
-                $"the restored state has digest {digest:x16}, at the capture it was {File.Manifest.StateDigest:x16}"));
-            return true;
+            // A local group has digests off only because it has no peers.
+            if (_group.Options.DigestEvery != 0 || _group.Options.IsLocal)
+            {
+                Fail(
+                    new InvalidDataException(mismatch),
+                    "the file is intact. If StateDigest has changed or differs between processes, open the group with "
+                    + "GroupOptions.DigestEvery = 0 and take a new snapshot; otherwise fix WriteAsync or RestoreAsync");
+                return true;
+            }
+
+            _loop.Options.Log?.Invoke(
+                $"group {_group.Number} '{_group.Name}': {mismatch}; accepted because GroupOptions.DigestEvery is 0");
         }
 
         _source.Close();
@@ -201,12 +218,11 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         return true;
     }
 
-    private void Fail(Exception error)
+    private void Fail(Exception error, string remedy = "restore this replica from its peers")
     {
         Cancel();
         _loop.Fail(_group, new EngineFault(
-            $"the snapshot {File.Name} of group '{_group.Name}' cannot be restored: {error.Message}; "
-            + "restore this replica from its peers",
+            $"the snapshot {File.Name} of group '{_group.Name}' cannot be restored: {error.Message}; {remedy}",
             error));
     }
 
@@ -227,32 +243,22 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     {
         try
         {
-            await _group.Machine.RestoreAsync(_pipe.Reader, _cancel.Token).ConfigureAwait(false);
-            await DrainAsync().ConfigureAwait(false);
+            _cancellation.ThrowIfRequested();
+            var reader = new SnapshotReader(_pipe.Reader, _cancellation);
+            await _group.Machine.RestoreAsync(reader, _cancellation.Token).ConfigureAwait(false);
+            _machineError = reader.Error;
+            _digest = _group.Machine.StateDigest;
         }
         catch (Exception error)
         {
             // Handed to the shard's thread, which stops the group.
-            _error = error;
+            _machineError = error;
         }
 
         await _pipe.Reader.CompleteAsync().ConfigureAwait(false);
         Volatile.Write(ref _isRestored, true);
         _bell.Ring();
-    }
-
-    /// <summary>What the machine left unread must still be checked.</summary>
-    private async ValueTask DrainAsync()
-    {
-        while (true)
-        {
-            System.IO.Pipelines.ReadResult read = await _pipe.Reader.ReadAsync(_cancel.Token).ConfigureAwait(false);
-            _pipe.Reader.AdvanceTo(read.Buffer.End);
-            if (read.IsCompleted)
-            {
-                return;
-            }
-        }
+        _loop.Calls.End(this);
     }
 
     /// <summary>Begins the host's restore on a worker.</summary>

@@ -1,7 +1,6 @@
 using System;
 using System.IO.Pipelines;
 using System.Threading;
-using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
@@ -30,7 +29,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private readonly LoopBell _bell;
     private readonly Pipe _pipe;
     private readonly ChunkEncoder _encoder;
-    private readonly CancellationTokenSource _cancel = LoopBell.NewEnd();
+    private readonly SnapshotProducer _producer;
     private readonly ulong _index;
     private readonly ulong _term;
     private readonly ulong _stamp;
@@ -38,8 +37,6 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private readonly ReadOnlyMemory<byte> _configuration;
     private readonly ReadOnlyMemory<byte> _sessions;
     private SnapshotSink? _sink;
-    private ISnapshot? _view;
-    private ulong _digest;
     private Exception? _error;
     private int _job;
     private bool _mayHaveBytes;
@@ -71,9 +68,12 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             useSynchronizationContext: false));
         bool isCompressed = group.Options.Snapshots.Compression != SnapshotCompression.None;
         _encoder = new ChunkEncoder(_pipe.Reader, isCompressed ? SnapshotCodec.Lz4 : SnapshotCodec.None);
-        if (group.Machine.InlineSafe)
+        _producer = new SnapshotProducer(loop, group, _pipe.Writer, BytesArrived);
+        if (group.Applier.IsInline)
         {
-            TryCapture();
+            group.InlineSince = loop.Now;
+            _error = _producer.Capture();
+            group.InlineSince = 0;
         }
         else
         {
@@ -114,7 +114,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     /// <summary>The group or the shard stops: whatever is half made is not wanted.</summary>
     internal void Cancel()
     {
-        _cancel.Cancel();
+        _producer.Cancel();
         _sink?.GiveUp();
         IsOver = true;
     }
@@ -125,7 +125,11 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     {
         try
         {
-            if (_view is not null)
+            if (_sink is null)
+            {
+                _error = _producer.Capture();
+            }
+            else
             {
                 _encoder.Encode();
             }
@@ -136,33 +140,13 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             _error = error;
         }
 
-        if (_view is null)
-        {
-            TryCapture();
-        }
-
         Volatile.Write(ref _job, Done);
         _bell.Ring();
     }
 
-    private void TryCapture()
-    {
-        try
-        {
-            _view = _group.Machine.Capture();
-            _digest = _group.Machine.StateDigest;
-            _error = _view is null ? new NotSupportedException("the machine has none") : null;
-        }
-        catch (Exception error)
-        {
-            // The host's machine threw: there is no snapshot, and it says why.
-            _error = error;
-        }
-    }
-
     private bool Pass()
     {
-        if (_error is not null)
+        if (_error is not null || !_producer.HasView)
         {
             return GiveUp();
         }
@@ -207,7 +191,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
                 _term,
                 _stamp,
                 _proof,
-                _digest,
+                _producer.Digest,
                 _encoder.Content,
                 _sink.Offset,
                 _encoder.ConfigurationBytes,
@@ -227,26 +211,23 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         return true;
     }
 
-    /// <summary>The view stands: apply goes on, and the view's own stream begins.</summary>
+    /// <summary>The view stands: apply goes on, and the file is begun.</summary>
     private void Begin()
     {
-        Invariant.Holds(_view is not null);
+        Invariant.Holds(_producer.HasView);
         _sink = new SnapshotSink(_loop.Snapshots, SnapshotFormat.TemporaryOf(_group.Number));
         _encoder.Add(SnapshotSection.Configuration, _configuration);
         _encoder.Add(SnapshotSection.Sessions, _sessions);
         _mayHaveBytes = true;
-        _loop.Workers.Run(new Stream(this));
     }
 
     private bool GiveUp()
     {
-        Refusal = new Refusal(_error is NotSupportedException && _view is null
-            ? RefusalCode.NoSnapshots
-            : RefusalCode.SnapshotFailed);
+        Refusal = new Refusal(_error is null ? RefusalCode.NoSnapshots : RefusalCode.SnapshotFailed);
         if (Refusal.Code == RefusalCode.SnapshotFailed)
         {
             _loop.Options.Log?.Invoke(
-                $"group {_group.Number} '{_group.Name}': no snapshot at {_index}: {_error!.Message}");
+                $"group {_group.Number} '{_group.Name}': no snapshot at {_index}: {_error!.Message}; the log is kept");
         }
 
         Cancel();
@@ -262,7 +243,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             return true;
         }
 
-        _cancel.Cancel();
+        _producer.Cancel();
         Refusal = new Refusal(RefusalCode.SnapshotFailed, (ulong)_sink.Errno);
         if (!Errno.IsOutOfSpace(_sink.Errno))
         {
@@ -286,29 +267,5 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     {
         Volatile.Write(ref _mayHaveBytes, true);
         _bell.Ring();
-    }
-
-    private async Task WriteAsync()
-    {
-        Exception? error = null;
-        try
-        {
-            await _view!.WriteAsync(new BellWriter(_pipe.Writer, BytesArrived), _cancel.Token).ConfigureAwait(false);
-        }
-        catch (Exception thrown)
-        {
-            // The reader of the pipe meets it, and the snapshot is given up.
-            error = thrown;
-        }
-
-        await _pipe.Writer.CompleteAsync(error).ConfigureAwait(false);
-        (_view as IDisposable)?.Dispose();
-        BytesArrived();
-    }
-
-    /// <summary>Begins the host's stream on a worker.</summary>
-    private sealed class Stream(SnapshotTaking taking) : IThreadPoolWorkItem
-    {
-        public void Execute() => _ = taking.WriteAsync();
     }
 }

@@ -1,0 +1,114 @@
+using System;
+using System.IO.Pipelines;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Loop;
+
+namespace CoreEngine.Snapshots;
+
+/// <summary>Runs the application's side of a snapshot: captures a view, writes it into a pipe and disposes it.
+/// </summary>
+/// <remarks>The pipe completes without an error only if all of the writing succeeded.</remarks>
+internal sealed class SnapshotProducer : IThreadPoolWorkItem
+{
+    private readonly EngineLoop _loop;
+    private readonly GroupRuntime _group;
+    private readonly PipeWriter _pipe;
+    private readonly Action _flushed;
+    private readonly StreamCancellation _cancellation;
+    private ISnapshot? _view;
+
+    /// <summary>The shard's thread. <see cref="Capture"/> must follow.</summary>
+    internal SnapshotProducer(EngineLoop loop, GroupRuntime group, PipeWriter pipe, Action flushed)
+    {
+        _loop = loop;
+        _group = group;
+        _pipe = pipe;
+        _flushed = flushed;
+        _cancellation = new StreamCancellation(loop, group);
+        loop.Calls.Begin(this, "Capture, ISnapshot.WriteAsync or the disposal of a snapshot", group);
+    }
+
+    internal bool HasView => _view is not null;
+
+    /// <summary>The state digest at the capture.</summary>
+    internal ulong Digest { get; private set; }
+
+    /// <summary>Captures the state machine, and starts writing on a worker.</summary>
+    /// <returns>What the state machine threw, if anything.</returns>
+    internal Exception? Capture()
+    {
+        Exception? error = null;
+        try
+        {
+            _cancellation.ThrowIfRequested();
+            _view = _group.Machine.Capture();
+            Digest = _group.Machine.StateDigest;
+        }
+        catch (Exception thrown)
+        {
+            error = thrown;
+            _cancellation.Request();
+        }
+
+        _loop.Workers.Run(this);
+        return error;
+    }
+
+    /// <summary>Also ends a writer that ignores its token.</summary>
+    internal void Cancel()
+    {
+        _cancellation.Request();
+        _pipe.CancelPendingFlush();
+    }
+
+    public void Execute() => _ = RunAsync();
+
+    private async Task RunAsync()
+    {
+        if (_view is not null)
+        {
+            Exception? error = await WriteAsync(_view).ConfigureAwait(false);
+            await DisposeViewAsync().ConfigureAwait(false);
+            await _pipe.CompleteAsync(error).ConfigureAwait(false);
+            _flushed();
+        }
+
+        _loop.Calls.End(this);
+    }
+
+    private async Task<Exception?> WriteAsync(ISnapshot view)
+    {
+        try
+        {
+            _cancellation.ThrowIfRequested();
+            var writer = new SnapshotWriter(_pipe, _cancellation, _flushed);
+            await view.WriteAsync(writer, _cancellation.Token).ConfigureAwait(false);
+            return writer.Error;
+        }
+        catch (Exception error)
+        {
+            return error;
+        }
+    }
+
+    private async Task DisposeViewAsync()
+    {
+        try
+        {
+            if (_view is IDisposable disposable)
+            {
+                disposable.Dispose();
+            }
+            else if (_view is IAsyncDisposable asyncDisposable)
+            {
+                await asyncDisposable.DisposeAsync().ConfigureAwait(false);
+            }
+        }
+        catch (Exception error)
+        {
+            _loop.Options.Log?.Invoke(
+                $"group {_group.Number} '{_group.Name}': disposing a snapshot view threw: {error.Message}");
+        }
+    }
+}

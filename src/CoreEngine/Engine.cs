@@ -98,15 +98,16 @@ public sealed class Engine : IAsyncDisposable
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }
 
-    /// <summary>Opens a DAG history: recovers what this replica has of it, then keeps it equal on all
-    /// replicas.</summary>
-    /// <remarks>The first time a majority of the engines must be up, to give this replica a number to write under; from
-    /// then on the document opens and works alone.</remarks>
-    /// <param name="name">The document's name; another one under the same number is refused.</param>
-    /// <param name="options">What the document is.</param>
-    /// <param name="cancellationToken">Stops the wait.</param>
-    /// <exception cref="ArgumentException">A setting makes no sense, or the document is open already.</exception>
-    /// <exception cref="EngineOpenException">The number belongs to another document or group.</exception>
+    /// <summary>Opens a document: recovers this replica's copy and starts replicating it.</summary>
+    /// <remarks>The cluster's first document needs every initial member to open one. After that, a document's first
+    /// opening at a replica needs a majority of the engines, and later openings need no other replica. A call that was
+    /// cancelled, timed out or refused for its name or ID can be retried.</remarks>
+    /// <param name="name">The document's name. Names and IDs correspond one to one across the cluster.</param>
+    /// <param name="options">The document's ID and settings.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="ArgumentException">A setting is invalid, or the document is already open.</exception>
+    /// <exception cref="EngineOpenException">The name or ID is used otherwise, the cluster already has 16,384
+    /// documents, or <see cref="DocumentOptions.OpenTimeout"/> has passed.</exception>
     public ValueTask<Document> OpenDocumentAsync(
         string name, DocumentOptions options, CancellationToken cancellationToken = default)
     {

@@ -4,7 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
 using System.Numerics;
-using System.Text;
+using System.Threading;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
@@ -100,6 +100,10 @@ internal static class OptionsCheck
             nameof(options.ClockDrift),
             "must be from zero to a day");
         Require(
+            options.OpenTimeout > TimeSpan.Zero || options.OpenTimeout == Timeout.InfiniteTimeSpan,
+            nameof(options.OpenTimeout),
+            "must be positive or Timeout.InfiniteTimeSpan");
+        Require(
             options.EventBytes >= 64 * 1024,
             nameof(options.EventBytes),
             "must be at least 64 KiB");
@@ -117,7 +121,7 @@ internal static class OptionsCheck
     {
         Require(!string.IsNullOrEmpty(name), nameof(name), "must not be empty");
         Verify(options.Durability);
-        int bytes = Encoding.UTF8.GetByteCount(name);
+        int bytes = StrictUtf8.GetBytes(name).Length;
         Require(
             bytes <= Limits.GroupNameBytesMax,
             nameof(name),

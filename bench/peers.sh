@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# etcd and CoreEngine under the same load on this machine, both rows side by side; see bench/peers.md.
+# etcd and CoreEngine under the same load on this machine, both rows side by side; see docs/performance.md.
 #   bench/peers.sh [--seconds S] [--repetitions N] [--payloads B...] [--outstanding N...] [--json FILE]
 # etcd is Debian's etcd-server; where it is missing and packages may be installed, it is installed.
 set -euo pipefail

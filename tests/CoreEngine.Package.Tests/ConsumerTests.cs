@@ -54,13 +54,21 @@ public class ConsumerTests(Feed feed)
     }
 
     [Fact]
-    public async Task Three_replicas_of_the_second_example_commit_what_each_of_them_proposes()
+    public async Task Three_replicas_of_the_tutorial_count_each_vote_once_and_restart_from_snapshots()
     {
         int ports = FreePorts.Below(3);
         string program = ReadmeExample.Read(ReadmeExample.Cluster).Replace(
             "7100", ports.ToString(CultureInfo.InvariantCulture), StringComparison.Ordinal);
-        ShellResult[] runs = await RunThreeAsync(await BuildAsync("cluster", program + ReadmeExample.Machine()));
-        Assert.Equal(3, runs.Select(IndexOf).Distinct().Count());
+        await File.WriteAllTextAsync(
+            Path.Combine(feed.NewDirectory("cluster"), "Votes.cs"), ReadmeExample.Read(ReadmeExample.Machine));
+        string consumer = await BuildAsync("cluster", program);
+        for (int first = 1; first <= 4; first += 3)
+        {
+            ShellResult[] runs = await RunThreeAsync(consumer);
+            Assert.Equal(
+                Enumerable.Range(first, 3).Select(static vote => $"Vote {vote} for alice; snapshot taken: True"),
+                runs.Select(static run => run.Output.Trim()).Order(StringComparer.Ordinal));
+        }
     }
 
     [Fact]

@@ -5,13 +5,13 @@ using System.Linq;
 
 namespace CoreEngine.Package.Tests;
 
-/// <summary>The README's programs, as a newcomer would copy them.</summary>
+/// <summary>The manual's programs, as a newcomer would copy them.</summary>
 internal static class ReadmeExample
 {
     /// <summary>The program in the first screen.</summary>
     internal const string First = "example";
 
-    /// <summary>The program of three replicas; it uses the machine of the first.</summary>
+    /// <summary>The program of three replicas.</summary>
     internal const string Cluster = "cluster";
 
     /// <summary>The program of three replicas that change one document.</summary>
@@ -20,8 +20,9 @@ internal static class ReadmeExample
     /// <summary>The program of the simulation's page, which a host puts into its own tests.</summary>
     internal const string Simulation = "simulation";
 
-    private const string FirstPage = "README.md";
-    private const string SimulationPage = "src/CoreEngine.Simulation/README.md";
+    /// <summary>The state machine that <see cref="Cluster"/> uses.</summary>
+    internal const string Machine = "machine";
+
     private const string Fence = "```";
 
     /// <summary>The code between the fences between the markers of a name.</summary>
@@ -29,7 +30,13 @@ internal static class ReadmeExample
     {
         string opening = $"<!-- {name}:begin -->";
         string closing = $"<!-- {name}:end -->";
-        string page = name == Simulation ? SimulationPage : FirstPage;
+        string page = name switch
+        {
+            First => "README.md",
+            Document => "docs/documents.md",
+            Simulation => "docs/simulation.md",
+            _ => "docs/getting-started.md",
+        };
         string readme = File.ReadAllText(Path.Combine(Feed.Root, page));
         int begin = readme.IndexOf(opening, StringComparison.Ordinal);
         int end = readme.IndexOf(closing, StringComparison.Ordinal);
@@ -43,13 +50,6 @@ internal static class ReadmeExample
         return isFenced
             ? string.Join('\n', lines[1..^1]) + "\n"
             : throw new InvalidDataException("the example is not one block of C#");
-    }
-
-    /// <summary>The machine: everything from the first type on.</summary>
-    internal static string Machine()
-    {
-        string code = Read(First);
-        return code[code.IndexOf("sealed class", StringComparison.Ordinal)..];
     }
 
     /// <summary>Its lines, blank ones left out.</summary>

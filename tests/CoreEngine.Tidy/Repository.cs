@@ -25,6 +25,14 @@ internal static class Repository
     internal static IReadOnlyList<string> ProductProjects { get; } =
         [.. Files("src").Where(path => path.EndsWith(".csproj", StringComparison.Ordinal))];
 
+    /// <summary>All Markdown pages.</summary>
+    internal static IReadOnlyList<string> Pages { get; } =
+    [
+        "README.md",
+        .. TopFolders.Concat(["docs", "native"]).SelectMany(Files)
+            .Where(path => path.EndsWith(".md", StringComparison.Ordinal)),
+    ];
+
     /// <summary>The file's text.</summary>
     internal static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
 

@@ -1,5 +1,5 @@
 /*
- * Raft's rules of change: elections, replication, commit, crashes. What the model leaves out stands in README.md.
+ * Raft's rules of change: elections, replication, commit, crashes. See docs/internals/testing.md.
  *
  * A message is never lost and never used up here: what was once said may arrive at any time, any number of times, in any
  * order, or never. That holds every schedule of a network that loses, delays, duplicates and reorders.

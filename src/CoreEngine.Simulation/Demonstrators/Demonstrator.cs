@@ -15,11 +15,9 @@ internal interface IDemonstration
 
 /// <summary>One known result of the theory, shown by running something.</summary>
 /// <param name="Word">Its name on the command line.</param>
-/// <param name="Requirements">The rows of the requirements that it answers.</param>
 /// <param name="Title">What it shows, in one line.</param>
 /// <param name="Run">Runs it; the same seed gives the same facts.</param>
-internal sealed record Demonstrator(
-    string Word, string Requirements, string Title, Func<ulong, IDemonstration> Run)
+internal sealed record Demonstrator(string Word, string Title, Func<ulong, IDemonstration> Run)
 {
     internal const ulong DefaultSeed = 1;
 
@@ -28,67 +26,54 @@ internal sealed record Demonstrator(
     [
         new(
             CapDemonstration.Word,
-            "S3-05",
             "CAP: under a partition the engine's minority refuses; registers that answer anyway are not linearizable",
             CapDemonstration.Run),
         new(
             Figure8Demonstration.Word,
-            "S0-31",
             "Figure 8: a majority holds an entry of an older term and it is lost all the same; the engine waits",
             Figure8Demonstration.Run),
         new(
             FlpDemonstration.Word,
-            "S3-03",
             "FLP: bivalence in a small deterministic protocol, an endless fair run, and the same against the engine",
             FlpDemonstration.Run),
         new(
             BenOrDemonstration.Word,
-            "S2-48",
             "Ben-Or: coins end the run that never ends; local coins are exponential in n, a common coin is not",
             BenOrDemonstration.Run),
         new(
             TwoGeneralsDemonstration.Word,
-            "S4-22",
             "Two generals: no number of messages gives common knowledge; a commit means that a quorum knows",
             TwoGeneralsDemonstration.Run),
         new(
             ElectionStallDemonstration.Word,
-            "S3-04",
             "Election stall: how long writes hang after the leader died, by election timeout",
             ElectionStallDemonstration.Run),
         new(
             LockTwiceDemonstration.Word,
-            "S1-29",
             "Lock held twice: a stopped holder goes on after its lease; only a fence keeps the resource whole",
             LockTwiceDemonstration.Run),
         new(
             QuorumReadsDemonstration.Word,
-            "S4-37",
             "Quorum reads: R + W > N alone is not linearizable; a counterexample, and write-back removes it",
             QuorumReadsDemonstration.Run),
         new(
             MinLatencyDemonstration.Word,
-            "S1-39, S3-18",
             "Minimum latency: the floor of a commit by placement over three regions, calculated and measured",
             MinLatencyDemonstration.Run),
         new(
             BoundsDemonstration.Word,
-            "S1-26, S3-09",
             "Bounds: messages and message delays that a commit needs at least, beside those of the engine",
             BoundsDemonstration.Run),
         new(
             FloodingDemonstration.Word,
-            "S2-49",
             "Flooding: synchronous agreement with f crashes is right after f + 1 rounds and wrong after f",
             FloodingDemonstration.Run),
         new(
             CommitWaitDemonstration.Word,
-            "S1-07",
             "Commit wait: interval clocks order by real time only if commits wait their uncertainty out",
             CommitWaitDemonstration.Run),
         new(
             PaxosDemonstration.Word,
-            "S1-27",
             "Paxos: single-decree, under faults and monitors, whole and with one rule left out at a time",
             PaxosDemonstration.Run),
     ];
@@ -115,7 +100,7 @@ internal sealed record Demonstrator(
         IDemonstration demonstration = Run(seed);
         holds = demonstration.Holds;
         var page = new Page();
-        page.Title($"{Word} ({Requirements}), seed {seed}", Title);
+        page.Title($"{Word}, seed {seed}", Title);
         demonstration.Describe(page);
         page.Paragraph("Came out", Verdict(holds));
         return page.ToString();

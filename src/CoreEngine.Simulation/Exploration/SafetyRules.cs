@@ -199,7 +199,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
 
         return ConfigurationCode.Decides(state.CommitConfiguration, holders)
             ? null
-            : Text($"S0-12: {logs.Describe(state.Committed)} is committed and only the media {holders:b} hold it");
+            : Text($"{logs.Describe(state.Committed)} is committed and only the media {holders:b} hold it");
     }
 
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);

@@ -23,7 +23,7 @@ public sealed class ShowTests
             string word = line.Split(' ')[0];
             (int ended, string page, string complaint) = await Run("show", word, "--seed", "2");
             Assert.True(ended == ExitCode.Ok, $"{word}: {page}{complaint}");
-            Assert.StartsWith($"{word} (", page, StringComparison.Ordinal);
+            Assert.StartsWith($"{word}, seed ", page, StringComparison.Ordinal);
             Assert.Contains("seed 2", page, StringComparison.Ordinal);
         }
     }

@@ -42,7 +42,7 @@ public class NativeLibraryTests
         }
 
         string manual = File.ReadAllText(Path.Combine(Root(), "native", "README.md"));
-        Assert.Contains($"glibc {Oldest} is the bound", manual, StringComparison.Ordinal);
+        Assert.Contains($"glibc {Oldest} or later", manual, StringComparison.Ordinal);
     }
 
     /// <summary>The library that the tests use, and the package carries.</summary>

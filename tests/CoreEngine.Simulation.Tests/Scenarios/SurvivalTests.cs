@@ -12,7 +12,7 @@ using Xunit.Abstractions;
 namespace CoreEngine.Simulation.Tests.Scenarios;
 
 /// <summary>
-/// Goal: the README's table of what survives which crash at which level is what happens. Method: every blow at every
+/// Goal: the manual's table of what survives which crash at which level is what happens. Method: every blow at every
 /// level, at the instant of an acknowledgement, in many worlds; S14 and S15 of the Raft scenarios for the weak levels.
 /// </summary>
 public sealed class SurvivalTests(ITestOutputHelper output)
@@ -43,8 +43,8 @@ public sealed class SurvivalTests(ITestOutputHelper output)
             }
         }
 
-        string readme = File.ReadAllText(Path.Combine(Root(), "README.md"));
-        Assert.All(rows, row => Assert.Contains(row, readme, StringComparison.Ordinal));
+        string manual = File.ReadAllText(Path.Combine(Root(), "docs/guarantees.md"));
+        Assert.All(rows, row => Assert.Contains(row, manual, StringComparison.Ordinal));
     }
 
     /// <summary>Goal: who asks for the leader's memory alone waits for no medium, and who asks for the leader's own

@@ -1,0 +1,127 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Runtime.InteropServices;
+using System.Text.RegularExpressions;
+using Microsoft.CodeAnalysis;
+using Microsoft.CodeAnalysis.CSharp;
+using Microsoft.CodeAnalysis.CSharp.Syntax;
+using Mono.Cecil;
+using Xunit;
+
+namespace CoreEngine.Tidy;
+
+/// <summary>Checks the Markdown pages against the code. The package tests also run the complete programs.</summary>
+public class ManualTests
+{
+    /// <summary>The implicit usings of a console project, and the variables that an example may assume.</summary>
+    private const string Prelude =
+        """
+        global using System;
+        global using System.Collections.Generic;
+        global using System.IO;
+        global using System.Linq;
+        global using System.Threading;
+        global using System.Threading.Tasks;
+        public class Example
+        {
+            protected string[] args = [];
+            protected CoreEngine.Engine engine = null!;
+            protected CoreEngine.EngineOptions options = null!;
+            protected CoreEngine.Group group = null!;
+            protected CoreEngine.Document document = null!;
+        }
+        """;
+
+    [Fact]
+    public void Every_example_compiles_without_warnings()
+    {
+        SyntaxTree[] examples =
+        [
+            .. Repository.Pages.SelectMany(page =>
+                Captures(Repository.Read(page), @"(?s)```csharp\n(.*?)```").Select(code => Wrap(page, code))),
+        ];
+        Assert.NotEmpty(examples);
+        IEnumerable<string> assemblies = Repository.ProductProjects
+            .Select(project => Repository.AssemblyOf(Path.GetFileNameWithoutExtension(project)))
+            .Concat(Directory.GetFiles(RuntimeEnvironment.GetRuntimeDirectory(), "System.*.dll"));
+        var compilation = CSharpCompilation.Create(
+            "Manual",
+            [CSharpSyntaxTree.ParseText(Prelude), .. examples],
+            assemblies.Select(path => MetadataReference.CreateFromFile(path)),
+            new(OutputKind.DynamicallyLinkedLibrary, nullableContextOptions: NullableContextOptions.Enable));
+        AssertNone(compilation.GetDiagnostics().Where(found => found.Severity >= DiagnosticSeverity.Warning));
+    }
+
+    [Fact]
+    public void Every_link_leads_to_a_file_and_heading() => AssertNone(
+        from page in Repository.Pages
+        from link in Links(page)
+        where !Resolves(page, link)
+        select $"{page}: {link}");
+
+    [Fact]
+    public void The_readme_is_short_and_links_to_every_page()
+    {
+        Assert.InRange(Regex.Count(Repository.Read("README.md"), @"\S+"), 1, 900);
+        AssertNone(Repository.Pages.Except(["README.md", .. Links("README.md")]));
+    }
+
+    [Fact]
+    public void Source_files_mention_only_pages_that_exist() => AssertNone(
+        from file in Repository.CSharp
+        from page in Captures(string.Join('\n', file.Lines), @"(?<![\w/-])([\w/-]+\.md)\b")
+        where !Repository.Pages.Contains(page)
+        select $"{file.Path}: {page}");
+
+    [Theory]
+    [InlineData("EngineOptions")]
+    [InlineData("GroupOptions")]
+    [InlineData("SnapshotOptions")]
+    [InlineData("DocumentOptions")]
+    public void The_reference_lists_every_option(string type)
+    {
+        string section = Assert.Single(
+            Captures(Repository.Read("docs/reference/configuration.md"), $@"(?s)## {type}\n(.*?)(?:\n## |\z)"));
+        using ModuleDefinition module = ModuleDefinition.ReadModule(Repository.AssemblyOf("CoreEngine"));
+        AssertNone(module.GetType("CoreEngine", type).Properties
+            .Where(option => option.GetMethod.IsPublic)
+            .Select(option => option.Name)
+            .Except(Captures(section, @"`(\w+)`")));
+    }
+
+    /// <summary>Moves top-level statements into a class, so that all examples fit in one compilation.</summary>
+    private static SyntaxTree Wrap(string page, string code)
+    {
+        CompilationUnitSyntax unit = SyntaxFactory.ParseCompilationUnit(code);
+        int start = unit.Usings.FullSpan.End;
+        int end = unit.Members.OfType<GlobalStatementSyntax>().LastOrDefault()?.FullSpan.End ?? start;
+        string usings = start == 0 ? "using CoreEngine; using CoreEngine.Model;" : code[..start];
+        string name = $"Example{Guid.NewGuid():N}";
+        string body = $"Delegate Run() => async () => {{ await Task.Yield(); {code[start..end]} }};";
+        return CSharpSyntaxTree.ParseText($"{usings} class {name} : Example {{ {body} }} {code[end..]}", path: page);
+    }
+
+    private static IEnumerable<string> Links(string page) =>
+        Captures(Repository.Read(page), @"\]\((?!https?:)([^)\s]+)\)");
+
+    private static bool Resolves(string page, string link)
+    {
+        string[] parts = link.Split('#');
+        string target = parts[0].Length == 0 ? page : Path.Combine(Path.GetDirectoryName(page)!, parts[0]);
+        return Path.Exists(Path.Combine(Repository.Root, target))
+            && (parts.Length == 1 || Captures(Repository.Read(target), "(?m)^#+ (.*)$")
+                .Select(heading => Regex.Replace(heading.Replace(' ', '-'), @"[^\w-]", string.Empty))
+                .Contains(parts[1], StringComparer.OrdinalIgnoreCase));
+    }
+
+    private static IEnumerable<string> Captures(string text, string pattern) =>
+        Regex.Matches(text, pattern).Select(match => match.Groups[1].Value);
+
+    private static void AssertNone(IEnumerable<object> problems)
+    {
+        string report = string.Join('\n', problems);
+        Assert.True(report.Length == 0, report);
+    }
+}

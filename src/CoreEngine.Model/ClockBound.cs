@@ -2,19 +2,15 @@ using System;
 
 namespace CoreEngine.Model;
 
-/// <summary>How far a monotonic clock may be wrong about a duration: the one thing that a lease trusts clocks
-/// for.</summary>
-/// <remarks>
-/// Interval arithmetic on durations, never on dates: a measured duration stands for an interval of true ones, the
-/// holder of a lease takes its long end and the successor its short end. A clock that stands still while the machine is
-/// suspended keeps no bound; the engine measures by one that does not.
-/// </remarks>
+/// <summary>The maximum error of a monotonic clock when measuring a duration. Leases depend on this bound.</summary>
+/// <remarks>A lease holder assumes the longest possible elapsed time, and its successor the shortest. The engine uses a
+/// clock that keeps running while the system is suspended.</remarks>
 /// <param name="DriftPartsPerMillion">The clock's rate is within this of the true one; at least 0, below
 /// <see cref="DriftMax"/>.</param>
-/// <param name="GranularityNs">What reading it adds, in nanoseconds; at least 0.</param>
+/// <param name="GranularityNs">The fixed error of a reading, in nanoseconds. Not negative.</param>
 public readonly record struct ClockBound(int DriftPartsPerMillion, long GranularityNs)
 {
-    /// <summary>A drift must be below this: a tenth.</summary>
+    /// <summary>The exclusive upper limit of the drift, in parts per million.</summary>
     public const int DriftMax = 100_000;
 
     private const long Million = 1_000_000;
@@ -26,8 +22,7 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
     /// <summary>True when both numbers are within their ranges.</summary>
     public bool IsSound => DriftPartsPerMillion is >= 0 and < DriftMax && GranularityNs >= 0;
 
-    /// <summary>The most true time that may have passed while the clock measured this. Nanoseconds, rounded
-    /// up.</summary>
+    /// <summary>Returns the longest real duration for a measured one, in nanoseconds.</summary>
     public long ElapsedMax(long measuredNs)
     {
         Invariant.Holds(IsSound);
@@ -35,8 +30,7 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
         return Saturate(DivideUp(scaled, Million - DriftPartsPerMillion) + GranularityNs);
     }
 
-    /// <summary>The least true time that has surely passed while the clock measured this. Nanoseconds, rounded
-    /// down.</summary>
+    /// <summary>Returns the shortest real duration for a measured one, in nanoseconds.</summary>
     public long ElapsedMin(long measuredNs)
     {
         Invariant.Holds(IsSound);
@@ -44,8 +38,7 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
         return Saturate(Int128.Max(least, 0));
     }
 
-    /// <summary>Until when, on this clock, a duration that began at <paramref name="fromNs"/> has surely not ended: the
-    /// end is excluded.</summary>
+    /// <summary>Returns the clock reading before which the duration has certainly not elapsed.</summary>
     public long SurelyWithin(long fromNs, long durationNs)
     {
         Invariant.Holds(IsSound);
@@ -53,8 +46,7 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
         return Saturate(fromNs + measured);
     }
 
-    /// <summary>From when on, on this clock, a duration that began at <paramref name="fromNs"/> has surely
-    /// ended.</summary>
+    /// <summary>Returns the clock reading at which the duration has certainly elapsed.</summary>
     public long SurelyOver(long fromNs, long durationNs)
     {
         Invariant.Holds(IsSound);
@@ -62,7 +54,7 @@ public readonly record struct ClockBound(int DriftPartsPerMillion, long Granular
         return Saturate(fromNs + DivideUp(scaled, Million));
     }
 
-    /// <summary>For people: 1000 ppm + 1000 ns.</summary>
+    /// <summary>Formats the bound, for example <c>1000 ppm + 1000 ns</c>.</summary>
     public override string ToString() => $"{DriftPartsPerMillion} ppm + {GranularityNs} ns";
 
     private static Int128 DivideUp(Int128 value, long divisor) => (value + divisor - 1) / divisor;

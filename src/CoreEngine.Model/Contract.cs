@@ -7,64 +7,52 @@ namespace CoreEngine.Model;
 /// <summary>Which faults of a replica the group survives.</summary>
 public enum FaultModel : byte
 {
-    /// <summary>Replicas stop and come back with what their medium holds; they never lie.</summary>
+    /// <summary>Replicas may crash and restart from their disks, but are not malicious.</summary>
     CrashRecovery = 1,
 }
 
-/// <summary>What a medium may do.</summary>
+/// <summary>The assumptions about storage.</summary>
 public enum StorageModel : byte
 {
-    /// <summary>
-    /// What was synced stays; the unsynced tail may be lost or torn; damage is seen by checksum and stops the
-    /// replica; a failed sync
-    /// is final.
-    /// </summary>
+    /// <summary>Synced data survives a crash; unsynced data may be lost or torn. Corruption is detected by checksums
+    /// and repaired from peers. A failed fsync stops the shard.</summary>
     SyncedStays = 1,
 }
 
-/// <summary>What the network may do.</summary>
+/// <summary>The assumptions about the network.</summary>
 public enum NetworkModel : byte
 {
-    /// <summary>
-    /// Delays, drops, duplicates and reorders, and sometimes delivers; damage is seen by checksum; it does not forge.
-    /// </summary>
+    /// <summary>Messages may be delayed, lost, duplicated, reordered or corrupted, but not forged.</summary>
     FairLoss = 1,
 }
 
-/// <summary>What clocks are trusted for.</summary>
+/// <summary>The assumptions about time.</summary>
 public enum TimingModel : byte
 {
-    /// <summary>
-    /// Safety trusts no clock; progress needs delays that are bounded eventually (Dwork, Lynch, Stockmeyer 1988).
-    /// </summary>
+    /// <summary>Safety does not depend on clocks. Progress requires that delays are eventually bounded.</summary>
     PartialSynchrony = 1,
 
-    /// <summary>The same, and reads by lease trust that clocks measure a lease's duration within a bound.</summary>
+    /// <summary>Partial synchrony, with lease reads also depending on bounded clock drift.</summary>
     BoundedDrift = 2,
 }
 
 /// <summary>Which sets of voters decide.</summary>
 public enum QuorumRule : byte
 {
-    /// <summary>More than half: any two meet in one replica at least.</summary>
+    /// <summary>More than half of the voters.</summary>
     Majority = 1,
 }
 
-/// <summary>Who may append.</summary>
+/// <summary>How a replica gains the right to append.</summary>
 public enum AuthorityRegime : byte
 {
     /// <summary>The one leader that a quorum elected for the term; older terms are refused everywhere.</summary>
     ElectedTerm = 1,
 }
 
-/// <summary>
-/// Under which faults, media, network and clocks a group's promises hold, and what its acknowledgement means.
-/// </summary>
-/// <remarks>
-/// Part of every certificate by its <see cref="Fingerprint"/>: a proof counted under another contract proves nothing
-/// here. Membership
-/// is left out; it changes, and the config epoch names it. The defaults are a complete contract.
-/// </remarks>
+/// <summary>A group's assumptions about faults, storage, network and clocks.</summary>
+/// <remarks>Every certificate carries the <see cref="Fingerprint"/> and is valid only under that contract. Membership
+/// is not part of the contract.</remarks>
 public sealed record Contract
 {
     /// <summary>Bytes of the canonical encoding: the tag, then one byte for each field.</summary>
@@ -80,37 +68,34 @@ public sealed record Contract
     /// <summary>Which faults are survived.</summary>
     public FaultModel Faults { get; init; } = FaultModel.CrashRecovery;
 
-    /// <summary>What media may do.</summary>
+    /// <summary>The assumptions about storage.</summary>
     public StorageModel Storage { get; init; } = StorageModel.SyncedStays;
 
-    /// <summary>What the network may do.</summary>
+    /// <summary>The assumptions about the network.</summary>
     public NetworkModel Network { get; init; } = NetworkModel.FairLoss;
 
-    /// <summary>What clocks are trusted for.</summary>
+    /// <summary>The assumptions about time.</summary>
     public TimingModel Timing { get; init; } = TimingModel.PartialSynchrony;
 
     /// <summary>Which sets of voters decide.</summary>
     public QuorumRule Quorum { get; init; } = QuorumRule.Majority;
 
-    /// <summary>Who may append.</summary>
+    /// <summary>How a replica gains the right to append.</summary>
     public AuthorityRegime Authority { get; init; } = AuthorityRegime.ElectedTerm;
 
-    /// <summary>What holds an entry when it is acknowledged.</summary>
+    /// <summary>Where an entry is stored when it is acknowledged.</summary>
     public Durability Durability { get; init; } = Durability.QuorumDurable;
 
-    /// <summary>What the medium survives.</summary>
+    /// <summary>The failures that the storage survives.</summary>
     public MediumClass Medium { get; init; } = MediumClass.Power;
 
-    /// <summary>
-    /// True when the state machine may run ahead of the commit (A &gt; C). The frontiers forbid it: always false so
-    /// far.
-    /// </summary>
+    /// <summary>Whether uncommitted entries may be applied. The engine never does this.</summary>
     public bool ApplyBeyondCommit { get; init; }
 
     /// <summary>How long an entry serves as a lease, in nanoseconds; 0 without leases.</summary>
     public long LeaseNs { get; init; }
 
-    /// <summary>What is trusted of clocks; means something with leases only.</summary>
+    /// <summary>The clock error that leases tolerate.</summary>
     public ClockBound Clock { get; init; } = ClockBound.Default;
 
     /// <summary>The contract of a Raft group as the engine opens it: quorum/power.</summary>
@@ -124,7 +109,7 @@ public sealed record Contract
         return this with { Timing = TimingModel.BoundedDrift, LeaseNs = durationNs, Clock = clock };
     }
 
-    /// <summary>Voters that must agree.</summary>
+    /// <summary>Returns the number of voters in a quorum.</summary>
     /// <param name="voters">Voters of the configuration, at least one.</param>
     public int QuorumSize(int voters)
     {
@@ -156,13 +141,13 @@ public sealed record Contract
         return fingerprint == 0 ? 1 : fingerprint;
     }
 
-    /// <summary>All fields, for people.</summary>
+    /// <summary>Returns a readable description of all fields.</summary>
     public string Describe() =>
         $"faults {Faults}, storage {Storage}, network {Network}, timing {Timing}, quorum {Quorum}, "
         + $"authority {Authority}, acknowledgement {this}, apply {(ApplyBeyondCommit ? "beyond" : "at")} commit"
         + (LeaseNs == 0 ? string.Empty : $", leases of {LeaseNs / 1_000_000} ms under clocks within {Clock}");
 
-    /// <summary>Acknowledgement level and medium class, such as quorum/power.</summary>
+    /// <summary>Formats the durability level and storage class, for example <c>quorum/power</c>.</summary>
     public override string ToString()
     {
         string level = Durability switch

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Numerics;
 
 namespace CoreEngine.Model;
@@ -8,6 +9,7 @@ namespace CoreEngine.Model;
 /// The Castagnoli checksum (RFC 3720, appendix B.4) over spans: the one checksum of pages, records and frames.
 /// </summary>
 /// <remarks>Pure; uses the processor's instruction where there is one. Same result on every machine.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class Crc32C
 {
     /// <summary>Bytes of one of the three lanes: together nearly a page.</summary>

@@ -2,10 +2,9 @@ using System.Globalization;
 
 namespace CoreEngine.Model;
 
-/// <summary>A place in a DAG history: the event, and by it everything that its writer had seen.</summary>
-/// <remarks>Coordinates of one document are ordered only by causality: of two that were written at once neither is
-/// first.</remarks>
-/// <param name="Document">The document's number.</param>
+/// <summary>Identifies an event in a document.</summary>
+/// <remarks>Events are ordered only by causality. Concurrent events have no order.</remarks>
+/// <param name="Document">The document ID.</param>
 /// <param name="Dot">The event.</param>
 public readonly record struct DagCoordinate(uint Document, Dot Dot)
 {

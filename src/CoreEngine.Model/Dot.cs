@@ -3,15 +3,9 @@ using System.Globalization;
 
 namespace CoreEngine.Model;
 
-/// <summary>
-/// Names one event of a DAG history: the actor that wrote it and its place in that actor's own line (Almeida, Shoker,
-/// Baquero: delta state replicated data types).
-/// </summary>
-/// <remarks>
-/// One 64-bit number: the actor in the upper 16 bits, the sequence, from 1, in the lower 48, so that dots of one actor
-/// sort by sequence. The control group gives actor numbers, once for each incarnation of a replica and never again.
-/// </remarks>
-/// <param name="Value">The number; 0 names nothing.</param>
+/// <summary>The ID of a document event: its writer (actor) and that writer's sequence number.</summary>
+/// <remarks>The upper 16 bits are the actor and the lower 48 the sequence. Actor IDs are never reused.</remarks>
+/// <param name="Value">The packed ID, or 0 for none.</param>
 public readonly record struct Dot(ulong Value) : IComparable<Dot>
 {
     /// <summary>Bits of the sequence.</summary>
@@ -21,7 +15,7 @@ public readonly record struct Dot(ulong Value) : IComparable<Dot>
     public const ulong SequenceMax = (1UL << SequenceBits) - 1;
 
     /// <summary>The dot of an actor at a sequence.</summary>
-    /// <param name="actor">As the control group gave it; 0 is the control group itself.</param>
+    /// <param name="actor">The actor ID. Actor 0 is the control group.</param>
     /// <param name="sequence">From 1 to <see cref="SequenceMax"/>.</param>
     public Dot(int actor, ulong sequence)
         : this(((ulong)(ushort)actor << SequenceBits) | sequence)
@@ -30,10 +24,10 @@ public readonly record struct Dot(ulong Value) : IComparable<Dot>
         Invariant.Holds(sequence is > 0 and <= SequenceMax);
     }
 
-    /// <summary>Who wrote the event.</summary>
+    /// <summary>The ID of the actor that wrote the event.</summary>
     public int Actor => (int)(Value >> SequenceBits);
 
-    /// <summary>The event's place in its actor's line, from 1.</summary>
+    /// <summary>The event's sequence number within its actor, from 1.</summary>
     public ulong Sequence => Value & SequenceMax;
 
     /// <summary>False for <c>default</c>.</summary>

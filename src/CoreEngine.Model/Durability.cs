@@ -1,27 +1,27 @@
 namespace CoreEngine.Model;
 
-/// <summary>What holds an entry when its proposal is acknowledged, from weak to strong.</summary>
+/// <summary>Where an entry must be stored before its proposal completes, from weakest to strongest.</summary>
 public enum Durability : byte
 {
-    /// <summary>The leader's memory, and nobody else's yet.</summary>
+    /// <summary>In the leader's memory.</summary>
     Memory = 0,
 
-    /// <summary>The leader's medium.</summary>
+    /// <summary>On the leader's disk.</summary>
     LocalDurable = 1,
 
-    /// <summary>The media of a quorum.</summary>
+    /// <summary>On the disks of a quorum.</summary>
     QuorumDurable = 2,
 }
 
-/// <summary>What a medium survives, from weak to strong.</summary>
+/// <summary>The failures that stored data survives, from weakest to strongest.</summary>
 public enum MediumClass : byte
 {
-    /// <summary>Nothing: it dies with the process.</summary>
+    /// <summary>Data is lost when the process exits.</summary>
     Process = 0,
 
-    /// <summary>A crash of the process: the page cache has it.</summary>
+    /// <summary>Data survives a process crash, but not a reboot or power loss.</summary>
     Os = 1,
 
-    /// <summary>A power cut: flushed before the acknowledgement.</summary>
+    /// <summary>Data is flushed to disk and survives a power loss.</summary>
     Power = 2,
 }

@@ -1,10 +1,7 @@
 namespace CoreEngine.Model;
 
-/// <summary>
-/// Which formats of log and messages a build speaks, as one number. Replicas of level n and n+1 may serve one group,
-/// and either may lead: the group uses what came with a level only once all its members speak it, and its
-/// configuration names that level from then on.
-/// </summary>
+/// <summary>Versions of the log and message formats. A group uses a level only after all its members support it, so
+/// builds of adjacent levels can run together.</summary>
 /// <remarks>
 /// 1: the first. 2: a configuration names its level, and a leader that gives way returns proposals whole. 3: large
 /// commands may be compressed. 4: idempotency keys expire in any order. A build reads every level from
@@ -13,13 +10,13 @@ namespace CoreEngine.Model;
 /// </remarks>
 public static class FeatureLevels
 {
-    /// <summary>The oldest level that this build speaks.</summary>
+    /// <summary>The oldest level that this build supports.</summary>
     public const int Oldest = 1;
 
     /// <summary>The level at which groups are created, and to which every group rises.</summary>
     public const int Newest = PackedCommands;
 
-    /// <summary>From here on large commands may be compressed.</summary>
+    /// <summary>The first level at which large commands may be compressed.</summary>
     public const int PackedCommands = 3;
 
     /// <summary>

@@ -1,43 +1,45 @@
+using System.ComponentModel;
+
 namespace CoreEngine.Model;
 
-/// <summary>
-/// The boundaries of a Line history: Appended E, Durable D, Applied A of this replica; Committed C, Trimmed
-/// T of the group.
-/// </summary>
+/// <summary>The five log indexes that describe a replica's progress.</summary>
 public enum Frontier : byte
 {
-    /// <summary>E: last index in this replica's log, durable or not.</summary>
+    /// <summary>The last index in the local log, whether durable or not.</summary>
     Appended,
 
-    /// <summary>D: last index that this replica holds on its medium.</summary>
+    /// <summary>The last index on the local disk.</summary>
     Durable,
 
-    /// <summary>A: last index that this replica's state machine has taken in.</summary>
+    /// <summary>The last index applied to the local state machine.</summary>
     Applied,
 
-    /// <summary>C: last index that this replica knows committed.</summary>
+    /// <summary>The last index that this replica knows to be committed.</summary>
     Committed,
 
-    /// <summary>T: last index whose entry may be gone.</summary>
+    /// <summary>The last index that may have been deleted after a snapshot.</summary>
     Trimmed,
 }
 
-/// <summary>A copy of all five boundaries at one instant.</summary>
-/// <param name="Appended">E.</param>
-/// <param name="Durable">D.</param>
-/// <param name="Applied">A.</param>
-/// <param name="Committed">C.</param>
-/// <param name="Trimmed">T.</param>
+/// <summary>The values of all five frontiers at one instant.</summary>
+/// <param name="Appended">The last index in the local log.</param>
+/// <param name="Durable">The last index on the local disk.</param>
+/// <param name="Applied">The last index applied to the state machine.</param>
+/// <param name="Committed">The last index known to be committed.</param>
+/// <param name="Trimmed">The last index that may have been deleted.</param>
 public readonly record struct FrontierValues(
     ulong Appended, ulong Durable, ulong Applied, ulong Committed, ulong Trimmed);
 
 /// <summary>Entries stand in the log up to <see cref="Index"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct AppendTicket(ulong Index);
 
 /// <summary>A durable write has completed; the log is on the medium up to <see cref="Index"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct SyncCompletion(ulong Index);
 
 /// <summary>The state machine has taken in everything up to <see cref="Index"/>.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ApplyResult(ulong Index);
 
 /// <summary>
@@ -49,6 +51,7 @@ public readonly record struct ApplyResult(ulong Index);
 /// number.
 /// Not thread-safe: owned by the shard's thread.
 /// </remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Frontiers
 {
     /// <summary>The boundaries now.</summary>

@@ -1,18 +1,17 @@
+using System.ComponentModel;
+
 namespace CoreEngine.Model;
 
-/// <summary>
-/// Every bound of the engine, unit and qualifier last. Relations between limits are asserted once, by
-/// <see cref="Verify"/>.
-/// </summary>
+/// <summary>The engine's fixed limits.</summary>
 public static class Limits
 {
-    /// <summary>Replicas in one group, voters and learners: a voter bitmap is one ulong.</summary>
+    /// <summary>The maximum number of members in a group, including learners.</summary>
     public const int ReplicasMax = 64;
 
-    /// <summary>Bytes of one host command.</summary>
+    /// <summary>The maximum size of a command, in bytes.</summary>
     public const int EntryBytesMax = 512 * 1024;
 
-    /// <summary>Bytes of a record's body: a command with its stamp and origin.</summary>
+    /// <summary>The maximum size of a log record's body, in bytes.</summary>
     public const int RecordBodyBytesMax = EntryBytesMax + 64;
 
     /// <summary>Bytes of a frame on the wire, header included.</summary>
@@ -51,16 +50,16 @@ public static class Limits
     /// <summary>Client sessions that one group holds open at a time.</summary>
     public const int SessionsMax = 1024;
 
-    /// <summary>Sequences, from the newest one down, that a session remembers: a power of two.</summary>
+    /// <summary>The number of most recent sequences that a session remembers.</summary>
     public const int SessionWindow = 256;
 
-    /// <summary>Bytes of replies that a session keeps for repeats, the newest first.</summary>
+    /// <summary>The size of a session's reply cache, in bytes.</summary>
     public const int SessionReplyBytesMax = 16 * 1024;
 
-    /// <summary>Shortest time after which an idle session may be expired.</summary>
+    /// <summary>The minimum session timeout, in milliseconds.</summary>
     public const int SessionTimeoutMsMin = 1000;
 
-    /// <summary>Longest such time: a week.</summary>
+    /// <summary>The maximum session timeout, in milliseconds: one week.</summary>
     public const int SessionTimeoutMsMax = 7 * 24 * 60 * 60 * 1000;
 
     /// <summary>Idempotency keys that one group remembers at a time.</summary>
@@ -73,6 +72,7 @@ public static class Limits
     public const int BatchBytesMax = 1024 * 1024;
 
     /// <summary>Asserts the relations between the limits. Called once when an engine opens.</summary>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static void Verify()
     {
         Invariant.Holds(AppendBytesMax + 4096 <= FrameBytesMax);

@@ -3,15 +3,13 @@ using System.Globalization;
 
 namespace CoreEngine.Model;
 
-/// <summary>
-/// A place on a Line history: which group, under which configuration, under which leader, at which index.
-/// </summary>
+/// <summary>The position of an entry in a group's log.</summary>
 /// <remarks>
 /// Coordinates of one group are totally ordered by (config epoch, leader epoch, index); across groups they do not
 /// compare.
 /// </remarks>
-/// <param name="Group">The group's number.</param>
-/// <param name="ConfigEpoch">Index of the last configuration record at or before this place.</param>
+/// <param name="Group">The group ID.</param>
+/// <param name="ConfigEpoch">The index of the last configuration entry at or before this position.</param>
 /// <param name="LeaderEpoch">Raft: the term.</param>
 /// <param name="Index">Position in the log, from 1.</param>
 public readonly record struct LineCoordinate(uint Group, ulong ConfigEpoch, ulong LeaderEpoch, ulong Index)

@@ -1,9 +1,9 @@
 namespace CoreEngine.Model;
 
-/// <summary>What a member of a group does.</summary>
+/// <summary>The role of a group member.</summary>
 public enum MemberKind : byte
 {
-    /// <summary>No member.</summary>
+    /// <summary>Not a member.</summary>
     None = 0,
 
     /// <summary>Votes, holds the log, serves, may lead.</summary>

@@ -1,22 +1,18 @@
 namespace CoreEngine.Model;
 
-/// <summary>What became of a proposal.</summary>
+/// <summary>The outcome of a write.</summary>
 public enum Outcome : byte
 {
-    /// <summary>Not decided within the time, or the replica lost sight of it: it may or may not take effect.</summary>
+    /// <summary>The write may or may not take effect. Retry it only with a session or idempotency key.</summary>
     Unknown = 0,
 
-    /// <summary>On the trunk, and applied here.</summary>
+    /// <summary>The write is durable on a quorum and applied on this replica.</summary>
     Committed = 1,
 
-    /// <summary>
-    /// Surely without effect: it never left the queue, or a committed entry of another term holds its index.
-    /// </summary>
+    /// <summary>This attempt had no effect and never will.</summary>
     Refused = 2,
 
-    /// <summary>
-    /// Held as its proposer asked, in less than a quorum (the receipt says where), and not committed: it may yet be
-    /// lost. Only for proposals that asked for it.
-    /// </summary>
+    /// <summary>The write is stored as requested, but not committed by consensus. It can be lost if the replicas that
+    /// have it fail.</summary>
     Acknowledged = 3,
 }

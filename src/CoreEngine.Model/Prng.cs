@@ -2,10 +2,7 @@ using System;
 
 namespace CoreEngine.Model;
 
-/// <summary>
-/// A seeded source of chance (SplitMix64, Steele and others 2014): the same seed gives the same numbers on every
-/// machine.
-/// </summary>
+/// <summary>A pseudorandom generator (SplitMix64) that yields the same sequence for a seed on every platform.</summary>
 /// <remarks>Not thread-safe, not for secrets.</remarks>
 public sealed class Prng(ulong seed)
 {

@@ -1,8 +1,10 @@
+using System.ComponentModel;
 using System.Numerics;
 
 namespace CoreEngine.Model;
 
 /// <summary>The checksum of several records: over their own checksums, in order.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RecordChain
 {
     /// <summary>The checksum of a run that is longer by one record.</summary>

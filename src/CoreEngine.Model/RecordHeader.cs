@@ -1,10 +1,12 @@
 using System;
 using System.Buffers.Binary;
+using System.ComponentModel;
 using System.Numerics;
 
 namespace CoreEngine.Model;
 
 /// <summary>What a record of the log holds.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum RecordType : byte
 {
     /// <summary>A host's command, or the empty anchor of a new leader.</summary>
@@ -72,6 +74,7 @@ public enum RecordType : byte
 /// <param name="Checksum">CRC-32C of header and body.</param>
 /// <param name="Index">Position on the group's line.</param>
 /// <param name="Term">Leader epoch of the record.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RecordHeader(
     int BodyLength, RecordType Type, byte Codec, ushort Flags, uint Group, uint Checksum, ulong Index, ulong Term)
 {

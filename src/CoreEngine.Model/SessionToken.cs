@@ -4,26 +4,19 @@ using System.Buffers.Text;
 
 namespace CoreEngine.Model;
 
-/// <summary>
-/// How far a client has come on one group's line: given to a read at any replica, it sees its own writes and never goes
-/// back (Terry and others 1994).
-/// </summary>
-/// <remarks>
-/// From a receipt (read your writes) or from a read's result (monotonic reads); <see cref="Join"/> keeps one for both.
-/// 28 bytes on the wire, little endian: <c>u32 group | u64 config epoch | u64 leader epoch | u64 index</c>. Not signed:
-/// a token made up costs its maker a refusal, nothing else.
-/// </remarks>
-/// <param name="Group">The group; 0 in a token that was never given out.</param>
-/// <param name="ConfigEpoch">Configuration under which the place was proven.</param>
-/// <param name="LeaderEpoch">Term of the entry at <paramref name="Index"/>: another one there means another
-/// history.</param>
+/// <summary>A client's position in a group's log, for read-your-writes and monotonic reads on any replica.</summary>
+/// <remarks>Receipts and read results provide tokens, and <see cref="Join"/> combines them. Tokens are not signed. The
+/// binary form is little-endian: <c>u32 group | u64 config epoch | u64 term | u64 index</c>.</remarks>
+/// <param name="Group">The group ID, or 0 in a default token.</param>
+/// <param name="ConfigEpoch">The configuration at that position.</param>
+/// <param name="LeaderEpoch">The term of the entry at that position.</param>
 /// <param name="Index">A read must reflect everything up to here.</param>
 public readonly record struct SessionToken(uint Group, ulong ConfigEpoch, ulong LeaderEpoch, ulong Index)
 {
     /// <summary>Bytes of the encoded form.</summary>
     public const int Bytes = 28;
 
-    /// <summary>The token of a place on a line.</summary>
+    /// <summary>Creates the token for a log position.</summary>
     public SessionToken(in LineCoordinate place)
         : this(place.Group, place.ConfigEpoch, place.LeaderEpoch, place.Index)
     {
@@ -32,10 +25,10 @@ public readonly record struct SessionToken(uint Group, ulong ConfigEpoch, ulong 
     /// <summary>False for <c>default</c>.</summary>
     public bool IsValid => Group != 0;
 
-    /// <summary>The place that it names.</summary>
+    /// <summary>The log position.</summary>
     public LineCoordinate Coordinate => new(Group, ConfigEpoch, LeaderEpoch, Index);
 
-    /// <summary>The one that has come further; both belong to one group, or one was never given out.</summary>
+    /// <summary>Returns the later of two tokens. A default token is ignored.</summary>
     /// <exception cref="ArgumentException">The tokens belong to different groups.</exception>
     public SessionToken Join(in SessionToken other)
     {

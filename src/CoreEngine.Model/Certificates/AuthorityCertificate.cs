@@ -6,10 +6,10 @@ namespace CoreEngine.Model.Certificates;
 /// <remarks>Not signed (see <see cref="CommitCertificate"/>); <c>default</c> is no certificate.</remarks>
 /// <param name="Contract">Fingerprint of the contract.</param>
 /// <param name="Group">The group.</param>
-/// <param name="ConfigEpoch">Configuration whose voters were asked.</param>
+/// <param name="ConfigEpoch">The configuration of the election.</param>
 /// <param name="Term">The term won.</param>
 /// <param name="Leader">The replica that won it.</param>
-/// <param name="Voters">Bit i: the voter at place i granted its vote.</param>
+/// <param name="Voters">Bit i is set if the member at index i granted its vote.</param>
 public readonly record struct AuthorityCertificate(
     ulong Contract, uint Group, ulong ConfigEpoch, ulong Term, uint Leader, ulong Voters)
 {

@@ -1,9 +1,9 @@
 namespace CoreEngine.Model.Certificates;
 
-/// <summary>How a read came to know how fresh it is.</summary>
+/// <summary>How the freshness of a read was established.</summary>
 public enum ReadProof : byte
 {
-    /// <summary>No proof of freshness: what this replica happens to hold. Committed all the same.</summary>
+    /// <summary>The state is committed, but its age is unknown.</summary>
     None = 0,
 
     /// <summary>
@@ -20,14 +20,14 @@ public enum ReadProof : byte
     /// is reflected.</summary>
     ClosedTimestamp = 3,
 
-    /// <summary>The place that a <see cref="SessionToken"/> names is reflected.</summary>
+    /// <summary>The state includes the position in the caller's token.</summary>
     SessionToken = 4,
 
-    /// <summary>The state exactly at the index, whatever has come since.</summary>
+    /// <summary>The state is exactly that at the requested index.</summary>
     History = 5,
 }
 
-/// <summary>Proves the frontier that a read reflects.</summary>
+/// <summary>Evidence of the log position that a read reflects.</summary>
 /// <remarks>
 /// <see cref="ReadProof.QuorumBarrier"/> and <see cref="ReadProof.ClosedTimestamp"/>: the voters confirmed the round.
 /// The others: the voters held everything up to the index durably, so that it is committed.
@@ -35,15 +35,14 @@ public enum ReadProof : byte
 /// <param name="Contract">Fingerprint of the contract.</param>
 /// <param name="Group">The group.</param>
 /// <param name="ConfigEpoch">Configuration whose voters confirmed.</param>
-/// <param name="Term">The term in which they did.</param>
+/// <param name="Term">The term of the confirmation.</param>
 /// <param name="Index">The read reflects everything up to here.</param>
 /// <param name="Round">The confirmation round; rounds never count backwards within a term. 0 without one.</param>
-/// <param name="Voters">Bit i: the voter at place i confirmed.</param>
+/// <param name="Voters">Bit i is set if the member at index i confirmed.</param>
 /// <param name="Proof">How the frontier is known.</param>
-/// <param name="AgeNs">Closed timestamp: at most so many nanoseconds of true time lie between the moment at which the
-/// state was known to be current and the answer. Else 0.</param>
-/// <param name="Stamp">Hybrid clock of the entry at the index: no later entry has this stamp or a lower one. 0 when not
-/// known.</param>
+/// <param name="AgeNs">The maximum staleness in nanoseconds for a closed timestamp; otherwise 0.</param>
+/// <param name="Stamp">The timestamp of the entry at the index, or 0 if unknown. Later entries have higher
+/// ones.</param>
 public readonly record struct ReadCertificate(
     ulong Contract,
     uint Group,

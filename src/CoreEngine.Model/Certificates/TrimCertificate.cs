@@ -1,18 +1,14 @@
 namespace CoreEngine.Model.Certificates;
 
-/// <summary>
-/// Proves that the log may be given up to <see cref="Index"/>: everything up to <see cref="SnapshotIndex"/> is
-/// committed and stands in a durable snapshot of this replica.
-/// </summary>
-/// <remarks>
-/// <see cref="Needed"/> is what the slowest member has certified to hold. T may pass it, when policy bounds how long a
-/// dead member pins the log: that member then needs the snapshot (Raft S42). <c>default</c> is no certificate.
-/// </remarks>
-/// <param name="Index">The new T. At most <see cref="SnapshotIndex"/>.</param>
+/// <summary>Evidence that the log may be deleted up to <see cref="Index"/>, because a durable local snapshot covers
+/// it.</summary>
+/// <remarks>Trimming may pass <see cref="Needed"/> if a member lags too far. That member then needs the
+/// snapshot.</remarks>
+/// <param name="Index">The new trim index. At most <see cref="SnapshotIndex"/>.</param>
 /// <param name="SnapshotIndex">Last index that the snapshot covers.</param>
 /// <param name="SnapshotTerm">Leader epoch of that entry.</param>
 /// <param name="SnapshotDigest">Digest of the machine's state there.</param>
-/// <param name="Needed">Entries above it were certified by every member to be held; 0 when that is not known.</param>
+/// <param name="Needed">The last index that every member is known to have, or 0 if unknown.</param>
 /// <param name="Commit">Proves that the snapshot holds committed entries only; covers
 /// <see cref="SnapshotIndex"/>.</param>
 public readonly record struct TrimCertificate(
@@ -23,7 +19,7 @@ public readonly record struct TrimCertificate(
     ulong Needed,
     CommitCertificate Commit)
 {
-    /// <summary>False for <c>default</c>, and when the parts do not prove each other.</summary>
+    /// <summary>Whether the fields are set and consistent.</summary>
     public bool IsValid => Commit.IsValid
         && Index != 0
         && Index <= SnapshotIndex
@@ -31,6 +27,6 @@ public readonly record struct TrimCertificate(
         && SnapshotTerm != 0
         && SnapshotTerm <= Commit.Term;
 
-    /// <summary>The commit proof, cut down to what the snapshot holds.</summary>
+    /// <summary>The commit certificate, limited to the snapshot's index.</summary>
     public CommitCertificate CommitAtSnapshot => Commit with { Index = SnapshotIndex };
 }

@@ -3,26 +3,23 @@ using System.Globalization;
 
 namespace CoreEngine.Model.Guarantees;
 
-/// <summary>Whom a reply can convince, from nobody to anybody.</summary>
+/// <summary>How a result is authenticated, from weakest to strongest.</summary>
 public enum AuthKind : byte
 {
-    /// <summary>Nobody beyond those who trust the link.</summary>
+    /// <summary>Not authenticated.</summary>
     Unauth = 0,
 
-    /// <summary>The two ends that share a key.</summary>
+    /// <summary>Verifiable by the two parties that share a key.</summary>
     Mac = 1,
 
-    /// <summary>Anybody who knows the signer's key: one replica says so.</summary>
+    /// <summary>Signed by one replica.</summary>
     Signature = 2,
 
-    /// <summary>Anybody: a quorum says so.</summary>
+    /// <summary>Signed by a quorum.</summary>
     Cert = 3,
 }
 
-/// <summary>
-/// The sixth place of a <see cref="Guarantee"/>: Unauth &lt; Mac &lt; Signature &lt; Cert, each perhaps bound to one
-/// epoch.
-/// </summary>
+/// <summary>The authentication component of a <see cref="Guarantee"/>, optionally restricted to one epoch.</summary>
 /// <remarks>
 /// <c>default</c> is Unauth, which is never bound. Bound is weaker than unbound; two epochs do not compare.
 /// </remarks>
@@ -34,15 +31,15 @@ public readonly record struct Auth
         Epoch = epoch;
     }
 
-    /// <summary>Whom it convinces.</summary>
+    /// <summary>The kind of authentication.</summary>
     public AuthKind Kind { get; }
 
-    /// <summary>The only epoch in which it counts; 0 means every epoch (terms start at 1).</summary>
+    /// <summary>The only epoch in which it is valid, or 0 for all epochs.</summary>
     public ulong Epoch { get; }
 
-    /// <summary>Auth(π), bound to an epoch or not.</summary>
-    /// <param name="kind">Whom it convinces.</param>
-    /// <param name="epoch">The only epoch in which it counts, or 0.</param>
+    /// <summary>Creates an authentication guarantee.</summary>
+    /// <param name="kind">The kind of authentication.</param>
+    /// <param name="epoch">The only epoch in which it is valid, or 0 for all epochs.</param>
     public static Auth By(AuthKind kind, ulong epoch = 0)
     {
         if (kind > AuthKind.Cert)
@@ -65,7 +62,7 @@ public readonly record struct Auth
         return By(kind, ulong.Max(Epoch, other.Epoch));
     }
 
-    /// <summary>True when this convinces everybody, and in every epoch, that <paramref name="other"/> does.</summary>
+    /// <summary>Returns whether this guarantee implies the other.</summary>
     public bool IsAtLeast(Auth other) =>
         other.Kind == AuthKind.Unauth
         || (Kind >= other.Kind && (Epoch == 0 || Epoch == other.Epoch));

@@ -2,16 +2,9 @@ using System;
 
 namespace CoreEngine.Model.Guarantees;
 
-/// <summary>
-/// What a reply promises: ⟨Scope, Order, Visibility, Recency, Idempotence, Auth⟩. A path promises the meet of its
-/// hops.
-/// </summary>
-/// <remarks>
-/// A lattice with <see cref="Bottom"/> and <see cref="Top"/>; the order is partial. 32 bytes, no references,
-/// <c>default</c> is
-/// <see cref="Bottom"/>: what was forgotten promises nothing. Durability has no place here; it stands beside (<see
-/// cref="Contract"/>).
-/// </remarks>
+/// <summary>The consistency of a result: scope, order, visibility, recency, idempotence and authentication.</summary>
+/// <remarks>Guarantees form a lattice from <see cref="Bottom"/>, the default, to <see cref="Top"/>. Durability is
+/// described separately by <see cref="Contract"/>.</remarks>
 public readonly record struct Guarantee
 {
     // Packed, the widest first, so that a receipt can carry it: the places are rebuilt by their properties.
@@ -27,10 +20,9 @@ public readonly record struct Guarantee
     private readonly KeySpaces _keys;
     private readonly AuthKind _auth;
 
-    /// <summary>Builds a vector from its six places.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">
-    /// A place has no such value, or <paramref name="order"/> lacks a fact that it implies.
-    /// </exception>
+    /// <summary>Creates a guarantee from its six components.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">A component is undefined, or the order lacks a flag that it
+    /// implies.</exception>
     public Guarantee(
         Scope scope, Order order, Visibility visibility, Recency recency, Idempotence idempotence, Auth auth)
     {
@@ -55,10 +47,10 @@ public readonly record struct Guarantee
         _epoch = auth.Epoch;
     }
 
-    /// <summary>⟨Object, None, Fractured, None, None, Unauth⟩: nothing.</summary>
+    /// <summary>The weakest guarantee, which promises nothing.</summary>
     public static Guarantee Bottom => default;
 
-    /// <summary>⟨Global, SS, SER, Fresh(quorum), Idem(∞), Auth(cert)⟩: everything.</summary>
+    /// <summary>The strongest guarantee in every component.</summary>
     public static Guarantee Top { get; } = new(
         Scope.Global,
         Order.StrictSerializable,
@@ -67,23 +59,12 @@ public readonly record struct Guarantee
         Idempotence.Idem(KeySpaces.All, Idempotence.Always),
         Auth.By(AuthKind.Cert));
 
-    /// <summary>
-    /// ⟨Object, None, Fractured, EO, None, Unauth⟩: what a domain without evidence may say (mode Floor).
-    /// </summary>
+    /// <summary>Eventual consistency of a single object.</summary>
     public static Guarantee Floor { get; } = new(
         Scope.Object, Order.None, Visibility.Fractured, Recency.Eventual, default, default);
 
-    /// <summary>
-    /// ⟨Range, SS, SER, Fresh(quorum), None, Unauth⟩: what a committed proposal of a Line group proves.
-    /// </summary>
-    /// <remarks>
-    /// Range: one group. SS: the log is one order of whole commands, each command is the group's transaction, and the
-    /// reply comes
-    /// after the commit, so real time is kept (Herlihy and Wing 1990). SER: commands are applied one after the other.
-    /// Fresh(quorum): a quorum of the proposal's own term took the entry after the call began; no clock is trusted.
-    /// None: no session table stands behind the reply, a repeated proposal is a second one.
-    /// Unauth: Raft's certificates are not signed and convince members only.
-    /// </remarks>
+    /// <summary>The guarantee of a committed proposal: strict serializability within one group.</summary>
+    /// <remarks>It does not depend on clocks. Retries are not deduplicated, and the result is not signed.</remarks>
     public static Guarantee CommittedLine { get; } = new(
         Scope.Range,
         Order.StrictSerializable,
@@ -92,10 +73,8 @@ public readonly record struct Guarantee
         default,
         default);
 
-    /// <summary>⟨Range, SS, SER, Fresh(quorum), Idem(K), Unauth⟩: a committed proposal whose repeats are
-    /// recognised.</summary>
-    /// <param name="idempotence">By what, and for how long: the session's timeout after its newest entry, or the key's
-    /// retention.</param>
+    /// <summary>Returns <see cref="CommittedLine"/> with deduplication of retries.</summary>
+    /// <param name="idempotence">How duplicates are detected, and for how long.</param>
     public static Guarantee CommittedOnce(Idempotence idempotence) => new(
         Scope.Range,
         Order.StrictSerializable,
@@ -104,24 +83,13 @@ public readonly record struct Guarantee
         idempotence,
         default);
 
-    /// <summary>⟨Range, SS, SER, Fresh(quorum), None, Unauth⟩: what a read behind a quorum barrier proves.</summary>
-    /// <remarks>
-    /// The read runs between two batches at an index that is not below any entry committed before the call began: a
-    /// quorum confirmed
-    /// the leader after that (ReadIndex, Raft thesis 6.4). So it is one more serial transaction that keeps real time.
-    /// </remarks>
+    /// <summary>The guarantee of a read confirmed by a quorum: strict serializability within one group.</summary>
+    /// <remarks>The state includes every entry committed before the call (Raft thesis, 6.4).</remarks>
     public static Guarantee LinearizableRead => CommittedLine;
 
-    /// <summary>
-    /// ⟨Range, MW+WFR, SER, EO, None, Unauth⟩: what a read of this replica's state, without any barrier, proves.
-    /// </summary>
-    /// <remarks>
-    /// The state is a prefix of the log. A prefix holds writes in their order and never an answer without its
-    /// question (MW, WFR), and
-    /// a read placed at its prefix is serial (SER). It may lack the caller's own writes, and go back when the caller
-    /// changes
-    /// replicas or the replica restarts: neither RYW nor MR, and no bound of age (EO).
-    /// </remarks>
+    /// <summary>The guarantee of a local read: a committed prefix of the log, of any age.</summary>
+    /// <remarks>It may lack the caller's writes, and may move backwards after a restart or on another
+    /// replica.</remarks>
     public static Guarantee LocalRead { get; } = new(
         Scope.Range,
         Order.MonotonicWrites | Order.WritesFollowReads,
@@ -130,9 +98,9 @@ public readonly record struct Guarantee
         default,
         default);
 
-    /// <summary>⟨Range, SS, SER, Fresh(lease), None, Unauth⟩: what a read under a leader's lease proves.</summary>
-    /// <remarks>As <see cref="LinearizableRead"/>, on one condition that no certificate can show: that the clocks of
-    /// the leader and of its successor kept the rate that the group's contract names.</remarks>
+    /// <summary>The guarantee of a read under the leader's lease.</summary>
+    /// <remarks>It equals <see cref="LinearizableRead"/> as long as clock rates stay within the group's
+    /// bound.</remarks>
     public static Guarantee LeaseRead { get; } = new(
         Scope.Range,
         Order.StrictSerializable,
@@ -141,11 +109,8 @@ public readonly record struct Guarantee
         default,
         default);
 
-    /// <summary>⟨Object, SS, SER, Fresh(quorum), None, Unauth⟩: what a linearizable read of one key proves when other
-    /// keys cannot be answered for yet.</summary>
-    /// <remarks>A new leader does not know which entries of its predecessors are committed. None of them touches the
-    /// key, and a quorum confirmed the leader after the call began: whatever is committed of them, the key has this
-    /// value.</remarks>
+    /// <summary>The guarantee of a linearizable read of a single key.</summary>
+    /// <remarks>A new leader can serve such a read if no undecided entry touches the key.</remarks>
     public static Guarantee KeyRead { get; } = new(
         Scope.Object,
         Order.StrictSerializable,
@@ -154,15 +119,12 @@ public readonly record struct Guarantee
         default,
         default);
 
-    /// <summary>⟨Range, Causal, SER, EO, None, Unauth⟩: what a read behind a session's token proves to that
-    /// session.</summary>
-    /// <remarks>The state is a prefix of the log (MW, WFR) that holds what the session wrote (RYW) and saw (MR). How
-    /// much others have written since is not known.</remarks>
+    /// <summary>The guarantee of a read with a session token: causal consistency.</summary>
+    /// <remarks>The state includes what the client wrote and read, but may lack other clients' later writes.</remarks>
     public static Guarantee SessionRead { get; } = new(
         Scope.Range, Order.Causal, Visibility.Serializable, Recency.Eventual, default, default);
 
-    /// <summary>⟨Range, MW+WFR, SER, None, None, Unauth⟩: what a read of one place of the line proves: the same answer
-    /// at every replica, for ever, and nothing about now.</summary>
+    /// <summary>The guarantee of a read at a fixed index: the same result on every replica, at any time.</summary>
     public static Guarantee HistoryRead { get; } = new(
         Scope.Range,
         Order.MonotonicWrites | Order.WritesFollowReads,
@@ -171,10 +133,9 @@ public readonly record struct Guarantee
         default,
         default);
 
-    /// <summary>⟨Range, MW+WFR, SER, BS(K, δ), None, Unauth⟩: what a read of known age proves.</summary>
-    /// <param name="versions">K: at most so many entries behind; <see cref="Recency.AnyVersions"/> for no
-    /// bound.</param>
-    /// <param name="ageNs">δ: at most so many nanoseconds behind; <see cref="Recency.AnyAge"/> for no bound.</param>
+    /// <summary>Returns the guarantee of a read with bounded staleness.</summary>
+    /// <param name="versions">The maximum lag in entries, or <see cref="Recency.AnyVersions"/>.</param>
+    /// <param name="ageNs">The maximum lag in nanoseconds, or <see cref="Recency.AnyAge"/>.</param>
     public static Guarantee StaleRead(uint versions, ulong ageNs) => new(
         Scope.Range,
         Order.MonotonicWrites | Order.WritesFollowReads,
@@ -183,9 +144,8 @@ public readonly record struct Guarantee
         default,
         default);
 
-    /// <summary>⟨Range, MW+WFR, RA, EO, None, Unauth⟩: what an acknowledged change of a document proves.</summary>
-    /// <remarks>Every replica takes it in after all that its writer had seen, and whole. When that will be is not
-    /// known; nor is it seen by a reader who brings no token.</remarks>
+    /// <summary>The guarantee of an acknowledged document change.</summary>
+    /// <remarks>Every replica eventually applies it atomically, after the changes that its writer had seen.</remarks>
     public static Guarantee DocumentWrite { get; } = new(
         Scope.Range,
         Order.MonotonicWrites | Order.WritesFollowReads,
@@ -194,16 +154,13 @@ public readonly record struct Guarantee
         default,
         default);
 
-    /// <summary>⟨Range, Causal, RA, EO, None, Unauth⟩: what a reading of a document proves to the client whose token it
-    /// covers.</summary>
+    /// <summary>The guarantee of a document read with a token: causal consistency and atomic changes.</summary>
     public static Guarantee DocumentSession { get; } = new(
         Scope.Range, Order.Causal, Visibility.ReadAtomic, Recency.Eventual, default, default);
 
-    /// <summary>⟨Range, SS, RA, Fresh(quorum), None, Unauth⟩: what a change of a document proves that took its place in
-    /// the one order.</summary>
-    /// <remarks>Among the document's ordered changes: each sees all that were ordered before it began, no other came
-    /// between what it saw and what it did (SS), and a quorum has it (Fresh). Others go on beside them unordered, and
-    /// may be lacking in what it saw: therefore RA, not SER.</remarks>
+    /// <summary>The guarantee of a document change ordered by consensus.</summary>
+    /// <remarks>Ordered changes are strictly serializable among themselves. They may miss concurrent unordered changes,
+    /// so their visibility is only read atomic.</remarks>
     public static Guarantee DocumentOrdered { get; } = new(
         Scope.Range,
         Order.StrictSerializable,
@@ -212,36 +169,31 @@ public readonly record struct Guarantee
         default,
         default);
 
-    /// <summary>First place.</summary>
+    /// <summary>The part of the state that the guarantee covers.</summary>
     public Scope Scope => _scope;
 
-    /// <summary>Second place.</summary>
+    /// <summary>The order in which operations appear.</summary>
     public Order Order => _order;
 
-    /// <summary>Third place.</summary>
+    /// <summary>The isolation level.</summary>
     public Visibility Visibility => _visibility;
 
-    /// <summary>Fourth place.</summary>
+    /// <summary>The freshness of the result.</summary>
     public Recency Recency => Recency.Unpack(_recency, _versions, _ageNs, _assumptions);
 
-    /// <summary>Fifth place.</summary>
+    /// <summary>How retries are deduplicated.</summary>
     public Idempotence Idempotence => Idempotence.Idem(_keys, _retentionSeconds);
 
-    /// <summary>Sixth place.</summary>
+    /// <summary>How the result is authenticated.</summary>
     public Auth Auth => Auth.By(_auth, _epoch);
 
-    /// <summary>The strongest vector that both promise: the meet, place by place.</summary>
+    /// <summary>Returns the strongest guarantee that both provide.</summary>
     public Guarantee Meet(in Guarantee other) => With(other, Recency.Meet(other.Recency));
 
-    /// <summary>
-    /// What is left after a further hop that reads from a copy as this vector describes it: the meet, but staleness
-    /// adds.
-    /// </summary>
+    /// <summary>Composes two consecutive hops. This is like <see cref="Meet"/>, but staleness bounds add up.</summary>
     public Guarantee Then(in Guarantee next) => With(next, Recency.Then(next.Recency));
 
-    /// <summary>
-    /// True when this promises all that <paramref name="other"/> promises, in every place. A partial order.
-    /// </summary>
+    /// <summary>Returns whether this guarantee implies the other in every component.</summary>
     public bool IsAtLeast(in Guarantee other) =>
         _scope >= other._scope
         && (other._order & ~_order) == 0
@@ -250,7 +202,7 @@ public readonly record struct Guarantee
         && Idempotence.IsAtLeast(other.Idempotence)
         && Auth.IsAtLeast(other.Auth);
 
-    /// <summary>The vector as the documents write it, such as ⟨Range, SS, SER, Fresh(quorum), None, Unauth⟩.</summary>
+    /// <summary>Formats the components, for example ⟨Range, SS, SER, Fresh(quorum), None, Unauth⟩.</summary>
     public override string ToString() =>
         $"⟨{_scope}, {_order.Word()}, {VisibilityWord()}, {Recency}, {Idempotence}, {Auth}⟩";
 

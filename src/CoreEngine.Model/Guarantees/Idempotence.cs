@@ -3,35 +3,31 @@ using System.Globalization;
 
 namespace CoreEngine.Model.Guarantees;
 
-/// <summary>By what a repeated call is recognised.</summary>
+/// <summary>How duplicate requests are detected.</summary>
 [Flags]
 public enum KeySpaces : byte
 {
-    /// <summary>By nothing.</summary>
+    /// <summary>Duplicates are not detected.</summary>
     None = 0,
 
-    /// <summary>By itself: doing it twice is the same as once (natural idempotence).</summary>
+    /// <summary>The operation is naturally idempotent.</summary>
     Natural = 1,
 
     /// <summary>By session and sequence.</summary>
     Sessions = 2,
 
-    /// <summary>By a token that the host chose.</summary>
+    /// <summary>By an idempotency key that the application chose.</summary>
     Tokens = 4,
 
     /// <summary>By all of them.</summary>
     All = Natural | Sessions | Tokens,
 }
 
-/// <summary>
-/// The fifth place of a <see cref="Guarantee"/>: None &lt; Idem(K), K = (key spaces, retention); larger is stronger.
-/// </summary>
-/// <remarks>
-/// <c>default</c> is None. Without key space or without retention nothing is recognised: that is None.
-/// </remarks>
+/// <summary>The deduplication component of a <see cref="Guarantee"/>.</summary>
+/// <remarks>The default value means no deduplication.</remarks>
 public readonly record struct Idempotence
 {
-    /// <summary>As retention: for ever.</summary>
+    /// <summary>Unlimited retention.</summary>
     public const uint Always = uint.MaxValue;
 
     private Idempotence(KeySpaces keys, uint retentionSeconds)
@@ -40,15 +36,15 @@ public readonly record struct Idempotence
         RetentionSeconds = retentionSeconds;
     }
 
-    /// <summary>By what repeats are recognised. None exactly when the retention is zero.</summary>
+    /// <summary>How duplicates are detected. None exactly if the retention is zero.</summary>
     public KeySpaces Keys { get; }
 
-    /// <summary>For how long, in seconds.</summary>
+    /// <summary>How long duplicates are detected, in seconds.</summary>
     public uint RetentionSeconds { get; }
 
-    /// <summary>Idem(K), or None when nothing would be recognised.</summary>
-    /// <param name="keys">By what.</param>
-    /// <param name="retentionSeconds">For how long, or <see cref="Always"/>.</param>
+    /// <summary>Creates a deduplication guarantee. Returns the default if either argument is zero.</summary>
+    /// <param name="keys">How duplicates are detected.</param>
+    /// <param name="retentionSeconds">The retention in seconds, or <see cref="Always"/>.</param>
     public static Idempotence Idem(KeySpaces keys, uint retentionSeconds)
     {
         if ((keys & ~KeySpaces.All) != 0)
@@ -59,7 +55,7 @@ public readonly record struct Idempotence
         return keys == KeySpaces.None || retentionSeconds == 0 ? default : new(keys, retentionSeconds);
     }
 
-    /// <summary>What both recognise, for the shorter of the two times.</summary>
+    /// <summary>Returns the common key spaces with the shorter retention.</summary>
     public Idempotence Meet(Idempotence other) =>
         Idem(Keys & other.Keys, uint.Min(RetentionSeconds, other.RetentionSeconds));
 

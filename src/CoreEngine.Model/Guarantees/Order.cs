@@ -2,7 +2,7 @@ using System;
 
 namespace CoreEngine.Model.Guarantees;
 
-/// <summary>In which order operations appear, as the set of facts that hold. The meet is the intersection.</summary>
+/// <summary>The ordering properties of a <see cref="Guarantee"/>.</summary>
 /// <remarks>
 /// Not a chain: the session facts are independent of each other and of PerObject (Terry and others 1994), all four
 /// together are Causal
@@ -23,7 +23,7 @@ public enum Order : byte
     /// <summary>RYW: a client sees its own earlier writes.</summary>
     ReadYourWrites = 1 << 1,
 
-    /// <summary>MR: what a client has seen it does not lose from sight.</summary>
+    /// <summary>MR: a client never reads an older state than it has already read.</summary>
     MonotonicReads = 1 << 2,
 
     /// <summary>MW: a client's writes appear in the order in which it made them.</summary>
@@ -32,16 +32,16 @@ public enum Order : byte
     /// <summary>WFR: a write appears after the writes that its client had seen.</summary>
     WritesFollowReads = 1 << 4,
 
-    /// <summary>All four session facts.</summary>
+    /// <summary>All four session guarantees.</summary>
     Causal = ReadYourWrites | MonotonicReads | MonotonicWrites | WritesFollowReads,
 
     /// <summary>All operations appear in one order. Implies PerObject and Causal.</summary>
     OneOrder = 1 << 5,
 
-    /// <summary>What ended before another began appears before it. Implies Total.</summary>
+    /// <summary>An operation that completed before another began is ordered first. Implies Total.</summary>
     RealTime = 1 << 6,
 
-    /// <summary>Whole transactions take one place in the order. Implies Linearizable.</summary>
+    /// <summary>Transactions are ordered as units. Implies Linearizable.</summary>
     WholeTransactions = 1 << 7,
 
     /// <summary>One order of all operations that keeps each client's own (sequential consistency).</summary>
@@ -50,20 +50,20 @@ public enum Order : byte
     /// <summary>Lx: a total order that also keeps real time (linearizability).</summary>
     Linearizable = Total | RealTime,
 
-    /// <summary>SS: the same of whole transactions (strict serializability).</summary>
+    /// <summary>SS: linearizability of whole transactions (strict serializability).</summary>
     StrictSerializable = Linearizable | WholeTransactions,
 }
 
-/// <summary>What <see cref="Order"/> cannot say as an enum.</summary>
+/// <summary>Extension methods for <see cref="Order"/>.</summary>
 public static class OrderFacts
 {
-    /// <summary>True when the set holds everything that its strongest fact implies.</summary>
+    /// <summary>Returns whether the value includes every flag that its other flags imply.</summary>
     public static bool IsClosed(this Order order) =>
         Holds(order, Order.WholeTransactions, Order.StrictSerializable)
         && Holds(order, Order.RealTime, Order.Linearizable)
         && Holds(order, Order.OneOrder, Order.Total);
 
-    /// <summary>The field's short word, or the facts joined by a plus.</summary>
+    /// <summary>Returns the abbreviation of the value, or those of its flags joined by plus signs.</summary>
     public static string Word(this Order order)
     {
         switch (order)

@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace CoreEngine.Model.Guarantees;
 
-/// <summary>How much is known of a reply's age.</summary>
+/// <summary>The kinds of freshness, from weakest to strongest.</summary>
 public enum RecencyKind : byte
 {
     /// <summary>Nothing is promised, not even that updates arrive.</summary>
@@ -15,14 +15,11 @@ public enum RecencyKind : byte
     /// <summary>BS(K, δ): at most K versions and δ behind.</summary>
     Bounded = 2,
 
-    /// <summary>Fresh(φ): the newest state there was when the call began, if φ holds.</summary>
+    /// <summary>The result was current when the call began, under the stated assumptions.</summary>
     Fresh = 3,
 }
 
-/// <summary>
-/// What a fresh reply rests on beside its quorum. The empty set is a quorum barrier: no clock, no promise; fewer is
-/// stronger.
-/// </summary>
+/// <summary>The assumptions of a fresh result in addition to a quorum. Fewer is stronger.</summary>
 [Flags]
 public enum FreshAssumptions : byte
 {
@@ -42,14 +39,14 @@ public enum FreshAssumptions : byte
     All = ClockRate | ClockError | Promise,
 }
 
-/// <summary>The fourth place of a <see cref="Guarantee"/>: None &lt; EO &lt; BS(K, δ) &lt; Fresh(φ).</summary>
-/// <remarks><c>default</c> is None. A bound without any limit is EO: there is one value for one meaning.</remarks>
+/// <summary>The freshness component of a <see cref="Guarantee"/>.</summary>
+/// <remarks>The default value promises nothing.</remarks>
 public readonly record struct Recency
 {
-    /// <summary>As K: no limit in versions.</summary>
+    /// <summary>No bound on the lag in versions.</summary>
     public const uint AnyVersions = uint.MaxValue;
 
-    /// <summary>As δ: no limit in time.</summary>
+    /// <summary>No bound on the lag in time.</summary>
     public const ulong AnyAge = ulong.MaxValue;
 
     private Recency(RecencyKind kind, uint versions, ulong ageNs, FreshAssumptions assumptions)
@@ -60,30 +57,30 @@ public readonly record struct Recency
         Assumptions = assumptions;
     }
 
-    /// <summary>EO.</summary>
+    /// <summary>Eventual consistency.</summary>
     public static Recency Eventual { get; } = new(RecencyKind.Eventual, 0, 0, FreshAssumptions.None);
 
-    /// <summary>Which of the four.</summary>
+    /// <summary>The kind of freshness.</summary>
     public RecencyKind Kind { get; }
 
-    /// <summary>K: how many versions the reply may be behind. Zero unless Bounded.</summary>
+    /// <summary>The maximum lag in versions. Zero unless the kind is Bounded.</summary>
     public uint VersionsMax { get; }
 
-    /// <summary>δ in nanoseconds. Zero unless Bounded.</summary>
+    /// <summary>The maximum lag in nanoseconds. Zero unless the kind is Bounded.</summary>
     public ulong AgeNsMax { get; }
 
-    /// <summary>φ. None unless Fresh.</summary>
+    /// <summary>The assumptions behind the freshness. None unless the kind is Fresh.</summary>
     public FreshAssumptions Assumptions { get; }
 
-    /// <summary>BS(K, δ); without any limit EO.</summary>
-    /// <param name="versions">K, or <see cref="AnyVersions"/>.</param>
-    /// <param name="ageNs">δ in nanoseconds, or <see cref="AnyAge"/>.</param>
+    /// <summary>Creates a staleness bound. Returns <see cref="Eventual"/> if both arguments are unlimited.</summary>
+    /// <param name="versions">The maximum lag in versions, or <see cref="AnyVersions"/>.</param>
+    /// <param name="ageNs">The maximum lag in nanoseconds, or <see cref="AnyAge"/>.</param>
     public static Recency Bounded(uint versions, ulong ageNs) =>
         versions == AnyVersions && ageNs == AnyAge
             ? Eventual
             : new(RecencyKind.Bounded, versions, ageNs, FreshAssumptions.None);
 
-    /// <summary>Fresh(φ).</summary>
+    /// <summary>Creates a guarantee that the result is current under the given assumptions.</summary>
     public static Recency Fresh(FreshAssumptions assumptions)
     {
         if ((assumptions & ~FreshAssumptions.All) != 0)
@@ -94,9 +91,7 @@ public readonly record struct Recency
         return new(RecencyKind.Fresh, 0, 0, assumptions);
     }
 
-    /// <summary>
-    /// What both promise: of different kinds the lower, else the larger bounds or the union of assumptions.
-    /// </summary>
+    /// <summary>Returns the strongest freshness that both provide.</summary>
     public Recency Meet(Recency other)
     {
         if (Kind != other.Kind)
@@ -113,7 +108,7 @@ public readonly record struct Recency
         };
     }
 
-    /// <summary>A hop over a copy that is stale itself: the bounds add, and saturate at "any".</summary>
+    /// <summary>Composes two consecutive hops. Staleness bounds add up, saturating at unlimited.</summary>
     public Recency Then(Recency next)
     {
         if (Kind != RecencyKind.Bounded || next.Kind != RecencyKind.Bounded)

@@ -1,9 +1,7 @@
 namespace CoreEngine.Model.Guarantees;
 
-/// <summary>How much of the state a promise speaks of, from narrow to wide. The meet is the narrower.</summary>
-/// <remarks>
-/// Region and federation are placement and stand beside the vector; a service is one group, so a Range.
-/// </remarks>
+/// <summary>The part of the state that a guarantee covers, from narrowest to widest.</summary>
+/// <remarks>Scope does not describe where replicas are located.</remarks>
 public enum Scope : byte
 {
     /// <summary>One object.</summary>

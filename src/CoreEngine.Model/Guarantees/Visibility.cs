@@ -1,16 +1,16 @@
 namespace CoreEngine.Model.Guarantees;
 
-/// <summary>What of other operations an operation may see, from weak to strong. The meet is the weaker.</summary>
-/// <remarks>Serializable snapshot isolation is a way to reach Serializable, not a place of its own.</remarks>
+/// <summary>The isolation level of a guarantee, from weakest to strongest.</summary>
+/// <remarks>Serializable snapshot isolation counts as <see cref="Serializable"/>.</remarks>
 public enum Visibility : byte
 {
-    /// <summary>Parts of other operations.</summary>
+    /// <summary>Partial effects of other operations may be visible.</summary>
     Fractured = 0,
 
     /// <summary>RC: only what was committed.</summary>
     ReadCommitted = 1,
 
-    /// <summary>RA: of another operation all or nothing.</summary>
+    /// <summary>RA: all or none of another operation's effects are visible.</summary>
     ReadAtomic = 2,
 
     /// <summary>SI: the state at one instant; write skew is possible.</summary>

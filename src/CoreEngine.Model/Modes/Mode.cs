@@ -1,19 +1,17 @@
 namespace CoreEngine.Model.Modes;
 
-/// <summary>
-/// How much a domain may promise at the moment, ordered by allowed operations. Evidence moves it, never a bare timer.
-/// </summary>
+/// <summary>A group's level of service on one replica, from lowest to highest.</summary>
 public enum Mode : byte
 {
-    /// <summary>No evidence yet: safety only.</summary>
+    /// <summary>The group serves no operations.</summary>
     Floor = 0,
 
-    /// <summary>Rebuilding authority: no writes are decided, elections run.</summary>
+    /// <summary>No leader is known, so writes cannot commit.</summary>
     Recovery = 1,
 
-    /// <summary>Authority holds, but its evidence is thin: slow, still correct.</summary>
+    /// <summary>The leader has not been confirmed recently. Operations are correct but may be slow.</summary>
     Degraded = 2,
 
-    /// <summary>All evidence fresh: everything that the contract promises.</summary>
+    /// <summary>The group is healthy.</summary>
     Target = 3,
 }

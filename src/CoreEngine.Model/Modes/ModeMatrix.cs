@@ -4,7 +4,7 @@ using CoreEngine.Model.Guarantees;
 
 namespace CoreEngine.Model.Modes;
 
-/// <summary>What a Line group may be asked to do.</summary>
+/// <summary>The operations that a mode allows.</summary>
 [Flags]
 public enum ModeOperations : byte
 {
@@ -27,18 +27,18 @@ public enum ModeOperations : byte
     LeaseRead = 16,
 }
 
-/// <summary>A way out of a mode: evidence, and where it leads.</summary>
-/// <param name="Evidence">What became known, or ceased to hold.</param>
+/// <summary>A transition out of a mode.</summary>
+/// <param name="Evidence">The condition that causes the transition.</param>
 /// <param name="To">The mode that follows.</param>
 public sealed record ModeExit(string Evidence, Mode To);
 
 /// <summary>One row of a <see cref="ModeMatrix"/>.</summary>
-/// <param name="Mode">Which mode.</param>
-/// <param name="Entry">Evidence that leads here; any one is enough, unless the text says otherwise.</param>
-/// <param name="Exits">Evidence that leads away.</param>
-/// <param name="Allowed">What may be asked for.</param>
-/// <param name="Guarantee">The most that a reply given in this mode promises.</param>
-/// <param name="Promise">The same for people.</param>
+/// <param name="Mode">The mode.</param>
+/// <param name="Entry">The conditions for entering it. One is enough unless the text says otherwise.</param>
+/// <param name="Exits">The transitions to other modes.</param>
+/// <param name="Allowed">The allowed operations.</param>
+/// <param name="Guarantee">The strongest guarantee available.</param>
+/// <param name="Promise">A readable description of the service.</param>
 public sealed record ModeRow(
     Mode Mode,
     IReadOnlyList<string> Entry,
@@ -47,14 +47,8 @@ public sealed record ModeRow(
     Guarantee Guarantee,
     string Promise);
 
-/// <summary>
-/// The four modes of one domain as data. What moves between them is evidence, minted, expired or revoked, never a
-/// bare timer.
-/// </summary>
-/// <remarks>
-/// Agreement and uniqueness hold in every mode, and so do the places Idempotence and Auth of what is decided: below
-/// Target a Line group loses reads by lease, below Degraded it loses decisions; it never decides differently.
-/// </remarks>
+/// <summary>Describes the four modes and the transitions between them.</summary>
+/// <remarks>Safety holds in every mode. Lease reads need Target, and commits need at least Degraded.</remarks>
 public sealed class ModeMatrix
 {
     private readonly ModeRow[] _rows;
@@ -69,7 +63,7 @@ public sealed class ModeMatrix
         _rows = rows;
     }
 
-    /// <summary>The consensus domain of a Line group.</summary>
+    /// <summary>The modes of a Raft group.</summary>
     public static ModeMatrix Consensus { get; } = new(
         new ModeRow(
             Mode.Floor,

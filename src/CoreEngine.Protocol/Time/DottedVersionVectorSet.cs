@@ -3,35 +3,28 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Time;
 
-/// <summary>What became of a write to a <see cref="DottedVersionVectorSet{TValue}"/>.</summary>
+/// <summary>The result of a write to a dotted version vector set.</summary>
 public enum DottedWrite : byte
 {
-    /// <summary>It stands, beside the values that its writer had not seen.</summary>
+    /// <summary>The value was stored, alongside any values that its writer had not read.</summary>
     Written,
 
-    /// <summary>The context is none that a read could have given: not in order, or it knows events of this actor that
-    /// have not happened. Nothing changed.</summary>
+    /// <summary>The context is unsorted or includes future events of this actor. Nothing changed.</summary>
     UnknownContext,
 
-    /// <summary>Too many values stand side by side already: read, and write with that context. Nothing
-    /// changed.</summary>
+    /// <summary>There are too many concurrent values. Nothing changed; read first, then write with that
+    /// context.</summary>
     Full,
 }
 
-/// <summary>
-/// One register of a store whose clients write through servers (dotted version vector sets; Almeida and others 2014):
-/// a write replaces what its writer had seen, and nothing else.
-/// </summary>
-/// <remarks>
-/// An event is named by the number of its dot (<see cref="Dot.Value"/>). A context is the events
-/// that a reader has seen: one dot for each actor, its highest, in rising order. Only the actor itself writes under
-/// its number, and keeps the set durable before it tells of it. Not thread-safe.
-/// </remarks>
+/// <summary>A multi-value register for clients that write through servers (Almeida and others, 2014). A write replaces
+/// exactly the values that its writer had read.</summary>
+/// <remarks>A context lists the highest <see cref="Dot.Value"/> seen from each actor, in ascending order. Each server
+/// must use its own actor ID and persist the set before sharing it. This class is not thread-safe.</remarks>
 /// <typeparam name="TValue">Values are kept as they are, not copied.</typeparam>
 public sealed class DottedVersionVectorSet<TValue>
 {
-    /// <summary>Values side by side from which on writes are refused. Joins are not, for they must not lose any: there
-    /// are at most so many for each actor.</summary>
+    /// <summary>The number of concurrent values at which writes are refused. A merge may exceed it.</summary>
     public const int SiblingsMax = 128;
 
     private const int SequenceBits = Dot.SequenceBits;
@@ -46,19 +39,17 @@ public sealed class DottedVersionVectorSet<TValue>
     /// <summary>The values, in the places of their dots.</summary>
     private TValue[] _values = [];
 
-    /// <summary>What a reader takes along and gives back with its write. Valid for good: a change makes a new
-    /// one.</summary>
+    /// <summary>The immutable context that a reader passes back with its next write.</summary>
     public ReadOnlyMemory<ulong> Context => _context;
 
-    /// <summary>The values that no later write has replaced: more than one were written side by side.</summary>
+    /// <summary>The current values. Concurrent writes produce several.</summary>
     public ReadOnlyMemory<TValue> Values => _values;
 
-    /// <summary>The events that wrote <see cref="Values"/>, in the same places.</summary>
+    /// <summary>The dot of each item in <see cref="Values"/>.</summary>
     public ReadOnlyMemory<ulong> Dots => _dots;
 
-    /// <summary>Replaces all that the set holds by the three parts of one, kept over a restart or sent by another
-    /// server.</summary>
-    /// <returns>False when they are those of no set: this one stays as it was.</returns>
+    /// <summary>Replaces the contents with those of a stored or received set.</summary>
+    /// <returns>False if the arguments are inconsistent. The set is then unchanged.</returns>
     public bool TryRestore(ReadOnlySpan<ulong> context, ReadOnlySpan<ulong> dots, ReadOnlySpan<TValue> values)
     {
         if (!IsContext(context) || dots.Length != values.Length)
@@ -82,9 +73,8 @@ public sealed class DottedVersionVectorSet<TValue>
     }
 
     /// <summary>Writes a value in place of those that its writer had seen.</summary>
-    /// <param name="context">The writer's, from a read of this set at any server; empty where it has read
-    /// nothing.</param>
-    /// <param name="actor">The number of this server.</param>
+    /// <param name="context">The context of the writer's last read on any server, or empty.</param>
+    /// <param name="actor">This server's actor ID.</param>
     /// <param name="value">The new value.</param>
     public DottedWrite Write(ReadOnlySpan<ulong> context, ushort actor, TValue value)
     {
@@ -115,8 +105,7 @@ public sealed class DottedVersionVectorSet<TValue>
         return DottedWrite.Written;
     }
 
-    /// <summary>Takes over what another server has seen. In any order, any number of times: the result is the
-    /// same.</summary>
+    /// <summary>Merges another set into this one. Merging is commutative and idempotent.</summary>
     public void Join(DottedVersionVectorSet<TValue> other)
     {
         ArgumentNullException.ThrowIfNull(other);

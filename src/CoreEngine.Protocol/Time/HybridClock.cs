@@ -4,15 +4,11 @@ namespace CoreEngine.Protocol.Time;
 
 /// <summary>A hybrid logical clock (Kulkarni and others 2014): wall milliseconds in the high 48 bits, a counter in
 /// the low 16.</summary>
-/// <remarks>
-/// Never falls, whatever the wall clock does. When a counter overflows it runs into the milliseconds: still rising.
-/// <c>default</c> is a clock that has seen nothing. A mutable value: keep it in one field and do not copy it. Not
-/// thread-safe.
-/// </remarks>
+/// <remarks>Timestamps never decrease, and counter overflow carries into the milliseconds. This is a mutable struct:
+/// keep it in one field. It is not thread-safe.</remarks>
 public struct HybridClock
 {
-    /// <summary>How far a stamp may stand ahead of the wall clock here, unless the caller says otherwise: 500
-    /// ms.</summary>
+    /// <summary>The default tolerance for timestamps in the future: 500 ms.</summary>
     public const long DriftNsDefault = 500 * NsPerMs;
 
     private const int CounterBits = 16;
@@ -22,18 +18,17 @@ public struct HybridClock
     /// shows.</summary>
     private const ulong StampMax = (ulong.MaxValue >> 1) - 1;
 
-    /// <summary>A clock that goes on after a restart.</summary>
-    /// <param name="last">The highest stamp that anybody may have seen: that of the newest durable record, when stamps
-    /// leave a node only with what is durable.</param>
+    /// <summary>Restores a clock after a restart.</summary>
+    /// <param name="last">The highest timestamp that any other node may have seen.</param>
     public HybridClock(ulong last) => Last = last;
 
-    /// <summary>The last stamp given or seen.</summary>
+    /// <summary>The highest timestamp issued or observed.</summary>
     public ulong Last { get; private set; }
 
-    /// <summary>The wall clock's part of a stamp, in milliseconds since 1970.</summary>
+    /// <summary>Returns a timestamp's Unix time in milliseconds.</summary>
     public static ulong MillisecondsOf(ulong stamp) => stamp >> CounterBits;
 
-    /// <summary>A new stamp, above every one given or seen so far.</summary>
+    /// <summary>Returns a timestamp greater than all issued or observed so far.</summary>
     /// <param name="wallNs">Wall clock, nanoseconds since 1970; below zero counts as zero.</param>
     public ulong Next(long wallNs)
     {
@@ -47,13 +42,11 @@ public struct HybridClock
     /// <summary>A further stamp at the wall clock's moment of the last one.</summary>
     internal ulong NextAtOnce() => ++Last;
 
-    /// <summary>Takes note of a stamp from another node, whose wall clock may be wrong: later ones of this clock stand
-    /// above it.</summary>
-    /// <param name="stamp">However old it is, it is taken: only the future is bounded.</param>
+    /// <summary>Advances the clock to include another node's timestamp.</summary>
+    /// <param name="stamp">The timestamp. Past timestamps are always accepted.</param>
     /// <param name="wallNs">Wall clock here, nanoseconds since 1970.</param>
     /// <param name="driftNs">How far ahead of <paramref name="wallNs"/> a stamp may be.</param>
-    /// <returns>False when it is further ahead: the clock stays as it was, and what bears the stamp is to be
-    /// refused.</returns>
+    /// <returns>False if it is too far in the future. The clock is then unchanged.</returns>
     public bool TryObserve(ulong stamp, long wallNs, long driftNs = DriftNsDefault)
     {
         long ahead = (long)MillisecondsOf(stamp) - (long.Max(wallNs, 0) / NsPerMs);

@@ -3,21 +3,16 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace CoreEngine.Protocol.Time;
 
-/// <summary>
-/// A clock for participants that come and go without anybody who gives out numbers (interval tree clocks; Almeida,
-/// Baquero, Fonte 2008): each owns a part of an interval, gives a part of it to a new one, and gets it back when one
-/// leaves.
-/// </summary>
-/// <remarks>
-/// Immutable, so safe for all threads; every operation gives a new clock, and the old one must not be used for events
-/// any more. To go on after a restart, keep the clock durable before telling of its events.
-/// </remarks>
+/// <summary>A causal clock for participants that join and leave without central ID assignment (Almeida, Baquero and
+/// Fonte, 2008). Each participant owns part of an interval.</summary>
+/// <remarks>Instances are immutable. After an operation, record events only on the new clock. Persist a clock before
+/// sharing its events.</remarks>
 public sealed class IntervalTreeClock
 {
     /// <summary>Bytes of the longest encoded form.</summary>
     public const int BytesMax = 4096;
 
-    /// <summary>Halvings of the interval: a clock this deep does not fork any more.</summary>
+    /// <summary>The maximum depth of forks.</summary>
     public const int DepthMax = 128;
 
     /// <summary>The first clock of a system: owns the whole interval, knows no event.</summary>
@@ -32,10 +27,10 @@ public sealed class IntervalTreeClock
         _events = events;
     }
 
-    /// <summary>It owns nothing: it can be compared and joined, but has no events of its own.</summary>
+    /// <summary>Whether the clock owns no interval. It can then be compared and joined, but not advanced.</summary>
     public bool IsAnonymous => _id == IdTree.None;
 
-    /// <summary>Two clocks in place of this one: both know what it knew, each owns a part of what it owned.</summary>
+    /// <summary>Splits the clock into two with the same history and disjoint intervals.</summary>
     /// <returns>False when the parts would be too small (<see cref="DepthMax"/>): fork another clock, or join some
     /// that are done.</returns>
     public bool TryFork(
@@ -48,18 +43,17 @@ public sealed class IntervalTreeClock
         return !isSmall;
     }
 
-    /// <summary>The clock after one more event of its own: later than before, and than all that it knows.</summary>
+    /// <summary>Returns the clock after one more local event.</summary>
     /// <exception cref="InvalidOperationException">The clock is anonymous.</exception>
     public IntervalTreeClock Event() => IsAnonymous
         ? throw new InvalidOperationException("an anonymous clock has no events of its own")
         : new IntervalTreeClock(_id, _events.Record(_id));
 
-    /// <summary>What it knows without what it owns: to be sent along with a message, or kept beside a value.</summary>
+    /// <summary>Returns an anonymous copy to attach to a message or value.</summary>
     public IntervalTreeClock Peek() => IsAnonymous ? this : new IntervalTreeClock(IdTree.None, _events);
 
-    /// <summary>One clock in place of two: knows what either knew, owns what both did.</summary>
-    /// <returns>False when both own the same part: one of them is a copy, and its events could not be told from the
-    /// other's.</returns>
+    /// <summary>Merges the histories and intervals of two clocks.</summary>
+    /// <returns>False if their intervals overlap.</returns>
     public bool TryJoin(IntervalTreeClock other, [NotNullWhen(true)] out IntervalTreeClock? joined)
     {
         ArgumentNullException.ThrowIfNull(other);
@@ -69,8 +63,7 @@ public sealed class IntervalTreeClock
         return joined is not null;
     }
 
-    /// <summary>True when it knows every event that another one knows. Where neither does, they are
-    /// concurrent.</summary>
+    /// <summary>Returns whether this clock includes all events of the other.</summary>
     public bool Covers(IntervalTreeClock other)
     {
         ArgumentNullException.ThrowIfNull(other);
@@ -92,6 +85,6 @@ public sealed class IntervalTreeClock
         return clock is not null;
     }
 
-    /// <summary>What it owns and what it knows, as the paper writes them.</summary>
+    /// <summary>Formats the ID tree and event tree.</summary>
     public override string ToString() => $"({_id}, {_events})";
 }

@@ -2,19 +2,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Time;
 
-/// <summary>
-/// A logical clock (Lamport 1978): what happened after something has a higher time. The other way round it proves
-/// nothing: order times that are equal by who gave them.
-/// </summary>
-/// <remarks>
-/// <c>default</c> is a clock that has seen nothing. A mutable value: keep it in one field and do not copy it. Not
-/// thread-safe. To go on after a restart, keep the highest time that others may have seen and
-/// <see cref="TryObserve"/> it first.
-/// </remarks>
+/// <summary>A Lamport clock. An event has a higher time than its causes, but a higher time does not imply causality.
+/// Break ties by node ID.</summary>
+/// <remarks>This is a mutable struct: keep it in one field. It is not thread-safe. After a restart, call
+/// <see cref="TryObserve"/> with the highest time that other nodes may have seen.</remarks>
 public struct LamportClock
 {
-    /// <summary>How far a time seen may stand above the clock: no honest node has counted that much more, and a
-    /// hostile one cannot use up the range in a step.</summary>
+    /// <summary>The largest accepted jump, so that one bad message cannot exhaust the range.</summary>
     public const ulong LeapMax = 1UL << 40;
 
     /// <summary>The last time given or seen; 0 before the first.</summary>
@@ -27,7 +21,7 @@ public struct LamportClock
         return ++Last;
     }
 
-    /// <summary>Takes note of another node's time: later events here stand above it.</summary>
+    /// <summary>Advances the clock to include another node's time.</summary>
     /// <returns>False when it leaps further than <see cref="LeapMax"/>: the clock stays as it was.</returns>
     public bool TryObserve(ulong time)
     {

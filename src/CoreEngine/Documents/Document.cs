@@ -14,14 +14,11 @@ using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine;
 
-/// <summary>
-/// A DAG history: objects that every replica changes at once, without asking the others, and that become equal
-/// everywhere (delta-state CRDTs). All members may be called from any thread.
-/// </summary>
-/// <remarks>
-/// A change is durable here before it is acknowledged or sent. It works alone and in a minority; what needs an order
-/// that all agree on is for a <see cref="Group"/>. Changes show whole, and after everything that their writer had seen.
-/// </remarks>
+/// <summary>A collection of replicated objects (delta-state CRDTs) that every replica can change without coordination
+/// and that converge to the same state. All members are thread-safe.</summary>
+/// <remarks>A change is durable on this replica before it is acknowledged or sent, and needs no majority. It becomes
+/// visible atomically, and only after everything its writer had seen. An object is identified by its name and its kind.
+/// Strings are stored as UTF-8; one with an unpaired surrogate causes an <see cref="ArgumentException"/>.</remarks>
 public sealed class Document
 {
     private readonly Group _log;
@@ -39,12 +36,13 @@ public sealed class Document
     /// <summary>The document's name.</summary>
     public string Name => _log.Name;
 
-    /// <summary>The document's number in the cluster.</summary>
+    /// <summary>The document's ID in the cluster.</summary>
     public uint Number => _log.Number;
 
-    /// <summary>The group behind all documents of the cluster: its members have them. A replica that is added there
-    /// (<see cref="Group.AddLearnerAsync"/>), its engine opened to join, opens them as any other and is given what is
-    /// in them; of one that is removed what only it has written comes back when it is added again.</summary>
+    /// <summary>The control group, whose members hold all documents of the cluster.</summary>
+    /// <remarks>A replica that is opened with <see cref="EngineOptions.Join"/> and added with
+    /// <see cref="Group.AddLearnerAsync"/> downloads each document that it opens. Changes that exist only on a removed
+    /// replica are reapplied if it is added again.</remarks>
     public Group Control { get; }
 
     /// <summary>Why the document stopped at this replica; null while it runs.</summary>
@@ -55,59 +53,62 @@ public sealed class Document
     /// <summary>The number under which this replica writes. Shard's thread only.</summary>
     internal int Actor => _replication.Machine.State.Actor;
 
-    /// <summary>What the document looks like at this replica.</summary>
+    /// <summary>Gets the document's status at this replica, or its last status if it has stopped.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<DocumentStatus> StatusAsync(CancellationToken cancellationToken = default) =>
         await _replication.InspectAsync(() => _replication.Status, cancellationToken).ConfigureAwait(false);
 
-    /// <summary>The counter of that name.</summary>
+    /// <summary>Gets the counter with this name and kind.</summary>
     public DocumentCounter Counter(string name, DocumentCounterKind kind = DocumentCounterKind.UpAndDown) =>
         new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
 
-    /// <summary>The counter of that name that never falls below zero.</summary>
+    /// <summary>Gets the bounded counter with this name.</summary>
     public DocumentBoundedCounter BoundedCounter(string name) =>
         new(this, DocumentMap.PathOf(default, ObjectKind.BoundedCounter, name));
 
-    /// <summary>The set of that name.</summary>
+    /// <summary>Gets the set with this name and kind.</summary>
     public DocumentSet Set(string name, DocumentSetKind kind = DocumentSetKind.AdditionWins) =>
         new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
 
-    /// <summary>The set of that name from which nothing is removed.</summary>
+    /// <summary>Gets the grow-only set with this name.</summary>
     public DocumentGrowingSet GrowingSet(string name) =>
         new(this, DocumentMap.PathOf(default, ObjectKind.GrowSet, name));
 
-    /// <summary>The register of that name.</summary>
+    /// <summary>Gets the register with this name and kind.</summary>
     public DocumentRegister Register(string name, DocumentRegisterKind kind = DocumentRegisterKind.Latest) =>
         new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
 
-    /// <summary>The fields of that name.</summary>
+    /// <summary>Gets the record of last-writer-wins fields with this name.</summary>
     public DocumentFields Fields(string name) => new(this, DocumentMap.PathOf(default, ObjectKind.LwwMap, name));
 
-    /// <summary>The flag of that name.</summary>
+    /// <summary>Gets the flag with this name and kind.</summary>
     public DocumentFlag Flag(string name, DocumentFlagKind kind = DocumentFlagKind.OnWins) =>
         new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
 
-    /// <summary>The map of that name.</summary>
+    /// <summary>Gets the map with this name and kind.</summary>
     public DocumentMap Map(string name, DocumentMapKind kind = DocumentMapKind.KeepsChange) =>
         new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
 
-    /// <summary>The object of that name of a host's own type.</summary>
+    /// <summary>Gets the object of a custom type with this name.</summary>
     /// <param name="type">One of <see cref="DocumentOptions.Types"/>.</param>
-    /// <param name="name">Names it.</param>
+    /// <param name="name">The object's name.</param>
     /// <exception cref="ArgumentException">The document was opened without the type.</exception>
     public DocumentObject Object(IObjectType type, string name) =>
         new(this, DocumentMap.PathOf(default, KindOf(type), name));
 
-    /// <summary>The names of all objects, sorted by their bytes.</summary>
+    /// <summary>Reads the names of all top-level objects that hold data, sorted by their UTF-8 bytes.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> KeysAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         ReadAsync([], KeysOf, read, cancellationToken);
 
-    /// <summary>Tells what changes from now on, here or elsewhere, as soon as this replica shows it.</summary>
-    /// <remarks>A watcher that falls behind is told so by <see cref="DocumentNotice.IsMissed"/>; the document never
-    /// waits for it. Ends with the document.</remarks>
-    /// <param name="target">An object, with all that lies in it; null: the whole document.</param>
+    /// <summary>Reports every local or replicated change that becomes visible after this call returns, even if
+    /// enumeration starts later.</summary>
+    /// <remarks>The document never waits for a watcher. Up to 1,024 notices are buffered; further ones are replaced by
+    /// one with <see cref="DocumentNotice.IsMissed"/>. The sequence ends when the document stops. A sequence that is
+    /// dropped is unregistered after it has been garbage collected.</remarks>
+    /// <param name="target">The object to watch, including nested objects; null for the whole document.</param>
     /// <param name="cancellationToken">Ends the watch.</param>
+    /// <exception cref="ArgumentException">The object does not belong to this document.</exception>
     public IAsyncEnumerable<DocumentNotice> WatchAsync(
         IDocumentObject? target = null, CancellationToken cancellationToken = default)
     {
@@ -115,18 +116,22 @@ public sealed class Document
         return _replication.Watches.WatchAsync(path, cancellationToken);
     }
 
-    /// <summary>Waits until this replica shows all that the level asks for; then every reading here does.</summary>
-    /// <returns>Code None when it does; Behind when it did not within the engine's proposal timeout.</returns>
+    /// <summary>Waits until this replica satisfies a read level. Later local reads then satisfy it too.</summary>
+    /// <returns>Code None on success, Behind after <see cref="EngineOptions.ProposalTimeout"/>, or another refusal if
+    /// the level is invalid or the document has stopped.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<Refusal> WaitAsync(DocumentRead read, CancellationToken cancellationToken = default) =>
         new(_replication.ReachAsync(read, cancellationToken));
 
-    /// <summary>Makes a change: all of its operations, or none.</summary>
-    /// <param name="change">Copied before the call returns.</param>
-    /// <param name="copies">Replicas, this one included, that must have it on their media before it is acknowledged; 0:
-    /// this one has it in memory.</param>
-    /// <param name="cancellationToken">Stops the wait, not the change.</param>
-    /// <exception cref="ArgumentOutOfRangeException">There are fewer members than that.</exception>
+    /// <summary>Applies a change atomically: all of its operations or none.</summary>
+    /// <param name="change">The change, which is copied before the call returns.</param>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk before it is
+    /// acknowledged. 0 acts as 1, because a change is validated only when it is applied. If there is nothing to change,
+    /// that many replicas must have the state in which this was decided.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
+    /// <exception cref="ArgumentException">The change uses objects of another document.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">The number of copies is negative or exceeds the number of
+    /// members.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<DocumentReceipt> CommitAsync(
         DocumentChange change, int copies = 1, CancellationToken cancellationToken = default)
@@ -137,25 +142,22 @@ public sealed class Document
         DocumentCall call = DocumentCall.Rent();
         DocumentLog.WriteOperations(call.Command, change.Operations, _replication.WallStamp());
         return _replication.Rights.Allows(change.Operations)
-            ? FinishAsync(call, Propose(call, cancellationToken), copies, cancellationToken)
+            ? PendingReceipt.Wrap(FinishAsync(call, Propose(call, cancellationToken), copies, cancellationToken))
             : ProveAsync(call, copies, cancellationToken);
     }
 
-    /// <summary>
-    /// Makes a change that takes its place in one order of all such changes of the document: for names that are given
-    /// once, strict references between objects, resets for all, rights from the reserve of a bounded counter.
-    /// </summary>
-    /// <remarks>
-    /// The change, and its condition, are worked out on a state that shows every change ordered before, and no other
-    /// one comes in between. So what must hold together is changed in order only: ordinary changes go on beside it, and
-    /// may be lacking in what the condition sees. It needs a majority of the members; without one it is refused, never
-    /// done here alone.
-    /// </remarks>
-    /// <param name="change">Copied before the call returns.</param>
-    /// <param name="condition">The change is done only where this holds.</param>
-    /// <param name="cancellationToken">Stops the wait, not the change.</param>
-    /// <returns>Committed with the certificate of the order; Refused, surely without effect; Unknown when the order was
-    /// not decided in time.</returns>
+    /// <summary>Applies a change in a total order with the document's other ordered changes. Use it for unique names,
+    /// references between objects, global resets and the reserve of a bounded counter.</summary>
+    /// <remarks>The change and its condition are evaluated on a state that includes every earlier ordered change.
+    /// Concurrent ordinary changes may be missing from it, so an invariant holds only if all changes that affect it are
+    /// ordered. Without a majority of the members the change is refused.</remarks>
+    /// <param name="change">The change, which is copied before the call returns.</param>
+    /// <param name="condition">If it returns false, the change is refused. If it throws, the call throws and nothing is
+    /// changed.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
+    /// <returns>Committed with a certificate, Refused without effect, or Unknown if the order was not decided in
+    /// time.</returns>
+    /// <exception cref="ArgumentException">The change uses objects of another document.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<DocumentReceipt> CommitInOrderAsync(
         DocumentChange change, DocumentCondition? condition = null, CancellationToken cancellationToken = default)

@@ -6,18 +6,17 @@ using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine;
 
-/// <summary>What a bounded counter shows at a replica.</summary>
-/// <param name="Value">What is left.</param>
-/// <param name="Rights">How much of it this replica may take, whatever the others do at the same time.</param>
+/// <summary>The state of a bounded counter at one replica.</summary>
+/// <param name="Value">The remaining amount, as far as this replica knows.</param>
+/// <param name="Rights">How much this replica may take, whatever others do concurrently.</param>
 public readonly record struct BoundedValue(long Value, long Rights);
 
-/// <summary>
-/// A counter that never falls below zero, though every replica takes from it alone (escrow, Balegas and others 2015).
-/// </summary>
-/// <remarks>Who adds an amount has the right to take as much, and may hand rights on. A replica that is cut off takes
-/// for as long as <see cref="DocumentOptions.RightsLease"/> says, then no more (RightsExpired): it may have been
-/// removed, and its rights given to others. They do not know what it took alone until then, and can take it too: where
-/// that must not be, take with <c>copies</c> of a majority.</remarks>
+/// <summary>A counter that never falls below zero, although each replica takes from it without coordination (escrow,
+/// Balegas et al. 2015).</summary>
+/// <remarks>A replica that adds an amount gains the right to take as much, and can grant rights to others. A
+/// disconnected replica can take for at most <see cref="DocumentOptions.RightsLease"/> and is then refused with
+/// RightsExpired. If it is removed, the others do not know what it took while disconnected and can take it again. To
+/// prevent that, take with a majority as <c>copies</c>.</remarks>
 public readonly record struct DocumentBoundedCounter : IDocumentObject, IHasHandle
 {
     internal DocumentBoundedCounter(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
@@ -28,25 +27,26 @@ public readonly record struct DocumentBoundedCounter : IDocumentObject, IHasHand
 
     internal ObjectHandle Handle { get; }
 
-    /// <summary>Adds an amount, or takes it: refused with TooFewRights when this replica may not take so much. The
-    /// receipt's result is what is left, as far as this replica knows.</summary>
+    /// <summary>Adds or takes an amount. The receipt's result is the new value at this replica. Taking more than this
+    /// replica's rights is refused with TooFewRights.</summary>
     /// <param name="amount">Negative to take.</param>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
-    /// <param name="cancellationToken">Stops the wait, not the change.</param>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
     public ValueTask<DocumentReceipt> AddAsync(
         long amount, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Add(this, amount), copies, cancellationToken);
 
-    /// <summary>Hands rights to another replica; the receipt's result is what this one keeps.</summary>
-    /// <param name="actor">Under which that replica writes: <see cref="DocumentStatus.Actor"/> there.</param>
-    /// <param name="amount">How much it may take from then on, and this one no longer.</param>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
-    /// <param name="cancellationToken">Stops the wait, not the change.</param>
+    /// <summary>Transfers rights to another replica. The receipt's result is the rights that this one keeps.</summary>
+    /// <param name="actor">The recipient's <see cref="DocumentStatus.Actor"/>, or 0 for the reserve. It is not checked:
+    /// rights granted to an unused ID are unavailable until a replica gets that ID.</param>
+    /// <param name="amount">The rights to transfer.</param>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
     public ValueTask<DocumentReceipt> GrantAsync(
         int actor, long amount, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Grant(this, actor, amount), copies, cancellationToken);
 
-    /// <summary>What is left, and what of it this replica may take.</summary>
+    /// <summary>Reads the remaining amount and this replica's rights.</summary>
     public ValueTask<Reading<BoundedValue>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default)
     {

@@ -7,16 +7,16 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine;
 
-/// <summary>Operations on objects of one document that are done together or not at all, and show together everywhere.
-/// </summary>
-/// <remarks>Not thread-safe; may be filled again after <see cref="Clear"/>. Give it to
-/// <see cref="Document.CommitAsync"/>.</remarks>
+/// <summary>Operations on objects of one document, applied and replicated atomically.</summary>
+/// <remarks>Pass it to <see cref="Document.CommitAsync"/>. It is not thread-safe and can be reused after
+/// <see cref="Clear"/>. An object of a second document, an element above 32 KiB, a value above 256 KiB or an unpaired
+/// surrogate causes an <see cref="ArgumentException"/> and leaves the change as it was.</remarks>
 public sealed class DocumentChange
 {
     private readonly ByteBuffer _operations = new(256);
     private readonly List<byte> _types = [];
 
-    /// <summary>Operations so far.</summary>
+    /// <summary>The number of operations.</summary>
     public int Count { get; private set; }
 
     internal ReadOnlySpan<byte> Operations => _operations.Written;
@@ -27,7 +27,7 @@ public sealed class DocumentChange
     /// <summary>The document that its objects belong to; null while it is empty.</summary>
     internal DocumentIdentity? Owner { get; private set; }
 
-    /// <summary>Begins anew.</summary>
+    /// <summary>Removes all operations, so that the change can be reused for any document.</summary>
     public DocumentChange Clear()
     {
         _operations.Clear();
@@ -58,7 +58,8 @@ public sealed class DocumentChange
     /// <inheritdoc cref="Remove(DocumentSet, ReadOnlySpan{byte})"/>
     public DocumentChange Remove(DocumentSet set, string element) => Remove(set, StrictUtf8.GetBytes(element));
 
-    /// <summary>Adds an amount to a counter, or takes it.</summary>
+    /// <summary>Adds an amount, which may be negative, to a counter. The change is refused if the value would leave the
+    /// range of 64 bits.</summary>
     public DocumentChange Add(DocumentCounter counter, long amount)
     {
         Span<byte> value = stackalloc byte[Varint.BytesMax];
@@ -66,8 +67,9 @@ public sealed class DocumentChange
         return Write(OperationCode.Increment, counter.Handle, default, value[..length]);
     }
 
-    /// <summary>Adds as much of an amount to a counter as it has room for, or takes it: at the ends of 64 bits it
-    /// stands still, where <see cref="Add(DocumentCounter, long)"/> is refused.</summary>
+    /// <summary>Adds an amount to a counter, stopping at the limits of 64 bits instead of being refused.</summary>
+    /// <remarks>One replica's lifetime additions to a counter, and its subtractions, must still each stay below
+    /// 2^64.</remarks>
     public DocumentChange AddWithin(DocumentCounter counter, long amount)
     {
         Span<byte> value = stackalloc byte[Varint.BytesMax];
@@ -75,8 +77,8 @@ public sealed class DocumentChange
         return Write(OperationCode.IncrementWithin, counter.Handle, default, value[..length]);
     }
 
-    /// <summary>Adds an amount to a bounded counter, or takes it. What this replica has no rights for is refused, and
-    /// with it the change.</summary>
+    /// <summary>Adds an amount to a bounded counter, or takes a negative one. The change is refused if this replica has
+    /// too few rights.</summary>
     public DocumentChange Add(DocumentBoundedCounter counter, long amount)
     {
         Span<byte> value = stackalloc byte[Varint.BytesMax];
@@ -84,13 +86,12 @@ public sealed class DocumentChange
         return Write(OperationCode.Increment, counter.Handle, default, value[..length]);
     }
 
-    /// <summary>Hands rights of a bounded counter to another replica.</summary>
-    /// <remarks>There is a reserve that belongs to nobody: what an ordered change adds, what is handed to it, and what
-    /// removed replicas have left. <see cref="Document.CommitInOrderAsync"/> hands rights out of it.</remarks>
+    /// <summary>Transfers rights of a bounded counter to another replica.</summary>
+    /// <remarks>The reserve holds what ordered changes add, what is granted to it and what removed replicas leave. In
+    /// <see cref="Document.CommitInOrderAsync"/>, rights are granted from the reserve.</remarks>
     /// <param name="counter">The counter.</param>
-    /// <param name="actor">The number under which that replica writes: <see cref="DocumentStatus.Actor"/> there; 0 for
-    /// the reserve.</param>
-    /// <param name="amount">How much it may take from then on, and this one no longer.</param>
+    /// <param name="actor">The recipient's <see cref="DocumentStatus.Actor"/>, or 0 for the reserve.</param>
+    /// <param name="amount">The rights to transfer.</param>
     public DocumentChange Grant(DocumentBoundedCounter counter, int actor, long amount)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(actor);
@@ -120,16 +121,16 @@ public sealed class DocumentChange
     /// <inheritdoc cref="Set(DocumentRegister, ReadOnlySpan{byte})"/>
     public DocumentChange Set(DocumentRegister register, string value) => Set(register, StrictUtf8.GetBytes(value));
 
-    /// <summary>Switches a flag.</summary>
+    /// <summary>Turns a flag on or off.</summary>
     public DocumentChange Set(DocumentFlag flag, bool isOn) =>
         Write(isOn ? OperationCode.Enable : OperationCode.Disable, flag.Handle, default, default);
 
-    /// <summary>Removes a key of a map with everything that is seen under it.</summary>
+    /// <summary>Removes a key of a map, with everything that this replica has seen under it.</summary>
     public DocumentChange Remove(DocumentMap map, string key) =>
         Write(OperationCode.Remove, map.Handle, StrictUtf8.GetBytes(key), default);
 
-    /// <summary>Forgets all objects of a name, of whatever type, as far as they are seen. A bounded counter in which
-    /// there is anything refuses that: others may be taking from it.</summary>
+    /// <summary>Resets the top-level objects with this name, of all built-in kinds and all
+    /// <see cref="DocumentOptions.Types"/>. See <see cref="Reset"/>.</summary>
     public DocumentChange Remove(Document document, string name)
     {
         ArgumentNullException.ThrowIfNull(document);
@@ -147,10 +148,10 @@ public sealed class DocumentChange
         return this;
     }
 
-    /// <summary>Does an operation of a host's own type.</summary>
+    /// <summary>Performs an operation of a custom type.</summary>
     /// <param name="target">The object.</param>
-    /// <param name="operation">Its number, 0 to 191, as the type defines it.</param>
-    /// <param name="argument">As the type reads it.</param>
+    /// <param name="operation">The operation code defined by the type, from 0 to 191.</param>
+    /// <param name="argument">Passed to the type.</param>
     public DocumentChange Do(DocumentObject target, byte operation, ReadOnlySpan<byte> argument = default)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(operation, byte.MaxValue - (byte)OperationCode.Custom);
@@ -159,7 +160,10 @@ public sealed class DocumentChange
         return change;
     }
 
-    /// <summary>Forgets all that is seen of an object; what is written at the same time elsewhere stays.</summary>
+    /// <summary>Deletes everything that this replica has seen of an object. Concurrent writes remain.</summary>
+    /// <remarks>This works for every kind, including grow-only and two-phase objects, which start again empty. A
+    /// bounded counter that has been used can only be reset by <see cref="Document.CommitInOrderAsync"/>, after all
+    /// rights have been granted to the reserve.</remarks>
     public DocumentChange Reset(IDocumentObject target)
     {
         ArgumentNullException.ThrowIfNull(target);

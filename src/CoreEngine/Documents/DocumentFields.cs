@@ -9,9 +9,9 @@ using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine;
 
-/// <summary>Fields with one value each: of writes to the same field the latest wins, by hybrid clock.</summary>
-/// <remarks>For records that are read as a whole. Values that are to merge belong into a <see cref="DocumentMap"/>.
-/// </remarks>
+/// <summary>Named fields with one value each. Among concurrent writes to a field, the one with the latest timestamp
+/// wins.</summary>
+/// <remarks>Use a <see cref="DocumentMap"/> for values that should merge.</remarks>
 public readonly record struct DocumentFields : IDocumentObject, IHasHandle
 {
     internal DocumentFields(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
@@ -22,24 +22,24 @@ public readonly record struct DocumentFields : IDocumentObject, IHasHandle
 
     internal ObjectHandle Handle { get; }
 
-    /// <summary>Writes a field; the receipt's result is 1 when it had a value before.</summary>
-    /// <param name="field">Its name.</param>
-    /// <param name="value">Its value.</param>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
-    /// <param name="cancellationToken">Stops the wait, not the change.</param>
+    /// <summary>Writes a field. The receipt's result is 1 if it had a value before.</summary>
+    /// <param name="field">The field's name.</param>
+    /// <param name="value">The new value.</param>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
     public ValueTask<DocumentReceipt> SetAsync(
         string field, string value, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, field, value), copies, cancellationToken);
 
-    /// <summary>Removes a field; the receipt's result is 1 when it was there.</summary>
-    /// <param name="field">Its name.</param>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
-    /// <param name="cancellationToken">Stops the wait, not the change.</param>
+    /// <summary>Removes a field if this replica has it, in which case the receipt's result is 1.</summary>
+    /// <param name="field">The field's name.</param>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
         string field, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, field), copies, cancellationToken);
 
-    /// <summary>The value of a field; null when it has none.</summary>
+    /// <summary>Reads a field's value, or null if it has none.</summary>
     public ValueTask<Reading<byte[]?>> ReadAsync(
         string field, DocumentRead read = default, CancellationToken cancellationToken = default)
     {
@@ -53,7 +53,7 @@ public readonly record struct DocumentFields : IDocumentObject, IHasHandle
             cancellationToken);
     }
 
-    /// <summary>All fields, sorted by name.</summary>
+    /// <summary>Reads all fields, sorted by the UTF-8 bytes of their names.</summary>
     public ValueTask<Reading<IReadOnlyDictionary<string, byte[]>>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(Handle.Path, All, read, cancellationToken);

@@ -6,7 +6,8 @@ using CoreEngine.Documents;
 
 namespace CoreEngine;
 
-/// <summary>A set from which nothing is ever removed (G-set): who has seen an element may rely on it.</summary>
+/// <summary>A grow-only set (G-set). Elements cannot be removed, except by deleting the whole set with
+/// <see cref="DocumentChange.Reset"/> or by removing its key.</summary>
 public readonly record struct DocumentGrowingSet : IDocumentObject, IHasHandle
 {
     private readonly DocumentSet _set;

@@ -3,46 +3,48 @@ using CoreEngine.Protocol.Crdt;
 
 namespace CoreEngine;
 
-/// <summary>What a counter allows.</summary>
+/// <summary>The operations that a counter allows.</summary>
 public enum DocumentCounterKind
 {
-    /// <summary>Adds and takes (PN-counter).</summary>
+    /// <summary>Increments and decrements (PN-counter).</summary>
     UpAndDown = ObjectKind.Counter,
 
-    /// <summary>Only adds (G-counter): to take is refused.</summary>
+    /// <summary>Increments only (G-counter). A negative amount is refused.</summary>
     OnlyUp = ObjectKind.GrowCounter,
 }
 
-/// <summary>What becomes of an element that is added and removed at once.</summary>
+/// <summary>What happens to an element that is added and removed concurrently.</summary>
 public enum DocumentSetKind
 {
-    /// <summary>It stays (OR-set).</summary>
+    /// <summary>The element stays (OR-set).</summary>
     AdditionWins = ObjectKind.Set,
 
-    /// <summary>It goes.</summary>
+    /// <summary>The element is removed, even if the remover had not seen it. A later addition restores it.</summary>
     RemovalWins = ObjectKind.RemoveWinsSet,
 
-    /// <summary>It goes, and never comes back (2P-set).</summary>
+    /// <summary>The element is removed and cannot be added again until the set is reset (2P-set); further operations on
+    /// it have the result -1. Removing an element that the replica has not seen does nothing.</summary>
     RemovedForGood = ObjectKind.TwoPhaseSet,
 }
 
-/// <summary>What a register keeps of values that were written at once.</summary>
+/// <summary>Which concurrently written values a register keeps.</summary>
 public enum DocumentRegisterKind
 {
-    /// <summary>The latest, by hybrid clock.</summary>
+    /// <summary>The value with the latest timestamp. A write always replaces the values that its replica has
+    /// seen.</summary>
     Latest = ObjectKind.LwwRegister,
 
-    /// <summary>All of them, until somebody who has seen them writes (MV-register).</summary>
+    /// <summary>All values, until a replica that has seen them writes (multi-value register).</summary>
     All = ObjectKind.MvRegister,
 
-    /// <summary>The greatest ever written, by its bytes.</summary>
+    /// <summary>The greatest value since the last reset, compared as bytes.</summary>
     Greatest = ObjectKind.MaxRegister,
 
-    /// <summary>The least ever written, by its bytes.</summary>
+    /// <summary>The least value since the last reset, compared as bytes.</summary>
     Least = ObjectKind.MinRegister,
 }
 
-/// <summary>What a flag is that was switched on and off at once.</summary>
+/// <summary>The state of a flag that is turned on and off concurrently.</summary>
 public enum DocumentFlagKind
 {
     /// <summary>On.</summary>
@@ -52,13 +54,13 @@ public enum DocumentFlagKind
     OffWins = ObjectKind.DisableWinsFlag,
 }
 
-/// <summary>What a map keeps of a key that is removed and changed at once.</summary>
+/// <summary>What remains of a key that is removed and changed concurrently.</summary>
 public enum DocumentMapKind
 {
-    /// <summary>Only the change.</summary>
+    /// <summary>Only the concurrent change.</summary>
     KeepsChange = ObjectKind.Map,
 
-    /// <summary>All that was under it: the removal had no effect.</summary>
+    /// <summary>Everything under the key: the removal has no effect.</summary>
     KeepsKey = ObjectKind.UpdateWinsMap,
 }
 

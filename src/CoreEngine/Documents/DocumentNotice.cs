@@ -2,15 +2,16 @@ using System.Text;
 
 namespace CoreEngine;
 
-/// <summary>Something of a document has changed: read it to see how it is now.</summary>
-/// <param name="Key">Names of the object and of the maps that it lies in, the outermost first, joined by slashes; empty
-/// when <paramref name="IsMissed"/>.</param>
-/// <param name="Element">The element of a set, or the key of a map's value; empty for what has none.</param>
-/// <param name="IsMissed">More has changed than was kept for this watcher, or the whole state came from another
-/// replica: look at everything anew.</param>
+/// <summary>Reports that an object has been written. Read the object to get its current value.</summary>
+/// <param name="Key">The names of the enclosing maps and of the object, joined by slashes. Empty if
+/// <paramref name="IsMissed"/> is true.</param>
+/// <param name="Element">The set element, the field name, or the key removed from a
+/// <see cref="DocumentMapKind.KeepsKey"/> map. Empty if the notice concerns the whole object.</param>
+/// <param name="IsMissed">Notices were lost, because the watcher fell behind or state was downloaded from another
+/// replica. Read everything again.</param>
 public readonly record struct DocumentNotice(string Key, string Element, bool IsMissed)
 {
-    /// <summary>Such as <c>cart/items: apple</c>.</summary>
+    /// <summary>Formats the notice, for example <c>cart/items: apple</c>.</summary>
     public override string ToString()
     {
         if (IsMissed)

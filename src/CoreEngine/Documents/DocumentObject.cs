@@ -6,8 +6,8 @@ using CoreEngine.Protocol.Crdt.Custom;
 
 namespace CoreEngine;
 
-/// <summary>An object of a host's own type: see <see cref="IObjectType"/> and <see cref="DocumentOptions.Types"/>.
-/// </summary>
+/// <summary>An object of a custom type. See <see cref="IObjectType"/> and
+/// <see cref="DocumentOptions.Types"/>.</summary>
 public readonly record struct DocumentObject : IDocumentObject, IHasHandle
 {
     internal DocumentObject(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
@@ -18,12 +18,12 @@ public readonly record struct DocumentObject : IDocumentObject, IHasHandle
 
     internal ObjectHandle Handle { get; }
 
-    /// <summary>Does an operation of the type; the receipt's result is what the type made of it.</summary>
-    /// <param name="operation">Its number, as the type defines it. One that needs an order is refused with NeedsOrder:
-    /// give it to <see cref="Document.CommitInOrderAsync"/>.</param>
-    /// <param name="argument">As the type reads it; copied before the call returns.</param>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
-    /// <param name="cancellationToken">Stops the wait, not the change.</param>
+    /// <summary>Performs an operation. The receipt's result is the one that the type returned.</summary>
+    /// <param name="operation">The operation code defined by the type. An ordered operation is refused with NeedsOrder:
+    /// use <see cref="Document.CommitInOrderAsync"/>.</param>
+    /// <param name="argument">Passed to the type; copied before the call returns.</param>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still take effect.</param>
     public ValueTask<DocumentReceipt> DoAsync(
         byte operation,
         ReadOnlyMemory<byte> argument = default,
@@ -31,7 +31,8 @@ public readonly record struct DocumentObject : IDocumentObject, IHasHandle
         CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Do(this, operation, argument.Span), copies, cancellationToken);
 
-    /// <summary>Its value, as the type writes it.</summary>
+    /// <summary>Reads the value that <see cref="IObjectType.Read"/> produces. An exception from the type fails only
+    /// this call.</summary>
     public ValueTask<Reading<byte[]>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default)
     {

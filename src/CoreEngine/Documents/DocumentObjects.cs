@@ -11,16 +11,15 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine;
 
-/// <summary>An object of a document. Cheap to make, safe from any thread; it is there while something is in it.
-/// </summary>
+/// <summary>A handle to an object in a document. Handles are cheap and thread-safe. An object exists while it holds
+/// data.</summary>
 public interface IDocumentObject
 {
-    /// <summary>Its place in the document, as the engine writes it.</summary>
+    /// <summary>The object's path within its document, in the engine's encoding.</summary>
     ReadOnlyMemory<byte> Path { get; }
 }
 
-/// <summary>A counter: adds, takes unless its <see cref="DocumentCounterKind"/> forbids it, can be reset. Concurrent
-/// changes all count.</summary>
+/// <summary>A 64-bit counter in which all concurrent changes count.</summary>
 public readonly record struct DocumentCounter : IDocumentObject, IHasHandle
 {
     internal DocumentCounter(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
@@ -31,21 +30,20 @@ public readonly record struct DocumentCounter : IDocumentObject, IHasHandle
 
     internal ObjectHandle Handle { get; }
 
-    /// <summary>Adds an amount, or takes it; the receipt's result is the value that this replica has then.</summary>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
+    /// <summary>Adds an amount, which may be negative. The receipt's result is the new value at this replica.</summary>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
     public ValueTask<DocumentReceipt> AddAsync(
         long amount, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Add(this, amount), copies, cancellationToken);
 
-    /// <summary>Its value.</summary>
+    /// <summary>Reads the value. If concurrent changes together exceed 64 bits, it is the nearest limit.</summary>
     public ValueTask<Reading<long>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(
             Handle.Path, static (store, row) => CounterRule.Value(store, row), read, cancellationToken);
 }
 
-/// <summary>A set. What becomes of an element that is added and removed at once its <see cref="DocumentSetKind"/> says:
-/// mostly it stays.</summary>
+/// <summary>A set. Its <see cref="DocumentSetKind"/> resolves concurrent additions and removals.</summary>
 public readonly record struct DocumentSet : IDocumentObject, IHasHandle
 {
     internal DocumentSet(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
@@ -56,37 +54,38 @@ public readonly record struct DocumentSet : IDocumentObject, IHasHandle
 
     internal ObjectHandle Handle { get; }
 
-    /// <summary>Adds an element; the receipt's result is 1 when it was new here.</summary>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
+    /// <summary>Adds an element. The receipt's result is 1 if it was new at this replica.</summary>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
     public ValueTask<DocumentReceipt> AddAsync(
         string element, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Add(this, element), copies, cancellationToken);
 
-    /// <summary>Removes an element as this replica sees it; the receipt's result is 1 when it was there.</summary>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
+    /// <summary>Removes an element. The receipt's result is 1 if it was present at this replica.</summary>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
         string element, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, element), copies, cancellationToken);
 
-    /// <summary>Whether an element is in it.</summary>
+    /// <summary>Reads whether the set contains an element.</summary>
     public ValueTask<Reading<bool>> ContainsAsync(
         string element, DocumentRead read = default, CancellationToken cancellationToken = default) =>
         ContainsAsync(StrictUtf8.GetBytes(element), read, cancellationToken);
 
     /// <inheritdoc cref="ContainsAsync(string, DocumentRead, CancellationToken)"/>
-    /// <param name="element">Not to be changed until the call has ended.</param>
+    /// <param name="element">Must not be modified until the call completes.</param>
     public ValueTask<Reading<bool>> ContainsAsync(
         ReadOnlyMemory<byte> element, DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(
             Handle.Path, (store, row) => TwoPhaseRule.Contains(store, row, element.Span), read, cancellationToken);
 
-    /// <summary>How many elements are in it.</summary>
+    /// <summary>Reads the number of elements.</summary>
     public ValueTask<Reading<int>> CountAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(
             Handle.Path, static (store, row) => Elements(store, row, static _ => true).Count, read, cancellationToken);
 
-    /// <summary>Its elements, sorted by their bytes.</summary>
+    /// <summary>Reads the elements as text, sorted by their UTF-8 bytes. Invalid UTF-8 becomes U+FFFD, so read binary
+    /// elements with <see cref="ReadBytesAsync"/>.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(
@@ -100,7 +99,7 @@ public readonly record struct DocumentSet : IDocumentObject, IHasHandle
             read,
             cancellationToken);
 
-    /// <summary>Its elements, sorted, as bytes.</summary>
+    /// <summary>Reads the elements as bytes, sorted.</summary>
     public ValueTask<Reading<IReadOnlyList<byte[]>>> ReadBytesAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(
@@ -131,8 +130,7 @@ public readonly record struct DocumentSet : IDocumentObject, IHasHandle
     }
 }
 
-/// <summary>A flag. What it is when it is switched on and off at once its <see cref="DocumentFlagKind"/> says: mostly
-/// on.</summary>
+/// <summary>A Boolean value, initially off. Its <see cref="DocumentFlagKind"/> resolves concurrent changes.</summary>
 public readonly record struct DocumentFlag : IDocumentObject, IHasHandle
 {
     internal DocumentFlag(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
@@ -143,21 +141,21 @@ public readonly record struct DocumentFlag : IDocumentObject, IHasHandle
 
     internal ObjectHandle Handle { get; }
 
-    /// <summary>Switches it.</summary>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
+    /// <summary>Turns the flag on or off. The receipt's result is 1 if that changed it at this replica.</summary>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
     public ValueTask<DocumentReceipt> SetAsync(
         bool isOn, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, isOn), copies, cancellationToken);
 
-    /// <summary>Whether it is on.</summary>
+    /// <summary>Reads whether the flag is on.</summary>
     public ValueTask<Reading<bool>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(
             Handle.Path, static (store, row) => FlagRule.IsOn(store, row), read, cancellationToken);
 }
 
-/// <summary>Keys with objects of their own. What a key keeps that is removed and changed at once the map's
-/// <see cref="DocumentMapKind"/> says: mostly only the change.</summary>
+/// <summary>A map from keys to nested objects. Its <see cref="DocumentMapKind"/> resolves concurrent removals and
+/// changes.</summary>
 public readonly record struct DocumentMap : IDocumentObject, IHasHandle
 {
     internal DocumentMap(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
@@ -176,7 +174,7 @@ public readonly record struct DocumentMap : IDocumentObject, IHasHandle
     public DocumentSet Set(string key, DocumentSetKind kind = DocumentSetKind.AdditionWins) =>
         new(Handle.Document, Under(DocumentKinds.Of(kind), key));
 
-    /// <summary>The set at a key from which nothing is removed, but with the key.</summary>
+    /// <summary>The grow-only set at a key.</summary>
     public DocumentGrowingSet GrowingSet(string key) => new(Handle.Document, Under(ObjectKind.GrowSet, key));
 
     /// <summary>The register at a key.</summary>
@@ -194,26 +192,25 @@ public readonly record struct DocumentMap : IDocumentObject, IHasHandle
     public DocumentMap Map(string key, DocumentMapKind kind = DocumentMapKind.KeepsChange) =>
         new(Handle.Document, Under(DocumentKinds.Of(kind), key));
 
-    /// <summary>The object of a host's own type at a key.</summary>
+    /// <summary>The object of a custom type at a key.</summary>
     /// <param name="type">One of <see cref="DocumentOptions.Types"/>.</param>
-    /// <param name="key">Names it.</param>
+    /// <param name="key">The key.</param>
     public DocumentObject Object(IObjectType type, string key) =>
         new(Handle.Document, Under(Handle.Document.KindOf(type), key));
 
-    /// <summary>Removes a key with all that is seen under it.</summary>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
+    /// <summary>Removes a key, with everything that this replica has seen under it.</summary>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
         string key, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, key), copies, cancellationToken);
 
-    /// <summary>The keys under which there is anything, sorted by their bytes.</summary>
+    /// <summary>Reads the keys that hold data, sorted by their UTF-8 bytes.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> KeysAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(Handle.Path, Document.KeysOf, read, cancellationToken);
 
-    /// <summary>What is under a key, by the methods that lead there, such as <c>Counter</c> or <c>Set.RemovalWins</c>,
-    /// sorted. More than one is a conflict, mostly of replicas that made the key at the same time: all are kept until
-    /// it is removed.</summary>
+    /// <summary>Reads the sorted kinds of the objects under a key, named after their accessors, such as <c>Counter</c>
+    /// or <c>Set.RemovalWins</c>. If a key was used for several kinds, all are kept until it is removed.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> KindsAsync(
         string key, DocumentRead read = default, CancellationToken cancellationToken = default)
     {

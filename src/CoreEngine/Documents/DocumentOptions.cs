@@ -4,49 +4,50 @@ using CoreEngine.Protocol.Crdt.Custom;
 
 namespace CoreEngine;
 
-/// <summary>What a document is, and how much it keeps.</summary>
+/// <summary>Options for opening a document.</summary>
 public sealed record DocumentOptions
 {
-    /// <summary>The document's number in the cluster, from 1; the same on every replica, and no group's.</summary>
+    /// <summary>The document's ID, from 1. It must be the same on every replica and differ from all group
+    /// IDs.</summary>
     public required uint Number { get; init; }
 
-    /// <summary>
-    /// Changes whose hybrid clock is further in the future than this are refused, and their writer is named: one wrong
-    /// clock must not win every register for years. Default 500 ms.
-    /// </summary>
+    /// <summary>How far a change's timestamp may be ahead of this replica's clock. The default is 500 ms.</summary>
+    /// <remarks>A change beyond that, and the changes that follow it, are held back and their writer is logged. They
+    /// are accepted once the sender's clock is within this bound again.</remarks>
     public TimeSpan ClockDrift { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Bytes of events kept for replicas that were away; one that was away for longer compares its whole
-    /// state. As many, 1 MiB at least, of this replica's own changes are kept until all have them: those that nobody
-    /// had when the replica was removed are made again when it comes back. Default 16 MiB.</summary>
+    /// <summary>How many bytes of events are kept for disconnected replicas. One that has missed more compares its
+    /// whole state instead. The default is 16 MiB.</summary>
+    /// <remarks>The same amount, at least 1 MiB, of this replica's own changes is kept until all members have them, so
+    /// that they can be reapplied if it is removed and added again.</remarks>
     public long EventBytes { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>
-    /// How often a replica tells the others what it has on its medium, when that has changed: by that they know what
-    /// all have, and may forget what is kept for those who lack it. Default one second.
-    /// </summary>
+    /// <summary>How often a replica reports new durable changes to the control group. Tombstones are freed once all
+    /// members have reported them. The default is one second.</summary>
     public TimeSpan ReportEvery { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>True gives up what this replica has of the document, and takes it from the others: for one that stopped
-    /// since its last changes are on no other replica. Default false.</summary>
+    /// <summary>Whether to discard this replica's copy on opening and download the document from the other replicas.
+    /// Changes stored only here are lost. The default is false.</summary>
     public bool BeginsAnew { get; init; }
 
-    /// <summary>The host's own types of objects, each with a kind of its own; the same whenever the document is opened.
-    /// It stops where it finds operations of a type that is missing. Replicas that never use a type may do without it:
-    /// they keep its entries all the same. Default none.</summary>
+    /// <summary>The custom object types, each with a unique kind. The default is none.</summary>
+    /// <remarks>Opening fails if this replica's log has operations of a missing type. A replica that never uses a type
+    /// can omit it and still stores and replicates its objects.</remarks>
     public IReadOnlyList<IObjectType> Types { get; init; } = [];
 
-    /// <summary>x</summary>
+    /// <summary>How long opening waits for other replicas or disk space without making progress. The default is ten
+    /// seconds; <see cref="System.Threading.Timeout.InfiniteTimeSpan"/> waits until cancelled.</summary>
+    /// <remarks>The call then throws an <see cref="EngineOpenException"/> that names what is missing and has an inner
+    /// <see cref="TimeoutException"/>. It can be retried.</remarks>
     public TimeSpan OpenTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>Snapshots of the document's own log.</summary>
     public SnapshotOptions Snapshots { get; init; } = new() { LogBytes = 64 * 1024 * 1024, KeptLogBytes = 0 };
 
-    /// <summary>
-    /// How long a replica that reaches no majority goes on taking from bounded counters, a quarter less at worst; and
-    /// how long the rights of one that was removed are given to nobody, counted by each of the others from when it has
-    /// heard of that, anew after a restart. The same on every replica; it is changed while none is being removed.
-    /// Default ten minutes.
-    /// </summary>
+    /// <summary>How long a replica that reaches no majority may take from bounded counters, and how long the rights of
+    /// a removed replica stay locked. The default is ten minutes.</summary>
+    /// <remarks>To allow for renewal and clock drift, taking may end about a third earlier and the lock lasts about 9%
+    /// longer. Each replica measures the lock from when it learns of the removal or restarts. Use the same value on
+    /// every replica, and do not change it during a removal.</remarks>
     public TimeSpan RightsLease { get; init; } = TimeSpan.FromMinutes(10);
 }

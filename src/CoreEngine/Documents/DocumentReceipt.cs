@@ -5,48 +5,47 @@ using CoreEngine.Model.Guarantees;
 
 namespace CoreEngine;
 
-/// <summary>What became of a change of a document, and who holds it.</summary>
+/// <summary>The outcome of a change to a document.</summary>
 public readonly record struct DocumentReceipt
 {
-    /// <summary>Acknowledged: it is part of the document, held as <see cref="Copies"/> says, and will show everywhere.
-    /// Committed: that too, at its place in the order of <see cref="Document.CommitInOrderAsync"/>.
-    /// Refused: surely without effect. Unknown: the engine stopped, or the time was over, first.</summary>
+    /// <summary>Acknowledged: the change is applied and has the requested copies. Committed: it is ordered by
+    /// <see cref="Document.CommitInOrderAsync"/>. Refused: it has no effect. Unknown: a timeout or shutdown came first;
+    /// if <see cref="Copies"/> is not 0, the change is applied here and must not be repeated.</summary>
     public Outcome Outcome { get; init; }
 
-    /// <summary>The change's last event; everything that its writer had seen comes before it at every replica. Not
-    /// valid when nothing had to be changed.</summary>
+    /// <summary>The change's last event, which follows everything its writer had seen. Not valid if an ordinary change
+    /// had nothing to write.</summary>
     public DagCoordinate Coordinate { get; init; }
 
-    /// <summary>What the first operation made, by type: a counter's new value; 1 for a set that the element was new to,
-    /// or gone from.</summary>
+    /// <summary>The result of the first operation, such as a counter's new value, or 1 if a set changed.</summary>
     public long Result { get; init; }
 
-    /// <summary>What all operations made together: of additions to sets how many elements were new, of removals how
-    /// many were there.</summary>
+    /// <summary>The sum of the results of all operations, limited to 64 bits. For sets, it is the number of elements
+    /// added or removed.</summary>
     public long Sum { get; init; }
 
-    /// <summary>Replicas that had the change on their media when this was said, this one included; 0: only this one, in
-    /// memory.</summary>
+    /// <summary>How many replicas, including this one, were known to have the change on disk.</summary>
     public int Copies { get; init; }
 
-    /// <summary>What those media survive.</summary>
+    /// <summary>The failures that the storage survives.</summary>
     public MediumClass Medium { get; init; }
 
-    /// <summary>What proves a committed change's place in the order; default otherwise.</summary>
+    /// <summary>The proof of a committed change's position in the order; otherwise default.</summary>
     public CommitCertificate Certificate { get; init; }
 
-    /// <summary>Why not, when refused; RightsExpired also where that ended while the change was made durable, which is
-    /// Unknown.</summary>
+    /// <summary>Why the change was refused. With an Unknown outcome, it can be TooFewCopies, or RightsExpired if the
+    /// lease ended during the write.</summary>
     public Refusal Refusal { get; init; }
 
-    /// <summary>For reads that must see this change, at any replica.</summary>
+    /// <summary>A token for reads at any replica that must see this change. If there was nothing to write, it covers
+    /// the state in which that was decided.</summary>
     public DocumentToken Token => Basis.IsValid ? Basis : new(Coordinate.Document, Coordinate.Dot);
 
     /// <summary>For a change that wrote no event, the state that made it unnecessary.</summary>
     internal DocumentToken Basis { get; init; }
 
-    /// <summary>What the reply promises: causal order and whole transactions; when committed also its place among the
-    /// ordered changes.</summary>
+    /// <summary>The guarantee given: causal order and atomicity, and for a committed change its position in the
+    /// order.</summary>
     public Guarantee Guarantee => Outcome switch
     {
         Outcome.Acknowledged => Guarantee.DocumentWrite,
@@ -54,7 +53,7 @@ public readonly record struct DocumentReceipt
         _ => Guarantee.Floor,
     };
 
-    /// <summary>Outcome, event and who has it, for people.</summary>
+    /// <summary>Describes the outcome, the event and the copies.</summary>
     public override string ToString() => Outcome switch
     {
         Outcome.Acknowledged => string.Create(
@@ -69,7 +68,7 @@ public readonly record struct DocumentReceipt
     };
 }
 
-/// <summary>How fresh a reading of a document is to be.</summary>
+/// <summary>How fresh a read of a document must be.</summary>
 public readonly record struct DocumentRead
 {
     private DocumentRead(in DocumentToken token, int replicas)
@@ -78,16 +77,17 @@ public readonly record struct DocumentRead
         Replicas = replicas;
     }
 
-    /// <summary>The state that this replica has at the moment: always possible, also when it is alone.</summary>
+    /// <summary>Reads this replica's current state, without contacting other replicas.</summary>
     public static DocumentRead Local => default;
 
-    /// <summary>Everything that the token has seen: read your writes, at any replica.</summary>
+    /// <summary>Reads a state that includes everything the token covers. A token of another document is refused with
+    /// TokenOfAnotherDocument.</summary>
     public static DocumentRead AtLeast(in DocumentToken token) => new(token, 0);
 
-    /// <summary>Everything that so many replicas, this one included, have taken in when they are asked. With changes
-    /// that were acknowledged by so many others that the two numbers exceed the members, it shows all of those.
-    /// </summary>
-    /// <param name="replicas">At least 1.</param>
+    /// <summary>Reads a state that includes everything this many replicas had when the call began. It includes every
+    /// acknowledged change whose copies plus this number exceed the number of members.</summary>
+    /// <param name="replicas">At least 1, counting this replica. More than the cluster has is refused with
+    /// TooFewMembers.</param>
     public static DocumentRead Quorum(int replicas)
     {
         System.ArgumentOutOfRangeException.ThrowIfLessThan(replicas, 1);
@@ -99,14 +99,14 @@ public readonly record struct DocumentRead
     internal int Replicas { get; }
 }
 
-/// <summary>What was read, and what that proves.</summary>
-/// <typeparam name="T">What the object reads as.</typeparam>
-/// <param name="Value">Default when refused.</param>
-/// <param name="Token">For later reads that must not go back behind this one.</param>
-/// <param name="Guarantee">What was asked for, never less.</param>
-/// <param name="Refusal">Why not; default when it was read.</param>
+/// <summary>The result of a read.</summary>
+/// <typeparam name="T">The type of the value.</typeparam>
+/// <param name="Value">The value; default if the read was refused.</param>
+/// <param name="Token">A token for later reads that must not see an older state.</param>
+/// <param name="Guarantee">The guarantee given.</param>
+/// <param name="Refusal">Why the read was refused; otherwise default.</param>
 public readonly record struct Reading<T>(T? Value, DocumentToken Token, Guarantee Guarantee, Refusal Refusal)
 {
-    /// <summary>False when the state that was asked for could not be given.</summary>
+    /// <summary>Whether the read succeeded.</summary>
     public bool IsGranted => Refusal.Code == RefusalCode.None;
 }

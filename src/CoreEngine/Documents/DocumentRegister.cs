@@ -9,8 +9,7 @@ using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine;
 
-/// <summary>One value; what it keeps of values that are written at once its <see cref="DocumentRegisterKind"/> says:
-/// mostly the latest, by hybrid clock.</summary>
+/// <summary>A single value. Its <see cref="DocumentRegisterKind"/> resolves concurrent writes.</summary>
 public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
 {
     internal DocumentRegister(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
@@ -22,12 +21,13 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
     internal ObjectHandle Handle { get; }
 
     /// <summary>Writes the value.</summary>
-    /// <param name="copies">Replicas that must have it on their media first.</param>
+    /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
     public ValueTask<DocumentReceipt> SetAsync(
         string value, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, value), copies, cancellationToken);
 
-    /// <summary>The value; null when nothing was written. Of several that were written at once the greatest.</summary>
+    /// <summary>Reads the value as UTF-8 text, or null if there is none. If the register keeps several values, this is
+    /// the greatest.</summary>
     public ValueTask<Reading<string?>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(
@@ -38,7 +38,7 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
             read,
             cancellationToken);
 
-    /// <summary>The value as bytes; null when nothing was written.</summary>
+    /// <summary>Reads the value as bytes, or null if there is none.</summary>
     public ValueTask<Reading<byte[]?>> ReadBytesAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(
@@ -47,8 +47,8 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
             read,
             cancellationToken);
 
-    /// <summary>All values that it keeps, sorted by their bytes: more than one where several were written at once and
-    /// its kind is <see cref="DocumentRegisterKind.All"/>.</summary>
+    /// <summary>Reads all values, sorted by their bytes. Only <see cref="DocumentRegisterKind.All"/> can have more than
+    /// one.</summary>
     public ValueTask<Reading<IReadOnlyList<byte[]>>> ReadAllAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(Handle.Path, All, read, cancellationToken);

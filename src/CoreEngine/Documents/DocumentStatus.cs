@@ -6,13 +6,13 @@ using CoreEngine.Protocol.Crdt.Sync;
 
 namespace CoreEngine;
 
-/// <summary>What a document looks like at this replica, as of its last change.</summary>
+/// <summary>The status of a document at one replica.</summary>
 public sealed record DocumentStatus
 {
-    /// <summary>Objects with anything in them.</summary>
+    /// <summary>The number of objects that hold data or tombstones.</summary>
     public int Objects { get; init; }
 
-    /// <summary>Entries: elements, values, shares of counters.</summary>
+    /// <summary>The number of stored elements, values, counter shares and tombstones.</summary>
     public int Entries { get; init; }
 
     /// <summary>Bytes of names, elements and values.</summary>
@@ -21,48 +21,47 @@ public sealed record DocumentStatus
     /// <summary>Bytes of events kept for replicas that may lack them.</summary>
     public long EventBytes { get; init; }
 
-    /// <summary>The number under which this replica writes; 0: it has none yet.</summary>
+    /// <summary>The actor ID with which this replica writes; 0 if it has none.</summary>
     public int Actor { get; init; }
 
-    /// <summary>What the state reflects, such as <c>{1:17, 2:4}</c>: of each actor all events up to one.</summary>
+    /// <summary>The version vector of the state, such as <c>{1:17, 2:4}</c>: the last event of each actor.</summary>
     public string Reflects { get; init; } = "{}";
 
-    /// <summary>What every member has on its medium.</summary>
+    /// <summary>The version vector of the events that every member has on disk.</summary>
     public string Stable { get; init; } = "{}";
 
-    /// <summary>Equal on replicas that reflect the same.</summary>
+    /// <summary>A hash of the state, equal on replicas with equal <see cref="Reflects"/>.</summary>
     public string Digest { get; init; } = "";
 
     /// <summary>Messages sent to other replicas.</summary>
     public long MessagesSent { get; init; }
 
-    /// <summary>Their bytes.</summary>
+    /// <summary>The bytes in those messages.</summary>
     public long BytesSent { get; init; }
 
-    /// <summary>Times that this replica compared its state with another one's, since the events that it lacked were
-    /// kept no longer.</summary>
+    /// <summary>How often this replica downloaded state because the events it lacked were no longer kept.</summary>
     public long StatesFetched { get; init; }
 
-    /// <summary>Questions that this replica asked for that: each is a round trip.</summary>
+    /// <summary>The number of round trips for those downloads.</summary>
     public long StateQuestions { get; init; }
 
-    /// <summary>Changes that were made again here under another number: the one they were written under had been
-    /// retired before any other replica had them.</summary>
+    /// <summary>The number of changes reapplied because their actor ID was retired before they had
+    /// replicated.</summary>
     public long ChangesReturned { get; init; }
 
-    /// <summary>Changes that were refused when they were to be made again, such as a withdrawal that the rights left at
-    /// this replica do not cover any more.</summary>
+    /// <summary>The number of changes refused on being reapplied, such as withdrawals that this replica's rights no
+    /// longer cover.</summary>
     public long ChangesLost { get; init; }
 
-    /// <summary>What a host's own type has thrown last at this replica, which ended as a refusal; null when none has.
-    /// </summary>
+    /// <summary>The last exception that an operation of a custom type threw at this replica; null if none
+    /// has.</summary>
     public string? TypeFault { get; init; }
 
     /// <summary>The other replicas that have the document.</summary>
     public IReadOnlyList<DocumentPeer> Peers { get; init; } = [];
 
-    /// <summary>The replica that is known to lack most of what this one has: what it lacks is kept for it everywhere,
-    /// and counts as stable nowhere. 0: none lacks anything.</summary>
+    /// <summary>The replica that lacks the most events, which keeps them from becoming stable; 0 if none
+    /// lags.</summary>
     public uint HeldBackBy { get; init; }
 
     internal static DocumentStatus Of(DocumentState state, AntiEntropy sync)
@@ -92,17 +91,17 @@ public sealed record DocumentStatus
     }
 }
 
-/// <summary>What a replica knows of another one that has the document.</summary>
+/// <summary>What this replica knows about another replica of the document.</summary>
 public sealed record DocumentPeer
 {
-    /// <summary>Its number.</summary>
+    /// <summary>The replica's ID.</summary>
     public uint Replica { get; init; }
 
-    /// <summary>Messages reach it, as far as is known.</summary>
+    /// <summary>Whether the replica is connected.</summary>
     public bool IsLinked { get; init; }
 
-    /// <summary>Events that are here and that it has not said to have on its medium. What others wrote it tells once
-    /// nothing is left to be sent.</summary>
+    /// <summary>The number of local events that it has not confirmed as durable. Events written by third replicas are
+    /// confirmed with a delay.</summary>
     public long Lag { get; init; }
 
     internal static DocumentPeer Of(SyncPeer peer, VersionVector vector)

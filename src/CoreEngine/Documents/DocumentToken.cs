@@ -6,10 +6,11 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine;
 
-/// <summary>How far a client has come in a document: given to a read at any replica, it sees its own writes, what it
-/// had read, and all that those rest on (Terry and others 1994).</summary>
-/// <remarks>From a receipt or a reading; <see cref="Join"/> keeps one for both. Not signed: a token made up costs its
-/// maker a wait, nothing else.</remarks>
+/// <summary>A client's position in a document. A read with the token, at any replica, sees the client's earlier writes
+/// and reads and everything they depend on (Terry et al. 1994).</summary>
+/// <remarks>Tokens come from receipts and reads, and <see cref="Join"/> combines them. They are not signed. A read is
+/// refused with Behind if the token names events that do not arrive, including those that a removed replica had not
+/// replicated.</remarks>
 public readonly struct DocumentToken : IEquatable<DocumentToken>
 {
     private readonly Dot _dot;
@@ -27,7 +28,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
         _vector = vector;
     }
 
-    /// <summary>The document; 0 in a token that was never given out.</summary>
+    /// <summary>The document's ID; 0 for the default token.</summary>
     public uint Document { get; }
 
     /// <summary>False for <c>default</c>.</summary>
@@ -36,7 +37,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     /// <summary>The one event that the token stands for; not valid if it holds a vector.</summary>
     internal Dot Dot => _dot;
 
-    /// <summary>What both have seen; they belong to one document, or one was never given out.</summary>
+    /// <summary>Returns a token that covers both this one and another. Either may be the default token.</summary>
     /// <exception cref="ArgumentException">The tokens belong to different documents.</exception>
     public DocumentToken Join(in DocumentToken other)
     {
@@ -55,7 +56,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
         return new DocumentToken(Document, joined);
     }
 
-    /// <summary>Reads the text form, as <see cref="ToString"/> gives it.</summary>
+    /// <summary>Parses the text that <see cref="ToString"/> returns for a valid token.</summary>
     public static bool TryParse(ReadOnlySpan<char> text, out DocumentToken token)
     {
         token = default;
@@ -77,7 +78,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
         return true;
     }
 
-    /// <summary>Text that fits into a header or a URL.</summary>
+    /// <summary>Returns text that is safe in an HTTP header or a URL.</summary>
     public override string ToString()
     {
         var bytes = new ByteBuffer(64);
@@ -95,10 +96,10 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     /// <inheritdoc/>
     public override int GetHashCode() => Document.GetHashCode();
 
-    /// <summary>Both have come equally far.</summary>
+    /// <summary>Whether two tokens name the same events.</summary>
     public static bool operator ==(DocumentToken left, DocumentToken right) => left.Equals(right);
 
-    /// <summary>They have not.</summary>
+    /// <summary>Whether two tokens differ.</summary>
     public static bool operator !=(DocumentToken left, DocumentToken right) => !left.Equals(right);
 
     /// <summary>A state that reflects a vector shows all that the token has seen.</summary>

@@ -8,13 +8,15 @@ using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine;
 
-/// <summary>What an ordered change rests on, such as that a name is free.</summary>
-/// <param name="view">The state on which the change is worked out. Not to be kept.</param>
-/// <returns>False: the change is refused.</returns>
-/// <remarks>Runs on the shard's thread, perhaps more than once: it only looks, and quickly.</remarks>
+/// <summary>A precondition of an ordered change, such as that a name is unused.</summary>
+/// <param name="view">The state on which the change is evaluated.</param>
+/// <returns>False to refuse the change.</returns>
+/// <remarks>It may run more than once. It runs on the shard thread, so it must not block or wait for the engine: the
+/// shard's other groups and documents pause until it returns.</remarks>
 public delegate bool DocumentCondition(DocumentView view);
 
-/// <summary>A document's state at one moment, to be looked at by a <see cref="DocumentCondition"/>.</summary>
+/// <summary>A read-only view of a document for a <see cref="DocumentCondition"/>. An object of another document causes
+/// an <see cref="ArgumentException"/>.</summary>
 public readonly ref struct DocumentView
 {
     private readonly DotStore _store;
@@ -47,7 +49,7 @@ public readonly ref struct DocumentView
         return slot < 0 ? null : Encoding.UTF8.GetString(LwwRule.ValueOf(_store, slot));
     }
 
-    /// <summary>The value of an object of a host's own type, as the type writes it.</summary>
+    /// <summary>The value of an object of a custom type.</summary>
     public byte[] Read(DocumentObject target)
     {
         var value = new ArrayBufferWriter<byte>();
@@ -67,7 +69,7 @@ public readonly ref struct DocumentView
     /// <summary>A counter's value.</summary>
     public long Read(DocumentCounter counter) => CounterRule.Value(_store, RowOf(counter.Handle));
 
-    /// <summary>What is left of a bounded counter, as far as this replica knows.</summary>
+    /// <summary>A bounded counter's remaining amount, as far as this replica knows.</summary>
     public long Read(DocumentBoundedCounter counter) =>
         BoundedCounterRule.Value(_store, RowOf(counter.Handle));
 

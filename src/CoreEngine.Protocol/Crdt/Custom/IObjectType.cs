@@ -3,46 +3,42 @@ using System.Buffers;
 
 namespace CoreEngine.Protocol.Crdt.Custom;
 
-/// <summary>A host's own type of objects in documents: the rule by which operations change an object's entries, and by
-/// which entries read as a value.</summary>
-/// <remarks>
-/// Every replica must have the same rule. It must be deterministic: the same entries and operation give the same
-/// changes, without clock, chance or anything that is kept between calls. What it makes of an operation is for ever:
-/// after a restart operations are carried out again, and others have what came of them. So a changed rule is another
-/// type, with a kind of its own. Replicas join entries, whatever the rule is: they always end with equal states. What
-/// those states mean is what <see cref="ObjectTypeCheck"/> tests. Called on the document's thread; an exception counts
-/// as a refusal.
-/// </remarks>
+/// <summary>A custom type of document object: how operations change its entries, and how entries form a
+/// value.</summary>
+/// <remarks>The type must be deterministic, stateless and the same on every replica. Operations are replayed after a
+/// restart, so a changed rule needs a new <see cref="Kind"/>. Entries always converge; <see cref="ObjectTypeCheck"/>
+/// tests whether their meaning does. The methods run on the shard thread and must not block.</remarks>
 public interface IObjectType
 {
-    /// <summary>Names the type on the wire and on disk, for ever: 64 to 255.</summary>
+    /// <summary>The type's permanent ID on the wire and on disk, from 64 to 255.</summary>
     byte Kind { get; }
 
-    /// <summary>Whether an operation may be done at any replica at once, or needs an order that all agree on.</summary>
-    /// <param name="operation">Number of the operation, 0 to 191, as the type defines them.</param>
+    /// <summary>Whether an operation can run at any replica or needs a total order.</summary>
+    /// <param name="operation">The operation code, from 0 to 191.</param>
     OperationOrder OrderOf(byte operation);
 
-    /// <summary>Carries out an operation by removing and adding entries.</summary>
-    /// <param name="operation">Number of the operation.</param>
-    /// <param name="argument">What the client gave with it; valid during the call.</param>
-    /// <param name="pen">The object's entries, and the changes to them.</param>
-    /// <param name="result">Goes back to the client.</param>
-    /// <returns>False to refuse the operation: nothing of its transaction is done.</returns>
+    /// <summary>Performs an operation by removing and adding entries.</summary>
+    /// <remarks>An exception refuses the change too, but costs a snapshot of the document, which keeps the operation
+    /// from being replayed. An exception while replaying an operation that had succeeded fails the opening.</remarks>
+    /// <param name="operation">The operation code.</param>
+    /// <param name="argument">The caller's argument, valid during the call.</param>
+    /// <param name="pen">Reads and writes the object's entries.</param>
+    /// <param name="result">Returned in the receipt.</param>
+    /// <returns>False to refuse the whole change.</returns>
     bool TryExecute(byte operation, ReadOnlySpan<byte> argument, in ObjectPen pen, out long result);
 
-    /// <summary>Writes the value that entries stand for. Equal states must read the same.</summary>
-    /// <param name="entries">All entries of the object, by dot.</param>
-    /// <param name="value">Takes the value.</param>
+    /// <summary>Writes the object's value. Equal entries must give equal values.</summary>
+    /// <param name="entries">All entries of the object, ordered by dot.</param>
+    /// <param name="value">Receives the value.</param>
     void Read(ObjectEntries entries, IBufferWriter<byte> value);
 }
 
-/// <summary>Where an operation may be done.</summary>
+/// <summary>The coordination that an operation needs.</summary>
 public enum OperationOrder
 {
-    /// <summary>At any replica, at the same time as others: together they make what they would have made one after the
-    /// other in some order.</summary>
+    /// <summary>None. Concurrent operations have the same result as some sequential order of them.</summary>
     Commuting = 0,
 
-    /// <summary>Only in the order of the control group.</summary>
+    /// <summary>The operation must be ordered by the control group.</summary>
     Ordered = 1,
 }

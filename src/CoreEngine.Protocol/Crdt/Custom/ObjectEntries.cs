@@ -15,11 +15,11 @@ public readonly ref struct ObjectEntries
         _dots = dots;
     }
 
-    /// <summary>How many there are.</summary>
+    /// <summary>The number of entries.</summary>
     public int Count => _dots.Length;
 
-    /// <summary>An entry by its place, from 0. One that was removed since reads as empty.</summary>
-    /// <param name="index">Below <see cref="Count"/>.</param>
+    /// <summary>The entry at an index. A removed entry reads as empty.</summary>
+    /// <param name="index">From 0 to below <see cref="Count"/>.</param>
     public ObjectEntry this[int index]
     {
         get
@@ -30,7 +30,7 @@ public readonly ref struct ObjectEntries
         }
     }
 
-    /// <summary>Goes through them.</summary>
+    /// <summary>Enumerates the entries.</summary>
     public ObjectEntryEnumerator GetEnumerator() => new(this);
 
     /// <summary>All entries of an object; none when the row is -1.</summary>
@@ -58,7 +58,7 @@ public readonly ref struct ObjectEntries
     }
 }
 
-/// <summary>Goes through entries; those removed meanwhile are left out.</summary>
+/// <summary>Enumerates entries, skipping those that have been removed.</summary>
 public ref struct ObjectEntryEnumerator
 {
     private readonly ObjectEntries _entries;
@@ -70,10 +70,10 @@ public ref struct ObjectEntryEnumerator
         _at = -1;
     }
 
-    /// <summary>The entry at hand.</summary>
+    /// <summary>The current entry.</summary>
     public readonly ObjectEntry Current => _entries[_at];
 
-    /// <summary>Goes to the next one.</summary>
+    /// <summary>Advances to the next entry.</summary>
     public bool MoveNext()
     {
         do

@@ -3,9 +3,9 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Custom;
 
-/// <summary>The pen with which a host's type changes one object. It reaches nothing else, and what it writes is kept or
-/// taken back with the whole transaction.</summary>
-/// <remarks>Valid during the call. Allocates nothing in steady state.</remarks>
+/// <summary>The writer through which a custom type changes one object. Its writes commit or roll back with the whole
+/// change.</summary>
+/// <remarks>Valid only during the call.</remarks>
 public readonly ref struct ObjectPen
 {
     private readonly Mutation _mutation;
@@ -15,10 +15,12 @@ public readonly ref struct ObjectPen
         _mutation = mutation;
     }
 
-    /// <summary>The actor that writes: one replica's number in the document.</summary>
+    /// <summary>The writer's actor ID; 0 in an ordered change.</summary>
     public int Actor => _mutation.Actor;
 
-    /// <summary>The transaction's hybrid clock: later than every stamp that this replica has seen.</summary>
+    /// <summary>The change's hybrid logical clock timestamp, later than every one that this replica has seen.</summary>
+    /// <remarks>After a wall clock jump it can stay ahead of real time. While it does, ordered changes do not advance
+    /// it.</remarks>
     public ulong Stamp
     {
         get
@@ -29,17 +31,17 @@ public readonly ref struct ObjectPen
         }
     }
 
-    /// <summary>All entries of the object, by dot. Changes made meanwhile do not show in it.</summary>
+    /// <summary>All entries of the object, ordered by dot. Entries added afterwards are not included.</summary>
     public ObjectEntries Entries => ObjectEntries.Of(_mutation.Store, _mutation.Object, _mutation.Entries);
 
-    /// <summary>The entries of one element, by dot: several when they were written at the same time.</summary>
-    /// <param name="element">As it was added.</param>
+    /// <summary>The entries of one element, ordered by dot. Concurrent writes can leave several.</summary>
+    /// <param name="element">The element.</param>
     public ObjectEntries Find(ReadOnlySpan<byte> element) =>
         ObjectEntries.Of(_mutation.Store, _mutation.Object, element, _mutation.Entries);
 
     /// <summary>Removes an entry.</summary>
-    /// <param name="entry">Of this object.</param>
-    /// <returns>False when it is not there any more.</returns>
+    /// <param name="entry">An entry of this object.</param>
+    /// <returns>False if it is already removed.</returns>
     public bool Remove(in ObjectEntry entry)
     {
         int slot = _mutation.Store.Find(entry.Dot.Value);
@@ -52,10 +54,9 @@ public readonly ref struct ObjectPen
         return true;
     }
 
-    /// <summary>Adds an entry. Where an older one is to be replaced, remove that first: the two are one event then.
-    /// </summary>
+    /// <summary>Adds an entry. To replace one, remove it first; both then form one event.</summary>
     /// <param name="element">At most 32 KiB; copied.</param>
-    /// <param name="value">At most 256 KiB; copied. Beyond the limits the transaction is refused.</param>
+    /// <param name="value">At most 256 KiB; copied. The change is refused if a limit is exceeded.</param>
     public void Add(ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
         if (element.Length > CrdtLimits.ElementBytesMax || value.Length > CrdtLimits.ValueBytesMax)
@@ -81,9 +82,9 @@ public readonly ref struct ObjectEntry
     /// <summary>The event that added it.</summary>
     public Dot Dot { get; }
 
-    /// <summary>What it is about. Valid during the call of the type.</summary>
+    /// <summary>The entry's key, valid during the call.</summary>
     public ReadOnlySpan<byte> Element { get; }
 
-    /// <summary>What it says. Valid during the call of the type.</summary>
+    /// <summary>The entry's value, valid during the call.</summary>
     public ReadOnlySpan<byte> Value { get; }
 }

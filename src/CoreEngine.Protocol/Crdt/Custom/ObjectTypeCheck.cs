@@ -6,9 +6,9 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Custom;
 
-/// <summary>An operation on an object of a host's type, as a check generates them.</summary>
-/// <param name="Code">Number of the operation, as the type defines them.</param>
-/// <param name="Argument">What a client would give with it.</param>
+/// <summary>An operation on an object of a custom type, generated for a check.</summary>
+/// <param name="Code">The operation code defined by the type.</param>
+/// <param name="Argument">The operation's argument.</param>
 public readonly record struct ObjectOperation(byte Code, ReadOnlyMemory<byte> Argument);
 
 /// <summary>What a check has found to be wrong with a type.</summary>
@@ -21,19 +21,19 @@ public enum ObjectTypeFault
     /// <summary>Replicas that know the same events read differently.</summary>
     NotConvergent,
 
-    /// <summary>Two operations that are declared commuting make something together that neither order of them makes.
+    /// <summary>Two operations that are declared commuting give a result that neither sequential order gives.
     /// </summary>
     NotCommuting,
 }
 
 /// <summary>A fault, with the shortest example that was found.</summary>
 /// <param name="Fault">What is wrong.</param>
-/// <param name="Seed">Shows it again.</param>
-/// <param name="Example">What was done and what came of it, to be read by people.</param>
+/// <param name="Seed">The seed that reproduces it.</param>
+/// <param name="Example">A description of the operations and their results.</param>
 public sealed record ObjectTypeFinding(ObjectTypeFault Fault, ulong Seed, string Example);
 
 /// <summary>
-/// Tries a host's type under random histories of several replicas: for a host's own tests, whatever their framework is.
+/// Tests a custom type with random histories on several replicas. It works with any test framework.
 /// </summary>
 public static class ObjectTypeCheck
 {
@@ -41,7 +41,7 @@ public static class ObjectTypeCheck
     /// <param name="type">The type.</param>
     /// <param name="generate">Makes a random operation. Few different arguments find more than many.</param>
     /// <param name="rounds">Histories to try, at least 1.</param>
-    /// <param name="seed">Of the first history; each next one has the next seed.</param>
+    /// <param name="seed">The seed of the first history; each further history adds 1.</param>
     /// <returns>The first fault; null when there was none.</returns>
     /// <exception cref="ArgumentNullException">Type or generator is null.</exception>
     /// <exception cref="ArgumentOutOfRangeException">No rounds, or the type's kind is below 64.</exception>

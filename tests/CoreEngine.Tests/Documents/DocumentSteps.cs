@@ -15,7 +15,12 @@ internal static class DocumentSteps
     {
         Number = 9,
         ReportEvery = TimeSpan.FromMilliseconds(50),
+        OpenTimeout = Cluster.Patience,
     };
+
+    /// <summary>For tests that stop a majority, which leaves nobody to hand leadership to.</summary>
+    internal static EngineOptions QuickClose(EngineOptions options) =>
+        options with { CloseTimeout = TimeSpan.FromMilliseconds(200) };
 
     internal static Task<Document[]> OpenAsync(
         Cluster cluster, int replicas, CancellationToken cancellationToken, DocumentOptions? options = null) =>

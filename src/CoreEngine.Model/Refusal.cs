@@ -88,6 +88,9 @@ public enum RefusalCode : byte
     /// <summary>Another command was taken in under this sequence or key. Argument: the index where.</summary>
     RepeatDiffers = 64,
 
+    /// <summary>The session has used its last sequence number. Argument: the session ID.</summary>
+    SequenceExhausted = 120,
+
     /// <summary>Another change of members is under way. Argument: its configuration.</summary>
     ChangeInProgress = 40,
 

@@ -100,6 +100,11 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "nothing: the command is surely without effect",
             "exactly-once application",
             "sequence {0} was settled as without effect; propose the command again under a new one"),
+        RefusalCode.SequenceExhausted => new(
+            "an unused sequence number",
+            "whether a further command is a repeat",
+            "exactly-once application",
+            "session {0} has used its last sequence number; open a new session"),
         RefusalCode.RepeatDiffers => new(
             "a command that is the same as before",
             "which of the two was meant",

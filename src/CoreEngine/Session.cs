@@ -247,7 +247,7 @@ public sealed class Session : IAsyncDisposable
         {
             if (_next >= SequenceLimit)
             {
-                refusal = new Refusal(RefusalCode.SessionExpired, Number);
+                refusal = new Refusal(RefusalCode.SequenceExhausted, Number);
                 return false;
             }
 

@@ -43,7 +43,7 @@ internal sealed class ProposalPlaces(uint firstGeneration = 0)
     /// <summary>The place with this number; null when there is none.</summary>
     internal ProposalSource? At(int slot)
     {
-        if ((uint)slot >= ChunksMax * ChunkLength)
+        if (slot is < 0 or >= ChunksMax * ChunkLength)
         {
             return null;
         }
@@ -56,7 +56,7 @@ internal sealed class ProposalPlaces(uint firstGeneration = 0)
     internal ref ProposalCell CellOf(int slot) => ref _cells[slot / ChunkLength]![slot % ChunkLength];
 
     /// <summary>Whether there is such a place.</summary>
-    internal bool Has(int slot) => (uint)slot < (uint)(Volatile.Read(ref _words) * WordPlaces);
+    internal bool Has(int slot) => unchecked((uint)slot) < (uint)(Volatile.Read(ref _words) * WordPlaces);
 
     /// <summary>A number for somebody to whom places belong; never 0.</summary>
     internal int NewOwner() => Interlocked.Increment(ref _owners);

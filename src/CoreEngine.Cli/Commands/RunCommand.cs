@@ -8,6 +8,7 @@ using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Server;
+using CoreEngine.IO.Pools;
 using CoreEngine.Simulation.Tracing;
 
 namespace CoreEngine.Cli.Commands;
@@ -82,11 +83,13 @@ internal static class RunCommand
     /// <summary>Opens the replica, which may take long where others are not up, and serves.</summary>
     private static async Task<int> RunAsync(ReplicaConfig config, EngineOptions options, CancellationToken stop)
     {
+        await RuntimeWarmup.RunAsync();
         await using Engine engine = await Engine.OpenAsync(options, stop);
         var machine = new KeyValueMachine(new KeyValueStoreOptions());
         Group group = await engine.OpenGroupAsync(GroupName, machine, GroupOptions.Raft(), stop);
-        long heapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
-        var memory = new MemoryBudget(machine.Store, heapBytes, config.MaxMemoryBytes);
+        long heapBytes = HeapLimit.Bytes;
+        var memory = new MemoryBudget(
+            machine.Store, heapBytes, config.MaxMemoryBytes, config.Peers.Count * config.Shards);
 
         await using ServedDocument document = ServedDocument.Begin(engine, Log);
         var state = new ServerState(new ServedEngine(engine, options), group, memory, config.ConnectionsMax, Log)

@@ -11,11 +11,11 @@ internal readonly struct RespWriter(IBufferWriter<byte> output)
     /// <summary>Bytes of a type, a 64-bit number and a line end.</summary>
     private const int NumberLineBytesMax = 1 + 20 + 2;
 
-    /// <summary>Writes <c>+text</c>. Bytes that would break the line become spaces.</summary>
+    /// <summary>Writes <c>+text</c>. Control characters become spaces.</summary>
     internal void SimpleString(ReadOnlySpan<byte> text) => Line((byte)'+', text);
 
     /// <summary>
-    /// Writes <c>-text</c>; the first word is the error's code. Bytes that would break the line become spaces.
+    /// Writes <c>-text</c>; the first word is the error's code. Control characters become spaces.
     /// </summary>
     internal void Error(ReadOnlySpan<byte> text) => Line((byte)'-', text);
 
@@ -42,11 +42,11 @@ internal readonly struct RespWriter(IBufferWriter<byte> output)
         target[0] = type;
         Span<byte> body = target.Slice(1, text.Length);
         text.CopyTo(body);
-        int at = body.IndexOfAny((byte)'\r', (byte)'\n');
+        int at = body.IndexOfAnyInRange((byte)0, (byte)0x1F);
         while (at >= 0)
         {
             body[at] = (byte)' ';
-            at = body.IndexOfAny((byte)'\r', (byte)'\n');
+            at = body.IndexOfAnyInRange((byte)0, (byte)0x1F);
         }
 
         "\r\n"u8.CopyTo(target[(1 + text.Length)..]);

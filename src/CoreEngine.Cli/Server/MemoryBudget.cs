@@ -15,8 +15,9 @@ internal sealed class MemoryBudget
 {
     private const long MiB = 1024 * 1024;
 
-    /// <summary>For the engine's queues, peer connections and snapshot buffers.</summary>
-    private const long EngineBytes = 56 * MiB;
+    /// <summary>For the engine's queues, caches and snapshot buffers.</summary>
+    private const long EngineBytes = 48 * MiB;
+    private const long LinkBytes = 12 * MiB;
 
     /// <summary>Slabs hold up to 1.5 times the data, and a snapshot in progress may copy all of them.</summary>
     private const int HeapPerDataByte = 3;
@@ -36,11 +37,13 @@ internal sealed class MemoryBudget
 
     /// <param name="heapBytes">The most that the managed heap can hold.</param>
     /// <param name="dataBytesMax">The operator's limit on keys and values; null derives it from the heap.</param>
-    internal MemoryBudget(KeyValueStore store, long heapBytes, long? dataBytesMax)
+    /// <param name="links">Peers times shards.</param>
+    internal MemoryBudget(KeyValueStore store, long heapBytes, long? dataBytesMax, int links = 0)
     {
         _store = store;
         _heapBytes = heapBytes;
-        DataBytesMax = long.Clamp(dataBytesMax ?? (heapBytes - EngineBytes) / HeapPerDataByte, MiB, store.BytesMax);
+        long free = heapBytes - EngineBytes - (links * LinkBytes);
+        DataBytesMax = long.Clamp(dataBytesMax ?? free / HeapPerDataByte, MiB, store.BytesMax);
         _isBinding = DataBytesMax < store.BytesMax;
         ConnectionsMax = int.CreateSaturating(heapBytes / HeapPerConnection);
         LargeTransfers = new SemaphoreSlim(int.Max(2, int.CreateSaturating(heapBytes / HeapPerLargeTransfer)));

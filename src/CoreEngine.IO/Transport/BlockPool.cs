@@ -2,12 +2,13 @@ using System;
 using System.Buffers;
 using System.IO.Pipelines;
 using System.Threading;
+using CoreEngine.IO.Pools;
 using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
 /// <summary>
-/// Blocks of one size for one pipe, cut from one slab that is allocated with the pool: no growth later.
+/// Blocks of one size for one pipe, cut from one slab that is allocated with the pool.
 /// </summary>
 /// <remarks>
 /// Every pipe has its own pool, and both die with their connection: a late reader of a closed connection can never see
@@ -28,10 +29,14 @@ internal sealed class BlockPool : MemoryPool<byte>
 
     private BlockPool(int blockBytes, int blocks)
     {
-        // Pinned heap: the garbage collector never moves what the kernel reads and writes.
-        byte[] slab = GC.AllocateUninitializedArray<byte>(blockBytes * blocks, pinned: true);
         _blockBytes = blockBytes;
         _free = new Block[blocks];
+
+        // Untouched blocks count against a heap limit too, so a small heap gets the others on first use.
+        blocks = HeapLimit.IsSmall ? SpareBlocks : blocks;
+
+        // Pinned heap: the garbage collector never moves what the kernel reads and writes.
+        byte[] slab = GC.AllocateUninitializedArray<byte>(blockBytes * blocks, pinned: true);
         for (int i = blocks - 1; i >= 0; i--)
         {
             _free[_count++] = new Block(this, slab.AsMemory(i * blockBytes, blockBytes));
@@ -60,7 +65,7 @@ internal sealed class BlockPool : MemoryPool<byte>
     }
 
     /// <inheritdoc/>
-    /// <remarks>Should the slab ever be used up, the block is an extra one that is not kept.</remarks>
+    /// <remarks>If the slab is used up, a new block is allocated, and kept if the pool has room.</remarks>
     public override IMemoryOwner<byte> Rent(int minBufferSize = -1)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(minBufferSize, _blockBytes);

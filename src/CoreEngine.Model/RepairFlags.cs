@@ -20,4 +20,10 @@ public static class RepairFlags
 
     /// <summary>The group begins here: whatever is lost before is not its own.</summary>
     public const ushort Begun = 3;
+
+    /// <summary>
+    /// The copies that follow replace entries whose segments will be deleted. Its index is 0 and its term is theirs,
+    /// so that they can be identified and repaired if they become unreadable.
+    /// </summary>
+    internal const ushort Relocated = 4;
 }

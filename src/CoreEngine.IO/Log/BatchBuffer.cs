@@ -154,7 +154,7 @@ internal sealed class BatchBuffer : IDisposable
 
         Invariant.Holds(offset == records.Length);
         Runs.Extend(in first, count - 1, checksum);
-        index.Extend(first.Group, first.Index + (ulong)count - 1);
+        index.Extend(first.Group, first.Index + (ulong)count - 1, offset - RecordHeader.SizeOf(first.BodyLength));
         _records += count - 1;
         EndLsn = Lsn + (ulong)_position;
     }

@@ -234,7 +234,7 @@ internal sealed class LogCursor : IDisposable
             _file = result;
             _isFilePlain = _log.Segments.IsPlain(_fileSequence);
         }
-        else if (!_isClosed)
+        else if (State == CursorState.Pending && _fileSequence == _segment.Sequence)
         {
             Fail(PageFinding.Unreadable, _batchLsn, -result);
         }
@@ -285,6 +285,12 @@ internal sealed class LogCursor : IDisposable
         }
 
         _batchLsn = _batch.Header.EndLsn;
+        if (_log.Index.TryFind(_group, _wanted, out LogPiece next) && next.BatchLsn > _batchLsn)
+        {
+            // Skip the batches of other groups.
+            (_piece, _batchLsn) = (next, next.BatchLsn);
+        }
+
         _isBatchBegun = false;
         _isBatchReady = false;
         return false;

@@ -61,6 +61,12 @@ internal static class LogFormat
     /// it.</summary>
     internal const uint IncompatibleKnown = RecycledSegments | PackedEntries | CompressedSegments;
 
+    /// <summary>
+    /// The log may hold relocated entries (<see cref="EntryRelocation"/>) or short segments. Set in the superblock on
+    /// first use, so that older builds can open the directory until then.
+    /// </summary>
+    internal const uint ReclaimedSpace = 8;
+
     private const string SegmentPrefix = "seg-";
 
     /// <summary>Marks the tag of a header page, so that it can never pass for a page of the stream.</summary>

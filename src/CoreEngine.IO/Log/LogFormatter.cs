@@ -79,6 +79,7 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
         if (result < 0)
         {
             _ = _io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
+            _ = _io.Run(new IoOp(IoKind.Delete, IoFlags.None, 0, 0, 0, 0, LogFormat.SegmentTemporary));
         }
 
         return result;

@@ -8,7 +8,7 @@ namespace CoreEngine.IO.Log;
 internal sealed partial class LogIndex
 {
     /// <summary>The points of one group, rising in index and in LSN.</summary>
-    private sealed class Line(uint group)
+    internal sealed class Line(uint group)
     {
         private Point[] _points = new Point[PointsFirst];
         private int _count;
@@ -19,8 +19,19 @@ internal sealed partial class LogIndex
 
         internal ulong Last { get; private set; }
 
-        /// <summary>Copies of damaged entries, in the order in which they were written.</summary>
-        private readonly List<Copies> _copies = [];
+        /// <summary>The newest copy of each repaired or relocated entry; null until there is one.</summary>
+        private RangeMap<Copies>? _copies;
+        private Copies? _newestCopies;
+
+        /// <summary>The batch of the first needed entry that is still read from its original position.</summary>
+        private ulong _needed = ulong.MaxValue;
+
+        /// <summary>Record bytes of all original entries so far.</summary>
+        private long _bytes;
+
+        /// <summary>The index of a trim marker whose snapshot is lost; the marker may still be carried forward.
+        /// </summary>
+        private ulong _voidTrim = ulong.MaxValue;
 
         /// <summary>Entries that follow as copies: they stand for others and end nothing.</summary>
         private ulong _copiesLeft;
@@ -30,13 +41,35 @@ internal sealed partial class LogIndex
 
         /// <summary>The batch of the first entry that is not trimmed; <see cref="ulong.MaxValue"/>: no entry is
         /// needed.</summary>
-        internal ulong Needed { get; private set; } = ulong.MaxValue;
+        internal ulong Needed
+        {
+            get
+            {
+                ulong needed = _needed;
+                foreach (RangeMap<Copies>.Item copy in CopiesFrom(Trimmed + 1))
+                {
+                    needed = ulong.Min(needed, copy.Value.BatchLsn);
+                }
 
-        internal void Add(ulong index, ulong batchLsn, ulong lsn)
+                return needed;
+            }
+        }
+
+        /// <summary>Entries up to this index are not needed.</summary>
+        internal ulong Trimmed { get; private set; }
+
+        /// <summary>Changes whenever entries are removed at either end.</summary>
+        internal long Version { get; private set; }
+
+        /// <summary>The next copies are relocated entries: cursors may keep reading the originals.</summary>
+        internal bool IsRelocating { get; set; }
+
+        internal void Add(ulong index, ulong batchLsn, ulong lsn, int bytes)
         {
             if (_copiesLeft > 0)
             {
                 _copiesLeft--;
+                _newestCopies!.Bytes += bytes;
                 return;
             }
 
@@ -47,7 +80,8 @@ internal sealed partial class LogIndex
             }
 
             Last = index;
-            Needed = ulong.Min(Needed, batchLsn);
+            _bytes += bytes;
+            _needed = ulong.Min(_needed, batchLsn);
             if (follows && lsn - _points[_count - 1].Lsn < _spacing)
             {
                 return;
@@ -58,14 +92,15 @@ internal sealed partial class LogIndex
                 MakeRoom();
             }
 
-            _points[_count++] = new Point(index, lsn, batchLsn, !follows);
+            _points[_count++] = new Point(index, lsn, batchLsn, _bytes - bytes, !follows);
             _breaks = false;
         }
 
-        internal void Extend(ulong last)
+        internal void Extend(ulong last, int bytes)
         {
             Invariant.Holds(_copiesLeft == 0);
             Invariant.Holds(last >= Last);
+            _bytes += bytes;
             Last = last;
         }
 
@@ -79,15 +114,11 @@ internal sealed partial class LogIndex
             DropFrom(last + 1);
             Last = last;
             _breaks = true;
-            _copies.RemoveAll(copies => copies.First > last);
-            for (int i = 0; i < _copies.Count; i++)
-            {
-                _copies[i] = _copies[i] with { Last = ulong.Min(_copies[i].Last, last) };
-            }
+            Version++;
         }
 
         /// <summary>Nothing from this position on may be given up while the line needs entries.</summary>
-        internal void Need(ulong lsn) => Needed = ulong.Min(Needed, lsn);
+        internal void Need(ulong lsn) => _needed = ulong.Min(_needed, lsn);
 
         /// <summary>The entry that comes next gets a point of its own.</summary>
         internal void Break() => _breaks = true;
@@ -101,83 +132,130 @@ internal sealed partial class LogIndex
 
         internal void Repair(ulong first, ulong last, ulong batchLsn, ulong lsn)
         {
-            _copies.Add(new Copies(first, last, batchLsn, lsn));
             _copiesLeft = last - first + 1;
-            Repairs++;
+            _newestCopies = new Copies(batchLsn, lsn, (long)_copiesLeft);
+            (_copies ??= new RangeMap<Copies>()).Set(first, last, _newestCopies);
+            Reach(last);
+            Repairs += IsRelocating ? 0 : 1;
+            IsRelocating = false;
+        }
+
+        /// <summary>A copy shows that the log reaches an index, even if the original has been deleted.</summary>
+        internal void Reach(ulong index)
+        {
+            _breaks |= index > Last;
+            Last = ulong.Max(Last, index);
+        }
+
+        /// <summary>The last entry that may be stored before an LSN.</summary>
+        internal ulong LastBefore(ulong lsn)
+        {
+            int point = FirstPointFrom(lsn);
+            return point < _count ? _points[point].First - 1 : Last;
+        }
+
+        /// <summary>The approximate record bytes of the needed entries after an index.</summary>
+        internal long BytesAfter(ulong index)
+        {
+            int point = int.Max(PlaceOf(index + 1), FirstPointFrom(_needed));
+            long bytes = point < _count && index < Last ? _bytes - _points[point].BytesBefore : 0;
+            foreach (RangeMap<Copies>.Item copy in CopiesFrom(index + 1))
+            {
+                bytes += copy.Value.Bytes * (long)(copy.Last - copy.First + 1) / copy.Value.Count;
+            }
+
+            return bytes;
+        }
+
+        /// <summary>Whether an entry is in a copy of a minimum size that is stored at or after an LSN.</summary>
+        internal bool HasCopyFrom(ulong lsn, ulong index, int bytesMin, out ulong last)
+        {
+            ReadOnlySpan<RangeMap<Copies>.Item> copies = CopiesFrom(index);
+            last = copies.IsEmpty ? 0 : copies[0].Last;
+            return copies is [var copy, ..] && copy.First <= index
+                && copy.Value.BatchLsn >= lsn && copy.Value.Bytes >= bytesMin;
+        }
+
+        /// <summary>The originals up to an index are no longer needed: they are trimmed, or have been copied.</summary>
+        internal void ReleaseOriginals(ulong index)
+        {
+            int point = PlaceOf(index + 1);
+            if (index >= Last)
+            {
+                (_needed, _breaks) = (ulong.MaxValue, true);
+            }
+            else if (point >= 0)
+            {
+                // Thinning must keep this point, because the ones before it are deleted with their segments.
+                _points[point] = _points[point] with { IsBreak = true };
+                _needed = ulong.Max(_needed, _points[point].BatchLsn);
+            }
         }
 
         /// <summary>The newest copy of an entry counts, before its place on the line.</summary>
         internal bool TryFindPiece(ulong index, out LogPiece piece)
         {
             bool found = TryFind(index, out ulong batchLsn);
-            ulong until = ulong.MaxValue;
-            for (int i = _copies.Count - 1; i >= 0 && index <= Last; i--)
+            ReadOnlySpan<RangeMap<Copies>.Item> copies = CopiesFrom(index);
+            if (copies is [var copy, ..] && copy.First <= index)
             {
-                Copies copies = _copies[i];
-                if (copies.First > index)
-                {
-                    until = ulong.Min(until, copies.First - 1);
-                }
-                else if (index <= copies.Last)
-                {
-                    piece = new LogPiece(copies.BatchLsn, copies.Lsn, ulong.Min(until, copies.Last));
-                    return true;
-                }
+                piece = new LogPiece(copy.Value.BatchLsn, copy.Value.Lsn, copy.Last);
+                return true;
             }
 
-            piece = new LogPiece(batchLsn, 0, until);
+            piece = new LogPiece(batchLsn, 0, copies.IsEmpty ? ulong.MaxValue : copies[0].First - 1);
             return found;
         }
 
         /// <summary>The line goes on behind an index that is not in the log.</summary>
         internal void Restart(ulong index)
         {
-            _count = 0;
-            _copies.Clear();
+            _copies = null;
             _copiesLeft = 0;
+            _voidTrim = ulong.MaxValue;
+            Version++;
+            Trimmed = index;
+            _count = 0;
             Last = index;
-            Needed = ulong.MaxValue;
+            _needed = ulong.MaxValue;
             _breaks = true;
         }
 
         /// <summary>Entries up to an index are of no use any more.</summary>
         internal void Trim(ulong index)
         {
-            if (index > Last)
+            if (index == _voidTrim)
             {
-                Restart(index);
                 return;
             }
 
+            if (index < Trimmed)
+            {
+                NeedAll();
+            }
+
             // The points stay as long as their segments: a snapshot may turn out to be damaged at the next opening.
-            int place = PlaceOf(index + 1);
-            _breaks |= index == Last;
-            if (index == Last)
-            {
-                Needed = ulong.MaxValue;
-            }
-            else if (place >= 0)
-            {
-                // It may stand before the first entry that is needed: what its batch begins with is shown to nobody.
-                Needed = _points[place].BatchLsn;
-            }
+            _count = index > Last ? 0 : _count;
+            Version += index == Trimmed ? 0 : 1;
+            (Trimmed, _voidTrim) = (index, ulong.MaxValue);
+            Reach(index);
+            ReleaseOriginals(index);
         }
 
         /// <summary>What was trimmed is needed after all, as far as it is there.</summary>
-        internal void Untrim() => Needed = _count > 0 ? ulong.Min(Needed, _points[0].BatchLsn) : Needed;
+        internal void Untrim(ulong index)
+        {
+            (_voidTrim, Trimmed) = (Trimmed, index);
+            NeedAll();
+        }
 
         /// <summary>The log begins at this position from now on.</summary>
         internal void DropBelow(ulong lsn)
         {
-            int gone = 0;
-            while (gone < _count && _points[gone].BatchLsn < lsn)
-            {
-                gone++;
-            }
-
+            int gone = FirstPointFrom(lsn);
             Array.Copy(_points, gone, _points, 0, _count - gone);
             _count -= gone;
-            _copies.RemoveAll(copies => copies.BatchLsn < lsn);
+            _copies?.RemoveAll(lsn, static (oldest, copies) => copies.BatchLsn < oldest);
         }
 
         internal ulong IndexBefore(ulong index, ulong bytes)
@@ -224,17 +302,34 @@ internal sealed partial class LogIndex
                 }
             }
 
-            foreach (Copies copies in _copies)
+            foreach (RangeMap<Copies>.Item copies in CopiesFrom(0))
             {
-                if (copies.BatchLsn >= lsn && copies.BatchLsn < end)
+                if (copies.Value.BatchLsn >= lsn && copies.Value.BatchLsn < end)
                 {
                     found.Add((Group, copies.First, copies.Last));
                 }
             }
         }
 
+        private void NeedAll() => Need(_count > 0 ? _points[0].BatchLsn : ulong.MaxValue);
+
+        private ReadOnlySpan<RangeMap<Copies>.Item> CopiesFrom(ulong index) =>
+            _copies is null ? default : _copies.From(index);
+
+        private int FirstPointFrom(ulong lsn)
+        {
+            int point = 0;
+            while (point < _count && _points[point].BatchLsn < lsn)
+            {
+                point++;
+            }
+
+            return point;
+        }
+
         private void DropFrom(ulong index)
         {
+            _copies?.RemoveAbove(index - 1);
             while (_count > 0 && _points[_count - 1].First >= index)
             {
                 _count--;

@@ -36,6 +36,9 @@ internal sealed partial class LogIndex
     /// <summary>The first place where records are lost of which not even the groups are known.</summary>
     private ulong _unknownAt = ulong.MaxValue;
 
+    /// <summary>The groups that the log holds, open or not.</summary>
+    internal Dictionary<uint, Line>.ValueCollection Lines => _lines.Values;
+
     /// <summary>Takes note of a record at its place in the log. Records come in the order of the log.</summary>
     internal void Add(in RecordHeader header, ulong batchLsn, ulong lsn)
     {
@@ -45,7 +48,7 @@ internal sealed partial class LogIndex
                 // A descriptor stands on no line; after damage it is written again.
                 break;
             case RecordType.Entry or RecordType.Configuration:
-                LineOf(header.Group).Add(header.Index, batchLsn, lsn);
+                LineOf(header.Group).Add(header.Index, batchLsn, lsn, RecordHeader.SizeOf(header.BodyLength));
                 break;
             case RecordType.Truncate:
                 LineOf(header.Group).Truncate(header.Index);
@@ -59,6 +62,9 @@ internal sealed partial class LogIndex
             case RecordType.Repair when header.Flags == RepairFlags.Cut:
                 LineOf(header.Group).Truncate(header.Index);
                 break;
+            case RecordType.Repair when header.Flags == RepairFlags.Relocated:
+                LineOf(header.Group).IsRelocating = true;
+                break;
             case RecordType.Repair when header.Flags == RepairFlags.Copies:
                 LineOf(header.Group).Repair(header.Index, header.Term, batchLsn, lsn);
                 break;
@@ -70,7 +76,8 @@ internal sealed partial class LogIndex
     /// <summary>Takes note of entries that follow the one added last without a gap, in the same batch.</summary>
     /// <param name="group">Theirs.</param>
     /// <param name="last">The last of them.</param>
-    internal void Extend(uint group, ulong last) => LineOf(group).Extend(last);
+    /// <param name="bytes">Their record bytes.</param>
+    internal void Extend(uint group, ulong last, int bytes) => LineOf(group).Extend(last, bytes);
 
     /// <summary>Takes note of records that cannot be read: what follows them has a place of its own.</summary>
     /// <remarks>
@@ -102,6 +109,15 @@ internal sealed partial class LogIndex
                 LineOf(run.Group).Lose(run.First, run.Last);
                 LineOf(run.Group).Need(damage.Lsn);
             }
+            else if (run.Type == RecordType.Repair && run.First > 0)
+            {
+                LineOf(run.Group).Reach(run.Term);
+                LineOf(run.Group).Need(damage.Lsn);
+            }
+            else if (run.Type == RecordType.Snapshot)
+            {
+                LineOf(run.Group).Restart(run.First);
+            }
         }
     }
 
@@ -119,11 +135,11 @@ internal sealed partial class LogIndex
 
     /// <summary>A group goes on from its first entry in the log, whatever was trimmed: no snapshot stands for
     /// it.</summary>
-    internal void Untrim(uint group)
+    internal void Untrim(uint group, ulong baseIndex = 0)
     {
         if (_lines.TryGetValue(group, out Line? line))
         {
-            line.Untrim();
+            line.Untrim(baseIndex);
         }
     }
 
@@ -218,9 +234,13 @@ internal sealed partial class LogIndex
     /// <param name="First">Index of the entry.</param>
     /// <param name="Lsn">Where the entry stands.</param>
     /// <param name="BatchLsn">Where its batch starts.</param>
+    /// <param name="BytesBefore">Record bytes of the group's entries before it.</param>
     /// <param name="IsBreak">The entry does not continue the one before it in the log: the point must stay.</param>
-    private readonly record struct Point(ulong First, ulong Lsn, ulong BatchLsn, bool IsBreak);
+    private readonly record struct Point(ulong First, ulong Lsn, ulong BatchLsn, long BytesBefore, bool IsBreak);
 
-    /// <summary>Where copies of entries stand that were damaged.</summary>
-    private readonly record struct Copies(ulong First, ulong Last, ulong BatchLsn, ulong Lsn);
+    /// <summary>The position and size of one append of repaired or relocated entries.</summary>
+    private sealed record Copies(ulong BatchLsn, ulong Lsn, long Count)
+    {
+        internal long Bytes { get; set; }
+    }
 }

@@ -25,6 +25,7 @@ internal sealed class LogOpener : IDisposable
     private LogFormatter _formatter;
     private SuperblockReading _superblock = new();
     private LogIdentity _identity;
+    private long _newestBytes;
 
     internal LogOpener(IIoRing ring, LogOptions options, ILogVisitor visitor)
     {
@@ -179,7 +180,8 @@ internal sealed class LogOpener : IDisposable
         {
             AddLost(segments, live.Header.Sequence, live.Header.BaseLsn);
             bool isKnown = live.First == PageFinding.Sound || live.Second == PageFinding.Sound;
-            bool isPlain = isKnown && !live.Header.IsCompressed;
+            _newestBytes = live.Header.SegmentBytes;
+            bool isPlain = isKnown && !live.Header.IsCompressed && _newestBytes == superblock.SegmentBytes;
             segments.Add(live.Header.Sequence, live.Header.BaseLsn, live.Life, isPlain);
 
             // A salt is drawn per life of a segment: no seed may bring back one that is in use.
@@ -213,7 +215,7 @@ internal sealed class LogOpener : IDisposable
         result = file < 0 ? file : UpdateSuperblock(in superblock, segments.Newest.Sequence);
         if (result < 0)
         {
-            return Refuse(LogOpenStatus.IoFailed, $"The log cannot be made ready for writing ({Errno.Text(-result)}).");
+            return Refuse(LogOpenStatus.IoFailed, NotWritableText(-result));
         }
 
         State = new SegmentedLog.OpenState(
@@ -223,6 +225,7 @@ internal sealed class LogOpener : IDisposable
             _observer.Carried,
             _salts,
             file,
+            _newestBytes,
             _scanner.Report.EndLsn,
             _scanner.PreviousLsn,
             _scanner.PreviousChecksum,
@@ -235,6 +238,10 @@ internal sealed class LogOpener : IDisposable
             Damages = _scanner.Damages,
         };
     }
+
+    private static string NotWritableText(int errno) =>
+        $"The log cannot be made ready for writing ({Errno.Text(errno)})."
+        + (Errno.IsOutOfSpace(errno) ? " Free 2 MiB on the volume and start again; nothing is lost." : string.Empty);
 
     private string OpenedText() => _scanner.Damages.Count == 0
         ? "Opened."
@@ -262,7 +269,7 @@ internal sealed class LogOpener : IDisposable
                 && sequence < _superblock.Chosen.OldestSegment;
             bool isHalfMade = name is LogFormat.SegmentTemporary or LogFormat.SuperblockTemporary
                 or LogFormat.CompressionTemporary;
-            if (isGivenUp || isHalfMade)
+            if (isGivenUp || isHalfMade || Snapshots.SnapshotFormat.IsHalfMade(name))
             {
                 names.Add(name);
             }
@@ -327,11 +334,12 @@ internal sealed class LogOpener : IDisposable
             read = read < 0 ? read : ReadUse(slab, file, segmentBytes, out before);
             if (read < 0)
             {
-                result = read;
+                _ = _io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
+                result = Errno.IsOutOfSpace(-read) ? DeleteSpares(map, sequence) : read;
                 break;
             }
 
-            Spares!.Adopt(new SpareSegments.Spare(sequence, file, before));
+            Spares!.Adopt(new SpareSegments.Spare(sequence, file, before, segmentBytes));
         }
 
         return result;
@@ -354,6 +362,18 @@ internal sealed class LogOpener : IDisposable
         return result;
     }
 
+    /// <summary>A short spare cannot be completed on a full disk: it is deleted with those after it.</summary>
+    private int DeleteSpares(SegmentMap map, ulong first)
+    {
+        int result = 0;
+        for (ulong sequence = map.Spares[^1]; sequence >= first && result >= 0; sequence--)
+        {
+            result = _io.Run(new IoOp(IoKind.Delete, IoFlags.None, 0, 0, 0, 0, LogFormat.SegmentName(sequence)));
+        }
+
+        return result;
+    }
+
     private int Zero(int file, long segmentBytes)
     {
         int result = _io.Run(new IoOp(IoKind.Zero, IoFlags.None, file, 0, 0, (int)segmentBytes));
@@ -364,6 +384,7 @@ internal sealed class LogOpener : IDisposable
     private int StartFresh(SegmentTable segments, in Superblock superblock)
     {
         ulong sequence = segments.Newest.Sequence + 1;
+        _newestBytes = superblock.SegmentBytes;
         int file;
         if (Spares!.TryTake(out SpareSegments.Spare spare))
         {
@@ -373,6 +394,13 @@ internal sealed class LogOpener : IDisposable
         else
         {
             int created = _formatter.CreateSegment(sequence, out file);
+            if (Errno.IsOutOfSpace(-created))
+            {
+                _newestBytes = LogFormat.SegmentBytesMin;
+                var formatter = new LogFormatter(_ring, _options with { SegmentBytes = _newestBytes });
+                created = formatter.CreateSegment(sequence, out file);
+            }
+
             if (created < 0)
             {
                 return created;
@@ -390,7 +418,7 @@ internal sealed class LogOpener : IDisposable
             end,
             _scanner.PreviousLsn,
             _scanner.PreviousChecksum,
-            superblock.SegmentBytes);
+            _newestBytes);
         var life = SegmentLife.After(spare.Before, end, LogFormatter.SaltFrom(_salts));
         int result = _formatter.WriteHeader(file, in header, in life);
         if (result < 0)
@@ -398,17 +426,20 @@ internal sealed class LogOpener : IDisposable
             return result;
         }
 
-        segments.Add(sequence, end, in life);
+        segments.Add(sequence, end, in life, isPlain: _newestBytes == superblock.SegmentBytes);
         return file;
     }
+
+    private uint FeaturesNow(in Superblock superblock) => superblock.Features | LogFormat.IncompatibleKnown
+        | (_newestBytes < superblock.SegmentBytes ? LogFormat.ReclaimedSpace : 0);
 
     private Superblock SuperblockNow(in Superblock superblock, ulong newest) => superblock with
     {
         Version = _superblock.IsWhole && newest == superblock.NewestSegment
-            && superblock.Features == LogFormat.IncompatibleKnown
+            && superblock.Features == FeaturesNow(in superblock)
                 ? superblock.Version
                 : superblock.Version + 1,
-        Features = LogFormat.IncompatibleKnown,
+        Features = FeaturesNow(in superblock),
         NewestSegment = newest,
         DurableLsn = newest == superblock.NewestSegment ? superblock.DurableLsn : _scanner.Report.EndLsn,
     };

@@ -48,6 +48,7 @@ internal sealed partial class SegmentedLog
             return Fault is null;
         }
 
+        (_ring as RetryingRing)?.IsEnabled = false;
         var events = new IoEvent[16];
         bool isSealing = false;
         while (Fault is null)
@@ -96,6 +97,7 @@ internal sealed partial class SegmentedLog
         CarriedRecords Carried,
         Prng Salts,
         int File,
+        long NewestBytes,
         ulong EndLsn,
         ulong PreviousLsn,
         uint PreviousChecksum,

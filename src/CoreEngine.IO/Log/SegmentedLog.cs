@@ -20,11 +20,6 @@ internal sealed partial class SegmentedLog : IDisposable
     /// <summary>Writes in flight at most, whatever the medium: each has its buffer.</summary>
     internal const int InFlightLimit = 8;
 
-    /// <summary>
-    /// Room in the current segment below which a full disk refuses proposals: votes must still find a place.
-    /// </summary>
-    private const long ReserveBytes = 256 * 1024;
-
     private const int RecordTypeOffset = 4;
 
     private readonly IIoRing _ring;
@@ -89,6 +84,8 @@ internal sealed partial class SegmentedLog : IDisposable
         }
 
         Compression = new SegmentCompression(this);
+        Relocation = new EntryRelocation(this);
+        _newestBytes = state.NewestBytes;
         _depth = new WriteDepth(options.InFlightMin, options.InFlightMax);
         _cursors = new LogCursor?[CursorsMax];
         Staging.Begin(DurableEnd, _previousLsn, _previousChecksum, _previousRuns);
@@ -116,22 +113,6 @@ internal sealed partial class SegmentedLog : IDisposable
 
     /// <summary>New files that were filled with zeroes since then.</summary>
     internal ulong SegmentsZeroed => _spares.Zeroed;
-
-    /// <summary>The disk had no room for another segment: see <see cref="RetrySpares"/>.</summary>
-    internal bool IsOutOfSpace => _spares.IsOutOfSpace;
-
-    /// <summary>
-    /// The disk is full and less than two segments stand ready: the loop refuses proposals, while votes and terms are
-    /// still
-    /// written in what is left.
-    /// </summary>
-    internal bool IsFull => _spares.IsOutOfSpace && _spares.Count < Math.Min(2, _options.SparesWanted);
-
-    /// <summary>
-    /// Not even a vote is sure to find a place: the disk is full, no segment stands ready and this one ends soon.
-    /// </summary>
-    internal bool IsExhausted =>
-        _spares.IsOutOfSpace && _spares.Count == 0 && _superblock.SegmentBytes - NextOffset < ReserveBytes;
 
     /// <summary>Why the log stopped; null while it works. Sticky.</summary>
     internal LogFault? Fault { get; private set; }
@@ -235,6 +216,7 @@ internal sealed partial class SegmentedLog : IDisposable
         }
 
         _spares.IsLogBusy = InFlight > 0 || Staging.StagedBytes > 0;
+        _spares.IsUrgent = IsOutOfSpace && !_isRolling && (BytesLeftInSegment < ReserveBytes || !HasPlace(Staging));
         _spares.Pump();
         PumpTrim();
         PumpRewrites();
@@ -258,7 +240,12 @@ internal sealed partial class SegmentedLog : IDisposable
             return false;
         }
 
-        return SubmitStaged(BatchFlags.None);
+        bool isSubmitted = SubmitStaged(BatchFlags.None);
+
+        // Under load the groups fill every batch, so the records that free space go first.
+        PumpTrim();
+        _ = Relocation.TryStageChunk();
+        return isSubmitted;
     }
 
     /// <summary>Takes an event of the ring if it is one of the log's.</summary>
@@ -302,16 +289,6 @@ internal sealed partial class SegmentedLog : IDisposable
         }
 
         return true;
-    }
-
-    /// <summary>After the disk was full: tries to prepare segments again. Call it on a slow tick.</summary>
-    internal void RetrySpares()
-    {
-        _spares.Retry();
-        if (Fault is null)
-        {
-            _spares.Pump();
-        }
     }
 
     /// <summary>
@@ -365,7 +342,7 @@ internal sealed partial class SegmentedLog : IDisposable
 
     /// <summary>False when the segment ends before the batch would.</summary>
     private bool HasPlace(BatchBuffer staging) =>
-        NextOffset + ((long)staging.Pages * LogFormat.PageBytes) <= _superblock.SegmentBytes;
+        NextOffset + ((long)staging.Pages * LogFormat.PageBytes) <= _newestBytes;
 
     private void Finish(BatchFlags flags)
     {
@@ -401,7 +378,7 @@ internal sealed partial class SegmentedLog : IDisposable
             DurableEnd,
             _previousLsn,
             _previousChecksum,
-            _superblock.SegmentBytes);
+            _rolling.Bytes);
         header.Write(_headerPages.GetSpan(), in _rollingLife);
         var write = new IoOp(
             IoKind.Write, IoFlags.Durable, _rolling.File, 0, _headerPages.Address, _headerPages.Length);
@@ -424,7 +401,9 @@ internal sealed partial class SegmentedLog : IDisposable
         bool queued = _ring.TryEnqueue(in close, LogToken.Of(LogTokenKind.CloseOld, _segments.Newest.Sequence));
         Invariant.Holds(queued);
         _file = _rolling.File;
-        _segments.Add(_rolling.Sequence, DurableEnd, in _rollingLife);
+        _newestBytes = _rolling.Bytes;
+        _segments.Add(_rolling.Sequence, DurableEnd, in _rollingLife, isPlain: _newestBytes == SegmentBytes);
+        RequireFeature(_newestBytes == SegmentBytes ? 0 : LogFormat.ReclaimedSpace);
         _isTrimDue = true;
         _superblockWriter.Update(_rolling.Sequence, DurableEnd);
         _superblockWriter.Pump();

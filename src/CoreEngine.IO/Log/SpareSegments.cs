@@ -36,6 +36,11 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     private readonly Spare[] _ready = new Spare[ReadyMax];
     private Step _step;
     private bool _isRetryDue;
+    private bool _isReleaseDue;
+    private bool _hasShortFailed;
+
+    /// <summary>The size of the file that is being prepared.</summary>
+    private long _fileBytes;
     private bool _isRunning;
     private int _file;
     private int _count;
@@ -81,7 +86,8 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <param name="Sequence">Its number.</param>
     /// <param name="File">Its file.</param>
     /// <param name="Before">What its pages hold; default when they are zeroed.</param>
-    internal readonly record struct Spare(ulong Sequence, int File, SegmentUse Before);
+    /// <param name="Bytes">The size of the file.</param>
+    internal readonly record struct Spare(ulong Sequence, int File, SegmentUse Before, long Bytes);
 
     /// <summary>A segment that was given up.</summary>
     /// <param name="Sequence">Its number.</param>
@@ -91,6 +97,13 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
 
     /// <summary>Segments that stand ready.</summary>
     internal int Count => _count;
+
+    /// <summary>Their total size. Only the first can be a short one.</summary>
+    internal long ReadyBytes => _count == 0 ? 0 : _ready[0].Bytes + ((_count - 1) * segmentBytes);
+
+    /// <summary>The log is about to run out. If a whole segment does not fit on the disk, a short one is prepared:
+    /// old segments cannot be deleted without writing a few records first.</summary>
+    internal bool IsUrgent { get; set; }
 
     /// <summary>Another used file is of use: on a full disk only as many as are wanted anyway.</summary>
     internal bool HasRoom => _count + (_step == Step.Idle ? 0 : 1) + (_waiting is null ? 0 : 1)
@@ -143,7 +156,10 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     }
 
     /// <summary>Tries to make segments again after the disk was full.</summary>
-    internal void Retry() => _isRetryDue = IsOutOfSpace;
+    internal void Retry() => _isRetryDue = IsOutOfSpace && _step == Step.Idle;
+
+    /// <summary>Deletes the last ready segment after the current file is finished.</summary>
+    internal void Release() => (_isReleaseDue, _isRetryDue) = (true, false);
 
     internal bool TryTake(out Spare spare)
     {
@@ -172,7 +188,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>Starts the next step when none is under way and one is due.</summary>
     internal void Pump()
     {
-        if (!_isRunning && (_step != Step.Idle || TryBegin()) && TryPace())
+        if (!_isRunning && (_step != Step.Idle || TryBeginRelease() || TryBegin()) && TryPace())
         {
             _isRunning = ring.TryEnqueue(OperationOf(_step), LogToken.Of(LogTokenKind.Spare, 0));
         }
@@ -211,11 +227,11 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
                 _step = _used is { } used && used.End < segmentBytes ? Step.ZeroRest : Step.Sync;
                 break;
             case Step.SyncDirectory:
-                _ready[_count++] = new Spare(_next, _file, _before);
+                _ready[_count++] = new Spare(_next, _file, _before, _fileBytes);
                 _next++;
                 Recycled += _used is null ? 0UL : 1UL;
                 Zeroed += _used is null ? 1UL : 0UL;
-                IsOutOfSpace = false;
+                IsOutOfSpace = _fileBytes < segmentBytes;
                 End();
                 break;
             case Step.GiveUpDelete:
@@ -232,17 +248,35 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         return 0;
     }
 
+    private bool TryBeginRelease()
+    {
+        bool isDue = _isReleaseDue && _count > 0 && _ready[_count - 1].Bytes == segmentBytes;
+        _isReleaseDue = false;
+        if (isDue)
+        {
+            _file = _ready[--_count].File;
+            _source = LogFormat.SegmentName(--_next);
+            _step = Step.GiveUpClose;
+            _hasShortFailed = false;
+            IsOutOfSpace = _count < wanted;
+        }
+
+        return isDue;
+    }
+
     /// <summary>Used files come first: they need not be written twice.</summary>
     private bool TryBegin()
     {
         _used = _waiting;
         _waiting = null;
+        bool isShort = _used is null && IsUrgent && _count == 0 && !_hasShortFailed;
+        _fileBytes = isShort ? LogFormat.SegmentBytesMin : segmentBytes;
         if (_used is { } used)
         {
             _source = LogFormat.SegmentName(used.Sequence);
             _before = used.Use;
         }
-        else if ((IsOutOfSpace && !_isRetryDue) || _count >= wanted)
+        else if ((IsOutOfSpace && !_isRetryDue && !isShort) || _count >= wanted)
         {
             return false;
         }
@@ -275,13 +309,14 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
             return 0;
         }
 
-        if (!Errno.IsOutOfSpace(errno) || _step is not (Step.Open or Step.Zero or Step.ZeroRest))
+        if (!Errno.IsOutOfSpace(errno) || _step > Step.Rename)
         {
             return errno;
         }
 
         IsOutOfSpace = true;
         _spaceError = errno;
+        _hasShortFailed = _fileBytes == LogFormat.SegmentBytesMin;
         if (_step == Step.Open)
         {
             End();
@@ -319,7 +354,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>What a step zeroes of the file: all of a new one; of a used one the header, then what lies behind its
     /// last batch.</summary>
     private (long From, long Length) StretchOf(Step step) =>
-        _used is not { } used ? (0, segmentBytes)
+        _used is not { } used ? (0, _fileBytes)
         : step == Step.Zero ? (0, HeaderBytes)
         : (used.End, segmentBytes - used.End);
 

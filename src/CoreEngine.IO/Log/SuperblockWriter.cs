@@ -42,6 +42,9 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
         _wanted = _wanted with { NewestSegment = newestSegment, DurableLsn = durableLsn };
     }
 
+    /// <summary>Adds a feature bit to the next version.</summary>
+    internal void Require(uint feature) => _wanted = _wanted with { Features = _wanted.Features | feature };
+
     internal void Pump()
     {
         if (_isRunning || (!_isBetween && _wanted == _written))

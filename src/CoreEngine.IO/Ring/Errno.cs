@@ -13,9 +13,13 @@ internal static class Errno
     internal const int Io = 5;
     internal const int BadFile = 9;
     internal const int WouldBlock = 11;
+    internal const int AccessDenied = 13;
     internal const int Busy = 16;
     internal const int Invalid = 22;
+    internal const int SystemFileLimit = 23;
+    internal const int ProcessFileLimit = 24;
     internal const int NoSpace = 28;
+    internal const int ReadOnly = 30;
     internal const int NoSystemCall = 38;
     internal const int TimedOut = 62;
     internal const int NotSupported = 95;
@@ -25,6 +29,9 @@ internal static class Errno
 
     /// <summary>True when the medium is full rather than broken.</summary>
     internal static bool IsOutOfSpace(int errno) => errno is NoSpace or QuotaExceeded;
+
+    /// <summary>True when the process or the system has no free file descriptor.</summary>
+    internal static bool IsOutOfDescriptors(int errno) => errno is SystemFileLimit or ProcessFileLimit;
 
     /// <summary>Number and the system's words for it.</summary>
     internal static string Text(int errno) =>

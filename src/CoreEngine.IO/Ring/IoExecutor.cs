@@ -60,7 +60,10 @@ internal sealed class IoExecutor : IDisposable
     internal int Probe()
     {
         int file = OpenFile(ProbeFile, IoFlags.Create | IoFlags.Direct, out _hasDirect);
-        if (file < 0)
+
+        // A full disk must not keep a replica from starting. Without a file, the write below still shows whether the
+        // system call exists, and each later open falls back from O_DIRECT by itself.
+        if (file < 0 && !Errno.IsOutOfSpace(-file))
         {
             return file;
         }
@@ -78,12 +81,8 @@ internal sealed class IoExecutor : IDisposable
         Method = (_hasDirect ? "O_DIRECT" : "buffered, O_DIRECT refused by the file system")
             + (_hasWriteSync ? " + RWF_DSYNC" : " + fdatasync, RWF_DSYNC not supported")
             + (NativeMethods.HasNative ? ", native library" : $", libc ({NativeMethods.NativeReason})");
-        if (result < 0)
-        {
-            return result;
-        }
-
-        return removed;
+        result = result < 0 ? result : removed;
+        return file < 0 || Errno.IsOutOfSpace(-result) ? 0 : result;
     }
 
     internal int Execute(in IoOp op)

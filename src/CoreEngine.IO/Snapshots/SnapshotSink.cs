@@ -49,6 +49,7 @@ internal sealed class SnapshotSink : ISnapshotIo
     private int _inFlight;
     private long _unsynced;
     private bool _isSyncing;
+    private bool _ownsTemporary;
     private SnapshotManifest _manifest;
 
     internal SnapshotSink(SnapshotStore store, string temporary)
@@ -58,7 +59,7 @@ internal sealed class SnapshotSink : ISnapshotIo
         _first = store.RentSlab();
         _second = store.RentSlab();
         _slot = store.Register(this);
-        Enqueue(new IoOp(IoKind.Open, IoFlags.Create | IoFlags.Background, 0, 0, 0, 0, temporary), OpenCode);
+        Pump();
     }
 
     /// <summary>What comes after the last chunk, in this order.</summary>
@@ -104,6 +105,7 @@ internal sealed class SnapshotSink : ISnapshotIo
         Enqueue(in write, WriteCode + place);
         Offset += length;
         _unsynced += length;
+        _store.BytesWritten += length;
     }
 
     /// <summary>Everything was given: makes the file whole and durable.</summary>
@@ -132,6 +134,7 @@ internal sealed class SnapshotSink : ISnapshotIo
         if (result < 0 && State is SinkState.Writing or SinkState.Finishing)
         {
             Errno = -result;
+            _store.OutOfSpaceFailures += Ring.Errno.IsOutOfSpace(Errno) ? 1 : 0;
             State = SinkState.GivenUp;
         }
 
@@ -163,7 +166,7 @@ internal sealed class SnapshotSink : ISnapshotIo
     /// <inheritdoc/>
     public void NameFreed()
     {
-        if (State == SinkState.Finishing)
+        if (State == SinkState.Finishing || !_ownsTemporary)
         {
             Pump();
         }
@@ -199,7 +202,7 @@ internal sealed class SnapshotSink : ISnapshotIo
 
     private void Pump()
     {
-        if (_inFlight > 0)
+        if (_inFlight > 0 || !IsStarted())
         {
             return;
         }
@@ -222,7 +225,7 @@ internal sealed class SnapshotSink : ISnapshotIo
                 _step = Step.Close;
                 Enqueue(OperationOf(_step), StepCode);
                 break;
-            case SinkState.GivenUp when _step != Step.Remove && Errno == 0:
+            case SinkState.GivenUp when _step != Step.Remove:
                 _step = Step.Remove;
                 Enqueue(OperationOf(_step), StepCode);
                 break;
@@ -231,10 +234,28 @@ internal sealed class SnapshotSink : ISnapshotIo
                 State = State == SinkState.Published ? State : SinkState.Closed;
                 Free();
                 _store.Forget(_slot);
+                _store.ReleaseTemporary(_temporary);
                 break;
             default:
                 break;
         }
+    }
+
+    /// <summary>Opens the temporary file as soon as the previous sink has deleted or renamed its own.</summary>
+    private bool IsStarted()
+    {
+        if (_ownsTemporary)
+        {
+            return true;
+        }
+
+        _ownsTemporary = _store.TryOwnTemporary(_temporary);
+        if (_ownsTemporary)
+        {
+            Enqueue(new IoOp(IoKind.Open, IoFlags.Create | IoFlags.Background, 0, 0, 0, 0, _temporary), OpenCode);
+        }
+
+        return false;
     }
 
     private IoOp OperationOf(Step step)

@@ -55,6 +55,9 @@ internal sealed class SnapshotStore : IDisposable
     /// <summary>Names that new files are about to take: what was there under them is not removed any more.</summary>
     private readonly HashSet<string> _claimed = [];
 
+    /// <summary>The temporary files that sinks are writing or deleting.</summary>
+    private readonly HashSet<string> _temporaries = [];
+
     /// <summary>The file that is being removed; null: none is.</summary>
     private string? _deleting;
 
@@ -76,6 +79,12 @@ internal sealed class SnapshotStore : IDisposable
 
     /// <summary>What was found at the open and is not as it should be, for people.</summary>
     internal List<string> Notes { get; } = [];
+
+    /// <summary>Bytes that sinks have started to write since the store was opened.</summary>
+    internal long BytesWritten { get; set; }
+
+    /// <summary>Snapshots that were aborted because the disk was full.</summary>
+    internal long OutOfSpaceFailures { get; set; }
 
     /// <summary>The groups that have a snapshot.</summary>
     internal IReadOnlyCollection<uint> Groups => _newest.Keys;
@@ -157,6 +166,15 @@ internal sealed class SnapshotStore : IDisposable
 
         _ = _claimed.Add(name);
         return true;
+    }
+
+    /// <summary>Reserves a temporary file name; false while another sink uses it.</summary>
+    internal bool TryOwnTemporary(string name) => _temporaries.Add(name);
+
+    internal void ReleaseTemporary(string name)
+    {
+        _ = _temporaries.Remove(name);
+        AnnounceFreeName();
     }
 
     /// <summary>No file takes the name after all.</summary>
@@ -257,11 +275,7 @@ internal sealed class SnapshotStore : IDisposable
         {
             _deleting = null;
             PumpDeletions();
-            for (int i = 1; i < _users.Count; i++)
-            {
-                _users[i]?.NameFreed();
-            }
-
+            AnnounceFreeName();
             return true;
         }
 
@@ -281,6 +295,14 @@ internal sealed class SnapshotStore : IDisposable
 
         _users.Clear();
         _slabs.Dispose();
+    }
+
+    private void AnnounceFreeName()
+    {
+        for (int i = 1; i < _users.Count; i++)
+        {
+            _users[i]?.NameFreed();
+        }
     }
 
     /// <summary>Removes outdated files one by one. One that stays is found at the next open.</summary>

@@ -37,6 +37,15 @@ internal sealed partial class LogSuffix
         Holes.Add(hole);
     }
 
+    /// <summary>Recovery: extends the log backwards by entries that count as unreadable until their hole is filled.
+    /// </summary>
+    internal void PrependLost(in Hole hole)
+    {
+        Invariant.Holds(hole.Last == BaseIndex);
+        _terms.Prepend(hole.First, hole.Term);
+        Holes.Add(hole);
+    }
+
     /// <summary>Keeps copies of lost entries, with their marker before them, until they are written.</summary>
     internal void KeepCopies(ulong first, ulong last, ReadOnlySpan<byte> records)
     {

@@ -83,6 +83,21 @@ internal sealed class TermRuns
         _runs[_count++] = new Run(LastIndex, term);
     }
 
+    /// <summary>Adds the indexes from <paramref name="first"/> to the base. The new base's term is unknown.</summary>
+    internal void Prepend(ulong first, ulong term)
+    {
+        Invariant.Holds(first <= BaseIndex);
+        Invariant.Holds(_count == 0 || term <= _runs[0].Term);
+        if (_count == 0 || _runs[0].Term != term)
+        {
+            _runs = [default, .. _runs];
+            _count++;
+        }
+
+        _runs[0] = new Run(first, term);
+        (BaseIndex, BaseTerm) = (first - 1, 0);
+    }
+
     /// <summary>Adds further indexes of the last one's term.</summary>
     internal void Extend(int count)
     {

@@ -66,6 +66,9 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
     /// <summary>Copies of lost entries that follow their marker.</summary>
     internal ulong CopiesLeft { get; set; }
 
+    /// <summary>The copies of entries that the scan has found; null if there are none.</summary>
+    internal RecoveredCopies? Copies { get; set; }
+
     /// <summary>Something of it was promised and cannot be read.</summary>
     internal bool IsDamaged => Doubt != Doubt.None || Suffix.Holes.Count > 0;
 
@@ -76,6 +79,7 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
     /// <summary>The log was replaced by a snapshot at this place; at 0 by nothing.</summary>
     internal void Restart(ulong index, ulong term)
     {
+        Copies = null;
         if (index == 0)
         {
             BeginAnew(term);
@@ -169,6 +173,9 @@ internal sealed class GroupRecovery(
         return found;
     }
 
+    /// <summary>What the log holds of a group that is not open; null if it holds nothing.</summary>
+    internal RecoveredGroup? Peek(uint group) => _groups.GetValueOrDefault(group);
+
     /// <summary>The groups of which the log, or a snapshot, holds anything.</summary>
     internal IEnumerable<uint> Groups => _groups.Keys;
 
@@ -204,11 +211,13 @@ internal sealed class GroupRecovery(
         foreach ((uint number, RecoveredGroup group) in _groups)
         {
             group.Remains = snapshots.Remains(number)?.Configuration ?? default;
+            group.Copies?.Prepend();
+            group.Copies = null;
             SnapshotJoin.Join(group);
             if (group.LostBase == 0 && group.Trimmed.Index > (group.Snapshot?.Manifest.Index ?? 0))
             {
                 // The snapshot that allowed it is gone: the log goes on from an older one, or from its beginning.
-                index?.Untrim(number);
+                index?.Untrim(number, group.Suffix.BaseIndex);
             }
 
             Doubts.Add(number, group.Doubt);
@@ -303,6 +312,7 @@ internal sealed class GroupRecovery(
         {
             group.CopiesLeft--;
             suffix.AdoptFromCopy(header, record);
+            (group.Copies ??= new RecoveredCopies(group)).Add(header, record, endsChunk: group.CopiesLeft == 0);
             return;
         }
 
@@ -394,6 +404,7 @@ internal sealed class GroupRecovery(
         {
             // What it cut off began before the oldest segment: the line goes on behind it.
             suffix.Reset(index, 0);
+            group.Copies?.TruncateTo(index);
             return true;
         }
 
@@ -403,6 +414,7 @@ internal sealed class GroupRecovery(
         }
 
         suffix.TruncateTo(index);
+        group.Copies?.TruncateTo(index);
         return true;
     }
 

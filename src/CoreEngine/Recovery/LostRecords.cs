@@ -36,8 +36,11 @@ internal static class LostRecords
             case RecordType.Repair when run.Term == ulong.MaxValue:
                 OnRepair(group, RepairFlags.Cut, run.First, run.Term);
                 break;
+            case RecordType.Repair:
+                (group.Copies ??= new RecoveredCopies(group)).AddLost(run);
+                break;
             default:
-                // A descriptor is written again; copies that are lost leave their hole as it was.
+                // A descriptor is written again.
                 break;
         }
     }
@@ -47,6 +50,7 @@ internal static class LostRecords
     {
         group.Doubt = Doubt.All;
         group.IsGap = true;
+        group.Copies?.NoteGap();
     }
 
     /// <summary>A leader had confirmed what there was.</summary>

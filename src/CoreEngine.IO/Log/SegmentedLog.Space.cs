@@ -1,0 +1,60 @@
+using System;
+using CoreEngine.IO.Ring;
+
+namespace CoreEngine.IO.Log;
+
+/// <summary>How much space the log has left, and what it does on a full disk.</summary>
+internal sealed partial class SegmentedLog
+{
+    /// <summary>With less space than this in the last segment, the log counts as exhausted.</summary>
+    private const long ReserveBytes = 256 * 1024;
+
+    /// <summary>File size of the newest segment: less than <see cref="SegmentBytes"/> for a short one.</summary>
+    private long _newestBytes;
+
+    /// <summary>Copies old entries forward; the log's owner starts and steps it.</summary>
+    internal EntryRelocation Relocation { get; }
+
+    /// <summary>The disk had no space for another segment: see <see cref="RetrySpares"/>.</summary>
+    internal bool IsOutOfSpace => _spares.IsOutOfSpace;
+
+    /// <summary>A write is waiting for space on a copy-on-write file system.</summary>
+    internal bool IsWriteBlocked => _ring is RetryingRing { IsWaitingForSpace: true };
+
+    /// <summary>
+    /// The disk is full and fewer than two spare segments are left: the loop refuses proposals, while votes and trim
+    /// markers are still written.
+    /// </summary>
+    internal bool IsFull => (IsOutOfSpace && _spares.Count < Math.Min(2, _options.SparesWanted)) || IsWriteBlocked;
+
+    /// <summary>The disk is full, and the remaining log space is needed for the records that free it.</summary>
+    /// <remarks>Where possible this begins within the current segment, which keeps the last spare for
+    /// <see cref="ReleaseSpare"/>.</remarks>
+    internal bool IsOnReserve =>
+        IsFull && (BytesLeftInSegment < SegmentBytes / 4 ? BytesLeft : BytesLeftInSegment) < SegmentBytes / 2;
+
+    /// <summary>Not even a vote is sure to fit: the disk is full, there is no spare, and this segment ends soon.
+    /// </summary>
+    internal bool IsExhausted => IsOutOfSpace && BytesLeft < ReserveBytes && !_spares.IsRunning;
+
+    /// <summary>Bytes that can be written without allocating disk space.</summary>
+    internal long BytesLeft => BytesLeftInSegment + _spares.ReadyBytes;
+
+    private long BytesLeftInSegment => _newestBytes - NextOffset;
+
+    /// <summary>After the disk was full: tries to prepare segments again. Call it on a slow tick.</summary>
+    internal void RetrySpares()
+    {
+        _spares.Retry();
+        if (Fault is null)
+        {
+            _spares.Pump();
+        }
+    }
+
+    /// <summary>Deletes a spare segment, if there is one, so that other files can use its space.</summary>
+    internal void ReleaseSpare() => _spares.Release();
+
+    /// <summary>Sets a feature bit in the superblock, before any further segment is deleted.</summary>
+    internal void RequireFeature(uint feature) => _superblockWriter.Require(feature);
+}

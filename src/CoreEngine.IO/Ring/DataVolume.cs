@@ -1,0 +1,107 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Runtime.InteropServices;
+
+namespace CoreEngine.IO.Ring;
+
+/// <summary>The properties of a data directory's file system that matter for durability and for a full disk.</summary>
+/// <param name="VolatileKind">The kind of file system if its fsync does not reach stable storage; else null.</param>
+/// <param name="IsCopyOnWrite">Whether overwriting a file can need free space.</param>
+internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWrite)
+{
+    private const long Tmpfs = 0x01021994;
+    private const long Ramfs = 0x858458F6;
+    private const long Overlay = 0x794C7630;
+    private const long Btrfs = 0x9123683E;
+    private const long Zfs = 0x2FC12FC1;
+    private const long Bcachefs = 0xCA451A4E;
+    private const string UpperOption = "upperdir=";
+
+    /// <summary>Identifies a directory's file system and, on btrfs, turns copy-on-write off for new files.</summary>
+    /// <exception cref="IOException">The directory cannot be opened.</exception>
+    internal static DataVolume Prepare(string directory)
+    {
+        RingDirectory.RequireLinux();
+        int file = Check(OpenDirectory(directory), "open", directory);
+        try
+        {
+            long type = TypeOf(file);
+            long flags = 0;
+            if (type == Btrfs && NativeMethods.InodeFlags(file, NativeMethods.GetInodeFlags, ref flags) == 0)
+            {
+                // If this is refused, or a file is older than the flag, writes wait for space (RetryingRing).
+                flags |= NativeMethods.NoCopyOnWrite;
+                _ = NativeMethods.InodeFlags(file, NativeMethods.SetInodeFlags, ref flags);
+            }
+
+            return type == Overlay ? OfOverlay(MountOptions(file)) : Of(type);
+        }
+        finally
+        {
+            _ = NativeMethods.Close(file);
+        }
+    }
+
+    /// <summary>Creates a directory and its missing ancestors, and makes their names durable.</summary>
+    /// <exception cref="IOException">A directory cannot be created or synced.</exception>
+    internal static void CreateDirectory(string directory)
+    {
+        RingDirectory.RequireLinux();
+        string path = Directory.CreateDirectory(directory).FullName;
+
+        // Ancestors that already exist are included: the caller may have created them a moment ago.
+        for (string? parent = Path.GetDirectoryName(path); parent is not null; parent = Path.GetDirectoryName(parent))
+        {
+            int file = OpenDirectory(parent);
+            int errno = file < 0 || NativeMethods.FSync(file) < 0 ? Marshal.GetLastPInvokeError() : 0;
+            _ = file >= 0 ? NativeMethods.Close(file) : 0;
+
+            // An ancestor that is unreadable, read-only or without fsync was not created for this directory.
+            if (errno is not (0 or Errno.AccessDenied or Errno.ReadOnly or Errno.Invalid))
+            {
+                throw new IOException($"Cannot fsync the directory {parent} ({Errno.Text(errno)}).");
+            }
+        }
+    }
+
+    private static DataVolume Of(long type) =>
+        new(type == Tmpfs ? "tmpfs" : type == Ramfs ? "ramfs" : null, type is Btrfs or Zfs or Bcachefs);
+
+    private static DataVolume OfOverlay(string[] options)
+    {
+        // Inside a container the upper directory is usually not visible, and only the options are known.
+        string? upper = Array.Find(options, static option => option.StartsWith(UpperOption, StringComparison.Ordinal));
+        int file = upper is null ? -1 : OpenDirectory(upper[UpperOption.Length..]);
+        DataVolume volume = file < 0 ? new DataVolume(null, IsCopyOnWrite: true) : Of(TypeOf(file));
+        _ = file >= 0 ? NativeMethods.Close(file) : 0;
+        bool isVolatile = Array.Exists(options, static option => option is "volatile" or "fsync=volatile");
+        return isVolatile ? volume with { VolatileKind = "a volatile overlayfs" } : volume;
+    }
+
+    /// <summary>The superblock options of an open file's mount (proc_pid_mountinfo(5)).</summary>
+    private static string[] MountOptions(int file)
+    {
+        const string Key = "mnt_id:";
+        string info = $"/proc/self/fdinfo/{file}";
+        string? id = File.Exists(info) ? FindLine(info, Key)?[Key.Length..].Trim() : null;
+        string? mount = id is null ? null : FindLine("/proc/self/mountinfo", id + " ");
+        return mount?.Split(' ')[^1].Split(',') ?? [];
+    }
+
+    private static string? FindLine(string path, string prefix) =>
+        File.ReadLines(path).FirstOrDefault(line => line.StartsWith(prefix, StringComparison.Ordinal));
+
+    private static long TypeOf(int file)
+    {
+        Span<long> result = stackalloc long[NativeMethods.StatFsWords];
+        return NativeMethods.FStatFs(file, result) == 0 ? result[0] : 0;
+    }
+
+    private static int OpenDirectory(string path) =>
+        NativeMethods.Open(path, NativeMethods.OpenDirectory | NativeMethods.OpenCloseOnExec, 0);
+
+    private static int Check(int result, string action, string path) => result >= 0
+        ? result
+        : throw new IOException($"Cannot {action} the directory {path} ({Errno.Text(Marshal.GetLastPInvokeError())}).");
+}

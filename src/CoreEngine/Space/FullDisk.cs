@@ -1,0 +1,78 @@
+using System;
+using CoreEngine.IO.Log;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Space;
+
+/// <summary>Reports a full disk, and gives the remaining space to the snapshots that can free it.</summary>
+internal sealed class FullDisk(EngineLoop loop)
+{
+    /// <summary>After snapshot activity the log allocates no new segment for this long.</summary>
+    private const long SnapshotPriorityNs = 1_500_000_000;
+
+    /// <summary>Snapshots that keep coming delay the log's next attempt by at most this.</summary>
+    private const long DelayNsMax = 4_000_000_000;
+
+    private bool _wasFull;
+    private bool _wasBlocked;
+    private long _failures;
+    private long _snapshotBytes;
+    private long _retryAtNs;
+    private long _retriedAtNs;
+
+    /// <summary>Whether a follower must ignore a frame of entries to keep log space for trim markers.</summary>
+    /// <remarks>The leader sends the entries again later. A new leader's first entries are accepted if it may need
+    /// this replica to commit them: until then nothing is applied, so no snapshot could be taken.</remarks>
+    internal static bool Rejects(EngineLoop loop, GroupRuntime group, in FrameHeader header, ReadOnlySpan<byte> body) =>
+        loop.Log.IsOnReserve
+        && header.Type == (byte)MessageType.AppendEntries
+        && AppendEntriesBody.TryRead(body, group.Number, out AppendEntriesBody append, out _)
+        && append.EntryCount > 0
+        && (group.Suffix.LastTerm == header.Term || append.Proof.Term == header.Term);
+
+    internal void Turn()
+    {
+        SegmentedLog log = loop.Log;
+        if (loop.Snapshots.OutOfSpaceFailures != _failures || (log.IsWriteBlocked && !_wasBlocked))
+        {
+            log.ReleaseSpare();
+            (_retriedAtNs, _retryAtNs) = (loop.Now, loop.Now + SnapshotPriorityNs);
+        }
+
+        (_failures, _wasBlocked) = (loop.Snapshots.OutOfSpaceFailures, log.IsWriteBlocked);
+        if (log.IsOutOfSpace)
+        {
+            RetrySpares(log);
+        }
+
+        if (log.IsFull != _wasFull)
+        {
+            _wasFull = log.IsFull;
+            loop.TurnAgain = true;
+            loop.Options.Log?.Invoke(_wasFull
+                ? $"disk: the volume of {loop.Options.Directory} is full, so this replica refuses writes (LogFull). "
+                    + $"It is trying to delete old log segments ({log.Segments.Count} of {log.SegmentBytes >> 20} MiB "
+                    + "are in use). If writes do not resume, free space on the volume or enlarge it"
+                : $"disk: the log in {loop.Options.Directory} has space again; writes are accepted");
+        }
+    }
+
+    private void RetrySpares(SegmentedLog log)
+    {
+        // A failing attempt takes all free space for a moment, which would make a snapshot fail as well.
+        if (loop.Snapshots.BytesWritten != _snapshotBytes)
+        {
+            _snapshotBytes = loop.Snapshots.BytesWritten;
+            _retryAtNs = long.Min(loop.Now + SnapshotPriorityNs, _retriedAtNs + DelayNsMax);
+        }
+
+        if (loop.Now >= _retryAtNs && !log.IsWriteBlocked)
+        {
+            (_retriedAtNs, _retryAtNs) = (loop.Now, loop.Now + Timers.PeriodNs);
+            log.RetrySpares();
+        }
+    }
+}

@@ -1,0 +1,107 @@
+using System.Collections.Generic;
+using CoreEngine.IO.Log;
+using CoreEngine.Loop;
+using CoreEngine.Recovery;
+
+namespace CoreEngine.Space;
+
+/// <summary>Keeps a shard's disk use proportional to its live state, by releasing what pins the oldest segments.
+/// </summary>
+/// <remarks>Shard's thread only. It works in rounds: one after each new segment, when the disk fills up, and with
+/// backoff while groups remain due. It needs no deadline, because the loop turns at least once a second.</remarks>
+internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery)
+{
+    private const int JobsMax = 8;
+    private const long RetryNsMin = 250_000_000;
+    private const long RetryNsMax = 8_000_000_000;
+
+    private readonly ReclaimPolicy _policy = new(loop);
+    private readonly FullDisk _fullDisk = new(loop);
+    private readonly Queue<(LogIndex.Line Line, ulong BeforeLsn)> _due = new();
+    private readonly List<ReclaimJob> _jobs = [];
+
+    /// <summary>The groups that were reported as stuck since the last round that made progress.</summary>
+    private readonly HashSet<uint> _reported = [];
+    private (ulong Segment, bool IsFull) _plannedFor;
+    private ulong _neededBefore;
+    private long _retryNs = RetryNsMin;
+    private long _retryAtNs = long.MaxValue;
+    private long _startAtNs;
+
+    /// <summary>Runs before the turn's writes are staged.</summary>
+    internal void Turn()
+    {
+        _fullDisk.Turn();
+        if (_jobs.Count == 0 && _due.Count == 0 && !TryBeginRound())
+        {
+            return;
+        }
+
+        while (_jobs.Count < JobsMax && _due.TryDequeue(out (LogIndex.Line Line, ulong BeforeLsn) next))
+        {
+            _jobs.Add(new ReclaimJob(loop, recovery, _policy, next.Line, next.BeforeLsn));
+        }
+
+        for (int i = 0; i < _jobs.Count; i++)
+        {
+            if (_jobs[i].Step())
+            {
+                Report(_jobs[i]);
+                _jobs.RemoveAt(i--);
+                loop.Log.NoteTrim();
+                loop.TurnAgain = true;
+            }
+        }
+
+        if (_jobs.Count == 0 && _due.Count == 0)
+        {
+            EndRound();
+        }
+    }
+
+    private bool TryBeginRound()
+    {
+        SegmentedLog log = loop.Log;
+        (ulong Segment, bool) state = (log.Segments.Newest.Sequence, log.IsFull);
+        if (_startAtNs == 0)
+        {
+            // Give the application time to open its groups: a snapshot is better than a copy.
+            (_startAtNs, _plannedFor.Segment) = (loop.Now + (4 * RetryNsMin), state.Segment);
+            _retryAtNs = _startAtNs;
+        }
+
+        bool isStarting = loop.Now < _startAtNs && state.Segment == _plannedFor.Segment;
+        if (isStarting || log.KeepsAll || (state == _plannedFor && loop.Now < _retryAtNs))
+        {
+            return false;
+        }
+
+        (_plannedFor, _retryAtNs) = (state, long.MaxValue);
+        _neededBefore = log.Index.Needed();
+        _policy.Plan(_due);
+        return _due.Count > 0;
+    }
+
+    private void EndRound()
+    {
+        if (loop.Log.Index.Needed() > _neededBefore)
+        {
+            (_retryAtNs, _startAtNs, _retryNs) = (loop.Now, loop.Now, RetryNsMin);
+            _reported.Clear();
+            return;
+        }
+
+        _retryAtNs = loop.Now + _retryNs;
+        _retryNs = long.Min(2 * _retryNs, RetryNsMax);
+    }
+
+    private void Report(ReclaimJob job)
+    {
+        if (job.Obstacle is { } obstacle && _reported.Add(job.Group))
+        {
+            loop.Options.Log?.Invoke(
+                $"disk: group {job.Group} keeps old log segments from being deleted: {obstacle}. Keep the group open "
+                + "until it has been repaired from other replicas or has taken a snapshot");
+        }
+    }
+}

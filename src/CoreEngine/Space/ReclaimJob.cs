@@ -1,0 +1,138 @@
+using System;
+using CoreEngine.IO.Log;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Raft;
+using CoreEngine.Recovery;
+
+namespace CoreEngine.Space;
+
+/// <summary>Makes one group release the log before an LSN: by a snapshot and a trim if possible, otherwise by copying
+/// its entries forward.</summary>
+internal sealed class ReclaimJob(
+    EngineLoop loop, GroupRecovery recovery, ReclaimPolicy policy, LogIndex.Line line, ulong beforeLsn)
+{
+    /// <summary>The application may block a snapshot indefinitely; after this time the entries are copied.</summary>
+    private const long SnapshotTimeoutNs = 5_000_000_000;
+
+    private readonly long _deadlineNs = loop.Now + SnapshotTimeoutNs;
+    private readonly ulong _deadlineLsn = loop.Log.StagedEnd + (ulong)(2 * loop.Log.SegmentBytes);
+    private bool _isSnapshotRequested;
+    private bool _isRelocating;
+
+    /// <summary>Why the entries cannot be copied; null if nothing prevents it.</summary>
+    internal string? Obstacle { get; private set; }
+
+    internal uint Group => line.Group;
+
+    /// <summary>Returns true when the job has ended, whether or not it succeeded.</summary>
+    internal bool Step()
+    {
+        if (_isRelocating)
+        {
+            return StepRelocation();
+        }
+
+        if (line.Needed >= beforeLsn)
+        {
+            return true;
+        }
+
+        GroupRuntime? group = loop.Find(line.Group);
+        if (group is { Fault: null } && IsWaitingForSnapshot(group))
+        {
+            return false;
+        }
+
+        RecoveredGroup? closed = group is null ? recovery.Peek(line.Group) : null;
+        if (!(group is null ? TryTrimClosed(closed) : TryMarkBase(group)))
+        {
+            return false;
+        }
+
+        if (line.Needed >= beforeLsn || !policy.ShouldRelocate(line, out ulong target))
+        {
+            return true;
+        }
+
+        if (!(group is null ? IsIntact(closed) : IsIntact(group)))
+        {
+            Obstacle = "its log is corrupt and has not been repaired yet";
+            return true;
+        }
+
+        _isRelocating = loop.Log.Relocation.TryBegin(line, target);
+        return _isRelocating && StepRelocation();
+    }
+
+    private bool StepRelocation()
+    {
+        // Runs end only here, so another job cannot have started one in between.
+        EntryRelocation relocation = loop.Log.Relocation;
+        relocation.Step();
+        Obstacle = relocation.Fault is { } fault ? $"an entry is unreadable ({fault})" : null;
+        return !relocation.IsRunning;
+    }
+
+    private bool IsWaitingForSnapshot(GroupRuntime group)
+    {
+        if (!_isSnapshotRequested)
+        {
+            _isSnapshotRequested = true;
+            loop.Activate(group);
+            group.Snapshots.Reclaim(line.LastBefore(beforeLsn), ReclaimPolicy.MaySnapshot(group));
+            loop.TurnAgain = true;
+            return true;
+        }
+
+        // A group that was just opened applies its entries only once it has a leader.
+        bool isPending = group.Snapshots.IsReclaiming || group.Suffix.BaseIndex > line.Trimmed;
+        return isPending && loop.Now < _deadlineNs && loop.Log.StagedEnd < _deadlineLsn;
+    }
+
+    /// <summary>A group that is not open serves no lagging member, so it needs nothing that its snapshot covers.
+    /// </summary>
+    private bool TryTrimClosed(RecoveredGroup? closed)
+    {
+        if (closed is not { Complaint: null, Snapshot.Manifest: var manifest })
+        {
+            return true;
+        }
+
+        if (closed.IsBehindSnapshot)
+        {
+            closed.IsBehindSnapshot = !GroupOpening.TryMark(loop, line.Group, closed.Suffix);
+            return !closed.IsBehindSnapshot;
+        }
+
+        closed.Suffix.TrimTo(manifest.Index);
+        closed.Base = manifest.Certificate with { Index = manifest.Index };
+        return TryMarkBase(closed.Suffix);
+    }
+
+    /// <summary>Recovery can move the base past the last trim marker. A backlog may hold markers that must come first.
+    /// </summary>
+    private bool TryMarkBase(GroupRuntime group) =>
+        group.Fault is not null || IsPersisting(group) || TryMarkBase(group.Suffix);
+
+    private bool TryMarkBase(LogSuffix suffix)
+    {
+        ulong index = suffix.BaseIndex;
+        Span<byte> marker = stackalloc byte[RecordHeader.Bytes];
+        RecordHeader.Seal(marker, 0, RecordType.Trim, 0, line.Group, index, suffix.TermAt(index));
+        return index <= line.Trimmed || loop.Log.TryAppend(marker);
+    }
+
+    private static bool IsPersisting(GroupRuntime group) =>
+        !group.Backlog.IsEmpty || (group.Schedule.IsActive && !group.Outputs.Persist.IsEmpty);
+
+    /// <summary>In place of a corrupt entry, the log can return a truncated one with the same index.</summary>
+    private bool IsIntact(GroupRuntime group) =>
+        loop.Log.Damaged.Count == 0 || (IsIntact(group.Suffix) && !group.Core.IsCopying && !IsPersisting(group));
+
+    private bool IsIntact(RecoveredGroup? closed) =>
+        closed is { Complaint: null, IsCut: false } && (loop.Log.Damaged.Count == 0 || IsIntact(closed.Suffix));
+
+    private bool IsIntact(LogSuffix suffix) =>
+        suffix.Holes.Count == 0 && suffix.LastIndex == line.Last && suffix.BaseIndex <= line.Trimmed;
+}

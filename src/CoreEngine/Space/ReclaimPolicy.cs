@@ -1,0 +1,102 @@
+using System.Collections.Generic;
+using CoreEngine.IO.Log;
+using CoreEngine.Loop;
+
+namespace CoreEngine.Space;
+
+/// <summary>Decides which groups must release the old end of the shared log.</summary>
+/// <remarks>
+/// Releasing a group costs a snapshot, or a copy of its entries. A group is due once the log after its oldest entry
+/// exceeds four segments plus twice the cost of releasing all groups, which bounds both disk use and write
+/// amplification. Groups much cheaper than the average are due earlier.
+/// </remarks>
+internal sealed class ReclaimPolicy(EngineLoop loop)
+{
+    private const int SlackSegments = 4;
+    private const long SnapshotBytesMin = 8 * 1024;
+
+    /// <summary>On a full disk, so few bytes are copied even if that takes a short segment.</summary>
+    private const long SmallCopyBytes = 256 * 1024;
+
+    private readonly List<(ulong Lsn, LogIndex.Line Line)> _pins = new(16);
+    private long _totalCost;
+
+    private SegmentedLog Log => loop.Log;
+
+    /// <summary>Whether the engine may take snapshots of a group to save space.</summary>
+    internal static bool MaySnapshot(GroupRuntime? group) =>
+        group is { Fault: null, Snapshots.IsSupported: true, Options.Snapshots.LogBytes: > 0 };
+
+    /// <summary>Queues the groups that are due, oldest first, each with the LSN before which it must keep nothing.
+    /// </summary>
+    internal void Plan(Queue<(LogIndex.Line Line, ulong BeforeLsn)> due)
+    {
+        _pins.Clear();
+        _totalCost = 0;
+        foreach (LogIndex.Line line in Log.Index.Lines)
+        {
+            ulong needed = line.Needed;
+            if (needed != ulong.MaxValue)
+            {
+                _pins.Add((needed, line));
+                _totalCost += CostOf(line);
+            }
+        }
+
+        _pins.Sort(static (a, b) => (a.Lsn, a.Line.Group).CompareTo((b.Lsn, b.Line.Group)));
+        foreach ((ulong lsn, LogIndex.Line line) in _pins)
+        {
+            long window = WindowOf(CostOf(line));
+            long span = (long)(Log.StagedEnd - lsn);
+            if (lsn >= Log.Segments.Newest.Base || (!Log.IsFull && (span <= window || IsWithinOwnLimits(line, span))))
+            {
+                // Segments are deleted in order, so releasing newer entries would free nothing.
+                return;
+            }
+
+            due.Enqueue((line, Log.IsFull ? Log.Segments.Newest.Base : Log.StagedEnd - (ulong)(window / 2)));
+        }
+    }
+
+    /// <summary>Decides whether copying a group's old entries frees enough, and fits on the disk.</summary>
+    /// <param name="line">The group's entries.</param>
+    /// <param name="beforeLsn">Entries before this LSN are to be copied.</param>
+    internal bool ShouldRelocate(LogIndex.Line line, out ulong beforeLsn)
+    {
+        long live = line.BytesAfter(line.Trimmed);
+        ulong newest = Log.Segments.Newest.Base;
+        SegmentEntry oldest = Log.Segments.TryFind(line.Needed, out SegmentEntry found) ? found : Log.Segments.Oldest;
+
+        // A large group moves one segment at a time, so that it is never on the disk twice.
+        beforeLsn = live <= Log.SegmentBytes / 4 ? newest : ulong.Min(newest, oldest.End);
+        if (!Log.IsFull)
+        {
+            return (long)(Log.StagedEnd - oldest.Base) > WindowOf(live);
+        }
+
+        long copied = live - line.BytesAfter(ulong.Max(line.Trimmed, line.LastBefore(beforeLsn)));
+        return oldest.Base <= Log.Index.Needed()
+            && (long)(newest - oldest.Base) > 2 * SharedCost(live)
+            && (live <= SmallCopyBytes || long.Min(copied, Log.SegmentBytes) + SmallCopyBytes <= Log.BytesLeft);
+    }
+
+    private long WindowOf(long cost) => (SlackSegments * Log.SegmentBytes) + (2 * SharedCost(cost));
+
+    private long SharedCost(long cost) => long.Clamp(_totalCost, cost, cost * _pins.Count);
+
+    private long CostOf(LogIndex.Line line)
+    {
+        GroupRuntime? group = loop.Find(line.Group);
+        IO.Snapshots.SnapshotManifest snapshot = loop.Snapshots.Newest(line.Group)?.Manifest ?? default;
+        return MaySnapshot(group)
+            ? long.Max(SnapshotBytesMin, snapshot.FileBytes)
+            : line.BytesAfter(group is null ? ulong.Max(line.Trimmed, snapshot.Index) : line.Trimmed);
+    }
+
+    /// <summary>A group that wrote most of the log itself follows its own snapshot options.</summary>
+    private bool IsWithinOwnLimits(LogIndex.Line line, long span) =>
+        loop.Find(line.Group) is { } group
+        && MaySnapshot(group)
+        && line.BytesAfter(line.Trimmed) >= span / 2
+        && span - group.Options.Snapshots.LogBytes - Log.SegmentBytes <= group.Options.Snapshots.KeptLogBytes;
+}

@@ -204,8 +204,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
             CoreTap = Tap,
             Clock = () => Clock.Local(world.Now),
             Snapshots = snapshots,
-            Unknown = recovery.Unknown,
-            Doubts = recovery.Doubts,
+            Recovery = recovery,
         };
         Loop = new EngineLoop(setup);
         Machine = MachineMaker();

@@ -93,6 +93,9 @@ internal sealed record WorldOptions
     /// <see cref="OtherGroups"/>.</summary>
     public int Groups { get; init; } = 1;
 
+    /// <summary>Group 4, if there is one, has no snapshots and stays closed after every second start.</summary>
+    public bool NeglectsGroup { get; init; }
+
     /// <summary>Every replica has a group for itself too, <see cref="OtherGroups.Local"/>.</summary>
     public bool HasLocalGroups { get; init; }
 
@@ -365,7 +368,7 @@ internal sealed class World : IDisposable
         _nextOtherNs = Now + _others.Between(1, 2 * Options.OtherPeriodMs * 1_000_000L);
         SimulatedReplica replica = _replicas[_others.Between(0, _replicas.Length)];
         uint group = (uint)_others.Between(2, Options.Groups + 1);
-        for (long left = _others.Between(1, 20); left > 0 && replica.IsRunning; left--)
+        for (long left = _others.Between(1, 20); left > 0 && replica.Loop?.Find(group) is not null; left--)
         {
             _ = replica.ProposeTo(group, ++_otherValue);
         }

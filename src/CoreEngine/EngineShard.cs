@@ -32,8 +32,8 @@ internal sealed class EngineShard
             options, life, storage.Ring, transport, storage.Log, PoolWorkers.Instance, storage.Recovery.Peers)
         {
             CoreTap = options.Taps?.Core,
-            Unknown = storage.Recovery.Unknown,
-            Doubts = storage.Recovery.Doubts,
+            Recovery = storage.Recovery,
+            Medium = storage.Medium,
             Snapshots = storage.Snapshots,
         };
         Loop = new EngineLoop(setup);

@@ -60,7 +60,7 @@ public sealed partial class Group
         Durability = _runtime.Options.Durability,
         Medium = _runtime.Options.Durability == Model.Durability.Memory
             ? MediumClass.Process
-            : _runtime.Contract.Medium,
+            : _runtime.Medium,
     }.ToString();
 
     /// <summary>The boundaries E, D, A, C, T at this replica, as of the last turn.</summary>

@@ -16,7 +16,7 @@ internal sealed class ShardStorage : IDisposable
     private SegmentedLog? _log;
     private SnapshotStore? _snapshots;
 
-    private ShardStorage(int number, IIoRing ring)
+    private ShardStorage(int number, RetryingRing ring)
     {
         Number = number;
         Ring = ring;
@@ -25,7 +25,10 @@ internal sealed class ShardStorage : IDisposable
     /// <summary>The shard, from 0.</summary>
     internal int Number { get; }
 
-    internal IIoRing Ring { get; }
+    internal RetryingRing Ring { get; }
+
+    /// <summary>What a durable write to the directory survives.</summary>
+    internal MediumClass Medium { get; private init; }
 
     /// <summary>The io_uring behind <see cref="Ring"/>; null when it is none.</summary>
     internal UringIoRing? Uring { get; private init; }
@@ -56,7 +59,7 @@ internal sealed class ShardStorage : IDisposable
     {
         try
         {
-            Directory.CreateDirectory(directory);
+            DataVolume.CreateDirectory(directory);
             using var directoryLock = DirectoryLock.Acquire(directory);
             ulong incarnation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) | 1;
             var identity = new LogIdentity(cluster, replica, incarnation);
@@ -64,6 +67,7 @@ internal sealed class ShardStorage : IDisposable
             {
                 string home = DirectoryOf(directory, shard);
                 Directory.CreateDirectory(home);
+                _ = DataVolume.Prepare(home);
                 using PortableIoRing ring = PortableIoRing.Open(home);
                 LogOptions options = OptionsOf(segmentBytes, shard, shards) with { Seed = incarnation + (uint)shard };
                 LogOpenResult result = SegmentedLog.Format(ring, identity, options);
@@ -91,11 +95,21 @@ internal sealed class ShardStorage : IDisposable
                 + "is missing. Restore it, or remove this replica from its groups and add it with an empty directory");
         }
 
+        DataVolume volume = DataVolume.Prepare(home);
+        if (volume.VolatileKind is { } kind)
+        {
+            options.Log?.Invoke(
+                $"disk: {home} is on {kind}: its data survives a process crash, but not a reboot or power loss. "
+                + "Receipts and status report 'os' instead of 'power'. For durability, use a persistent volume");
+        }
+
 #pragma warning disable CA2000 // The storage owns the ring from here on.
         IIoRing ring = DiskRingChoice.Open(options, home);
+        var retrying = new RetryingRing(options.Taps?.Ring(shard, ring) ?? ring, volume.IsCopyOnWrite, options.Log);
 #pragma warning restore CA2000
-        var storage = new ShardStorage(shard, options.Taps?.Ring(shard, ring) ?? ring)
+        var storage = new ShardStorage(shard, retrying)
         {
+            Medium = volume.VolatileKind is null ? MediumClass.Power : MediumClass.Os,
             Uring = ring as UringIoRing,
             IsDiskFallback = options.DiskRing == DiskRing.Auto && ring is not UringIoRing,
         };
@@ -103,6 +117,7 @@ internal sealed class ShardStorage : IDisposable
         try
         {
             storage.Open(options, home);
+            retrying.IsEnabled = true;
             isOpen = true;
             return storage;
         }

@@ -121,6 +121,8 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor BoundedMemory { get; } = new("bounded memory", Monitoring.Component.Memory);
 
+    internal static Monitor BoundedDisk { get; } = new("bounded disk use", Monitoring.Component.Resources);
+
     internal static Monitor DocumentsConverge { get; } = new("documents converge", Monitoring.Component.Documents);
 
     internal static Monitor DocumentsSilent { get; } =

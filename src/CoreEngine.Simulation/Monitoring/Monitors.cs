@@ -45,6 +45,8 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     internal SessionChecker Sessions { get; } = new(world);
     internal OtherGroups Others { get; } = new(world);
 
+    internal DiskChecker Disks { get; } = new(world);
+
     internal RestChecker Rest { get; } = new(world);
 
     internal RepairChecker Repairs { get; } = new(world);
@@ -79,6 +81,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Others.Observe(replica);
         Visit(replica, isTruncated);
         Snapshots.Observe(replica);
+        Disks.Observe(replica);
         Trunk.Observe(replica);
         Sessions.Observe(replica);
         Repairs.Observe(replica);

@@ -15,6 +15,9 @@ internal sealed class OtherGroups(World world)
     /// <summary>Number of the group that every replica has for itself, where a world has such.</summary>
     internal const uint Local = 1_000;
 
+    /// <summary>See <see cref="WorldOptions.NeglectsGroup"/>.</summary>
+    internal const uint Neglected = 4;
+
     private readonly Dictionary<(uint Group, uint Replica), Trunk> _trunks = [];
 
     /// <summary>Opens them at a replica that starts.</summary>
@@ -23,19 +26,22 @@ internal sealed class OtherGroups(World world)
     {
         for (uint number = 2; number <= world.Options.Groups; number++)
         {
-            yield return Open(loop, recovery, options with { Group = number }, membership);
+            if (number != Neglected || !world.Options.NeglectsGroup || world[loop.Replica].Life % 2 == 1)
+            {
+                yield return OpenOne(world, loop, recovery, options with { Group = number }, membership);
+            }
         }
 
         if (world.Options.HasLocalGroups)
         {
-            yield return Open(loop, recovery, options with { Group = Local, IsLocal = true }, membership);
+            yield return OpenOne(world, loop, recovery, options with { Group = Local, IsLocal = true }, membership);
         }
     }
 
-    private static (GroupRuntime Group, JournalMachine Machine) Open(
-        EngineLoop loop, GroupRecovery recovery, GroupOptions options, GroupMembership membership)
+    private static (GroupRuntime Group, JournalMachine Machine) OpenOne(
+        World world, EngineLoop loop, GroupRecovery recovery, GroupOptions options, GroupMembership membership)
     {
-        var machine = new JournalMachine();
+        var machine = new JournalMachine { HasNoSnapshots = options.Group == Neglected && world.Options.NeglectsGroup };
         GroupRuntime other = GroupOpening.Create(
             loop,
             recovery.Find(options.Group),

@@ -97,7 +97,7 @@ internal sealed partial class Applier
     {
         ref ProposalCell cell = ref PlainAnswers.Take(group, entry.Correlation);
         cell.Level = Durability.QuorumDurable;
-        cell.Medium = group.Contract.Medium;
+        cell.Medium = group.Medium;
         cell.Index = entry.Index;
         cell.Term = entry.Term;
         cell.Stamp = BinaryPrimitives.ReadUInt64LittleEndian(record[RecordHeader.Bytes..]);

@@ -54,7 +54,7 @@ internal sealed partial class EngineLoop
     {
         long bytes = group.Queue.Bytes;
         return bytes > 0 && group.QueueHeldSince == 0
-            && (bytes >= Log.Options.SubmitBytesMin || group.IsHurried
+            && (bytes >= Log.Options.SubmitBytesMin || group.IsHurried || Log.IsWriteBlocked
                 || ((Log.InFlight == 0 || IsOnlyBehindOthers(group)) && !Gathering.Holds(group)));
     }
 

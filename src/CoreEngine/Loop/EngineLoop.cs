@@ -10,6 +10,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Recovery;
+using CoreEngine.Space;
 
 namespace CoreEngine.Loop;
 
@@ -34,11 +35,11 @@ internal sealed record LoopSetup(
     /// <summary>The snapshots in the data directory; null: none are there.</summary>
     internal SnapshotStore? Snapshots { get; init; }
 
-    /// <summary>Places of the log of which nothing tells what they held, when it was opened.</summary>
-    internal LostPlaces Unknown { get; init; } = new();
+    /// <summary>What recovery found, including the groups that are not open.</summary>
+    internal GroupRecovery Recovery { get; init; } = new();
 
-    /// <summary>What recovery doubts of the groups.</summary>
-    internal DoubtNotes Doubts { get; init; } = new();
+    /// <summary>What a durable write to this shard's directory survives.</summary>
+    internal MediumClass Medium { get; init; } = MediumClass.Power;
 
     /// <summary>Room for one frame body, the loop's alone while it lives; null: made.</summary>
     internal byte[]? Scratch { get; init; }
@@ -69,6 +70,7 @@ internal sealed partial class EngineLoop
     private int _eventCount;
     private long _timersAt;
     private readonly Func<long> _clock;
+    private readonly LogReclaimer _reclaimer;
     private bool _wasLogFull;
 
     internal EngineLoop(LoopSetup setup)
@@ -83,8 +85,8 @@ internal sealed partial class EngineLoop
         Completions = new Completions(setup.Workers, CallFromHosts);
         Gathering = new Gathering(this);
         Peers = setup.Peers;
-        Unknown = setup.Unknown;
-        Doubts = setup.Doubts;
+        Unknown = setup.Recovery.Unknown;
+        Doubts = setup.Recovery.Doubts;
         Life = setup.Life;
         Places = new ProposalPlaces(Options.CounterStart);
         CoreTap = setup.CoreTap;
@@ -95,6 +97,8 @@ internal sealed partial class EngineLoop
         ProposalTimeoutNs = Nanoseconds(setup.Options.ProposalTimeout);
         LeaderlessPatienceNs = 2 * Nanoseconds(setup.Options.ElectionMax);
         Liveness = new NodeLiveness(this);
+        _reclaimer = new LogReclaimer(this, setup.Recovery);
+        Medium = setup.Medium;
         Scrubber = new Scrubber(this);
         Strangers = new UnknownLives(this);
         Faulted = new FaultedGroups(this);
@@ -116,6 +120,8 @@ internal sealed partial class EngineLoop
     internal SegmentedLog Log { get; }
 
     internal SnapshotStore Snapshots { get; }
+
+    internal MediumClass Medium { get; }
 
     internal IWorkers Workers { get; }
 
@@ -252,6 +258,7 @@ internal sealed partial class EngineLoop
         }
 
         Gathering.TurnTaken();
+        _reclaimer.Turn();
 
         // Who was answered by this replica alone need not wait for what is sent and written now.
         Completions.Dispatch();
@@ -268,11 +275,6 @@ internal sealed partial class EngineLoop
 
         Schedule.Settle(this);
         any |= Completions.EndTurn(Now);
-        if (timersDue && Log.IsOutOfSpace)
-        {
-            Log.RetrySpares();
-        }
-
         _timersAt = timersDue ? Now + Timers.PeriodNs : _timersAt;
         if (Log.Fault is not null)
         {

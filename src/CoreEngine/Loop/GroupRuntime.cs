@@ -74,6 +74,10 @@ internal sealed partial class GroupRuntime
 
     internal Contract Contract { get; }
 
+    /// <summary>What this replica's disk survives. Replicas may differ, so the contract does not depend on it.
+    /// </summary>
+    internal MediumClass Medium => _loop.Medium;
+
     internal IProtocolCore Core { get; }
 
     internal LogSuffix Suffix { get; }

@@ -163,7 +163,7 @@ internal static class Ingress
         }
 
         loop.Activate(group);
-        if (TryTakeOfHosts(loop, group, type, header, body))
+        if (TryTakeOfHosts(loop, group, type, header, body) || Space.FullDisk.Rejects(loop, group, header, body))
         {
             return;
         }

@@ -35,7 +35,7 @@ internal static class Receipts
 
     /// <summary>What survives that holds an entry at this level.</summary>
     internal static MediumClass MediumOf(GroupRuntime group, Durability level) =>
-        level == Durability.Memory ? MediumClass.Process : group.Contract.Medium;
+        level == Durability.Memory ? MediumClass.Process : group.Medium;
 
     /// <summary>What the session table decided, as the host hears it.</summary>
     internal static Receipt Of(GroupRuntime group, in SessionAnswer answer)
@@ -85,7 +85,7 @@ internal static class Receipts
             ReplyLength = replyLength,
             Certificate = group.CommitProof,
             Durability = Durability.QuorumDurable,
-            Medium = group.Contract.Medium,
+            Medium = group.Medium,
         };
     }
 }

@@ -160,7 +160,7 @@ internal static class GroupOpening
 
     /// <summary>Entries will follow the snapshot, not what the log ends with: without the mark the next recovery would
     /// take that for a gap.</summary>
-    private static bool TryMark(EngineLoop loop, uint group, LogSuffix suffix)
+    internal static bool TryMark(EngineLoop loop, uint group, LogSuffix suffix)
     {
         Span<byte> marks = stackalloc byte[2 * RecordHeader.Bytes];
         ulong index = suffix.BaseIndex;

@@ -35,6 +35,12 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     private long _bytes;
     private long _sinceNs;
 
+    /// <summary>False once the state machine has shown that it has no snapshots.</summary>
+    internal bool IsSupported => !_hasNone;
+
+    /// <summary>The index of an unfinished <see cref="Reclaim"/> request; 0 if there is none.</summary>
+    internal ulong ReclaimIndex { get; private set; }
+
     /// <summary>Nothing may be applied or asked now: the machine is captured, or replaced.</summary>
     internal bool HoldsApply => _restoring is not null || _taking is { HoldsApply: true };
 
@@ -43,7 +49,8 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
     /// <summary>Something is under way, or waits to be: the group takes part in every turn.</summary>
     internal bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
-        || Volatile.Read(ref _asked) is { IsEmpty: false } || IsDue || _transfers is { IsBusy: true };
+        || Volatile.Read(ref _asked) is { IsEmpty: false } || IsDue || _transfers is { IsBusy: true }
+        || (ReclaimIndex > 0 && !_isAsked);
 
     /// <summary>The index of the oldest snapshot that some member is taking in.</summary>
     internal ulong OldestSent => _transfers?.Oldest ?? ulong.MaxValue;
@@ -91,6 +98,13 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         Asked().Enqueue(waiter);
         loop.RequestArrived(group);
         _ = RefuseIfStopped(waiter);
+    }
+
+    /// <summary>Trims up to an index even if members lag, after a new snapshot if one is needed and allowed.</summary>
+    internal void Reclaim(ulong index, bool maySnapshot)
+    {
+        ReclaimIndex = index;
+        _isAsked |= maySnapshot && index > (loop.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0);
     }
 
     /// <summary>The machine has taken in entries.</summary>
@@ -147,6 +161,12 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
         ReplaceLost();
         IsDue = IsWanted();
+        if (ReclaimIndex > 0)
+        {
+            TrimRule.TrimThrough(loop, group, ReclaimIndex);
+            ReclaimIndex = _isAsked ? ReclaimIndex : 0;
+        }
+
         bool mayTake = IsDue
             && group.Applier.IsIdle
             && group.Frontiers.Applied <= group.Frontiers.Durable

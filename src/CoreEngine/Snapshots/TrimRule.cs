@@ -27,4 +27,17 @@ internal static class TrimRule
         ulong index = ulong.Min(ulong.Min(manifest.Index, sent), ulong.Max(needed, kept));
         return index == 0 ? default : manifest.Certificate with { Index = index, Needed = needed };
     }
+
+    /// <summary>Trims up to an index, or as far as the newest snapshot allows, whatever other members need.</summary>
+    internal static void TrimThrough(EngineLoop loop, GroupRuntime group, ulong index)
+    {
+        SnapshotManifest manifest = loop.Snapshots.Newest(group.Number)?.Manifest ?? default;
+        index = ulong.Min(index, manifest.Index);
+        bool isApplied = manifest.Index <= ulong.Min(group.Frontiers.Applied, group.Frontiers.Durable);
+        if (isApplied && index > group.Frontiers.Trimmed)
+        {
+            group.Core.Trim(manifest.Certificate with { Index = index }, group.Outputs);
+            loop.TurnAgain = true;
+        }
+    }
 }

@@ -86,7 +86,7 @@ internal sealed class ReclaimJob(
         }
 
         // A group that was just opened applies its entries only once it has a leader.
-        bool isPending = group.Snapshots.IsReclaiming || group.Suffix.BaseIndex > line.Trimmed;
+        bool isPending = group.Snapshots.ReclaimIndex > 0 || group.Suffix.BaseIndex > line.Trimmed;
         return isPending && loop.Now < _deadlineNs && loop.Log.StagedEnd < _deadlineLsn;
     }
 

@@ -65,6 +65,7 @@ public sealed class DocumentWorldTests
         Assert.InRange(world.Documents.Acknowledged, 500, long.MaxValue);
         Assert.InRange(world.Monitors.Documents.Promises.Copied, 50, long.MaxValue);
         Assert.InRange(world.Monitors.Documents.Promises.Reached, 50, long.MaxValue);
+        Assert.InRange(world.Monitors.Documents.Receipts.Unchanged, 50, long.MaxValue);
         Assert.InRange(world.Monitors.Documents.Removals.Gone, 50, long.MaxValue);
         Assert.InRange(world.Monitors.Documents.Cuts.Cuts, 3, long.MaxValue);
     }

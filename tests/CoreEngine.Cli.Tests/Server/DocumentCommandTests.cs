@@ -109,6 +109,8 @@ public sealed class DocumentCommandTests
     [InlineData("C.GRANT stock 0 1", "'actor' in its INFO documents")]
     [InlineData("C.HSET ada born", "wrong number of arguments")]
     [InlineData("C.HSET ada born 1815 died", "a value behind every field")]
+    [InlineData("C.HSET ada \xff 1", "UTF-8")]
+    [InlineData("C.HGET ada \xff", "UTF-8")]
     [InlineData("C.INCR \xff", "UTF-8")]
     public async Task What_cannot_be_done_is_refused_with_a_remedy(string command, string part)
     {

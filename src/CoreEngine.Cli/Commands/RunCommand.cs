@@ -68,20 +68,23 @@ internal static class RunCommand
         }
 
         using ProcessTrace? trace = ProtocolTraceFile.Append(tracePath);
-        EngineOptions options = config.ToEngineOptions(Log) with { Taps = trace?.Taps, Join = config.Join || joins };
+        using var console = new ReplicaConsole();
+        EngineOptions options =
+            config.ToEngineOptions(console.Log) with { Taps = trace?.Taps, Join = config.Join || joins };
         try
         {
-            return await RunAsync(config, options, stop.Token);
+            return await RunAsync(config, options, console, stop.Token);
         }
         catch (OperationCanceledException) when (stop.Token.IsCancellationRequested)
         {
-            Console.WriteLine("stopped: the replica was not ready yet");
+            console.Print("stopped: the replica was not ready yet");
             return ExitCode.Ok;
         }
     }
 
     /// <summary>Opens the replica, which may take long where others are not up, and serves.</summary>
-    private static async Task<int> RunAsync(ReplicaConfig config, EngineOptions options, CancellationToken stop)
+    private static async Task<int> RunAsync(
+        ReplicaConfig config, EngineOptions options, ReplicaConsole console, CancellationToken stop)
     {
         await RuntimeWarmup.RunAsync();
         await using Engine engine = await Engine.OpenAsync(options, stop);
@@ -91,47 +94,46 @@ internal static class RunCommand
         var memory = new MemoryBudget(
             machine.Store, heapBytes, config.MaxMemoryBytes, config.Peers.Count * config.Shards);
 
-        await using ServedDocument document = ServedDocument.Begin(engine, Log);
-        var state = new ServerState(new ServedEngine(engine, options), group, memory, config.ConnectionsMax, Log)
+        await using ServedDocument document = ServedDocument.Begin(engine, console.Log);
+        var state = new ServerState(
+            new ServedEngine(engine, options), group, memory, config.ConnectionsMax, console.Log)
         {
             Documents = document,
         };
         await using RespServer server = RespServer.Start(config.Client, state);
-        Log($"cluster {engine.Cluster}; {engine.Recovery}; {engine.Backends}");
-        Log($"limits: {memory.DataBytesMax >> 20} MiB of keys and values, {state.ConnectionsMax} clients "
+        console.Log($"cluster {engine.Cluster}; {engine.Recovery}; {engine.Backends}");
+        console.Log($"limits: {memory.DataBytesMax >> 20} MiB of keys and values, {state.ConnectionsMax} clients "
             + $"(heap {heapBytes >> 20} MiB, {ProcessLimits.OpenFiles} open files)");
         if (!IPAddress.IsLoopback(config.Client.Address))
         {
-            Log($"clients of other machines are served at {server.Endpoint} in plaintext and without a password: "
+            console.Log($"clients of other machines are served at {server.Endpoint} in plaintext and without a password: "
                 + "whoever reaches it may read, write and administer this cluster (remoteClientsInPlaintext)");
         }
 
-        Console.WriteLine(string.Create(
+        console.Print(string.Create(
             CultureInfo.InvariantCulture,
             $"{ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, replicas at {config.Listen}, "
             + $"acknowledges at {group.Durability}"));
-        return await ServeAsync(engine, group, stop);
+        return await ServeAsync(engine, group, console, stop);
     }
 
     /// <summary>Serves until a signal or a fault of the engine.</summary>
-    private static async Task<int> ServeAsync(Engine engine, Group group, CancellationToken stop)
+    private static async Task<int> ServeAsync(
+        Engine engine, Group group, ReplicaConsole console, CancellationToken stop)
     {
         // No log ever reaches the last index: this wait ends with the group.
         Task stopped = group.WaitAsync(Model.Frontier.Applied, ulong.MaxValue, stop);
         await stopped.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (stop.IsCancellationRequested)
         {
-            Console.WriteLine(string.Create(
+            console.Print(string.Create(
                 CultureInfo.InvariantCulture, $"stopping: replica {engine.Replica} answers what it has received"));
             return ExitCode.Ok;
         }
 
         EngineFault? fault = group.Fault ?? engine.Fault;
         string reason = fault?.Reason ?? stopped.Exception?.InnerException?.ToString() ?? "the group stopped";
-        await Console.Error.WriteLineAsync($"fault: {reason}");
+        console.Error($"fault: {reason}");
         return ExitCode.Fault;
     }
-
-    private static void Log(string line) => Console.Error.WriteLine(
-        string.Create(CultureInfo.InvariantCulture, $"{DateTime.UtcNow:HH:mm:ss.fff} {line}"));
 }

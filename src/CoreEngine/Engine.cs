@@ -15,6 +15,9 @@ public sealed class Engine : IAsyncDisposable
 {
     /// <summary>The name of the meter whose instruments show every engine of the process, tagged by
     /// <c>replica</c> and <c>shard</c>.</summary>
+    /// <remarks>Listeners never run on a shard's thread. One that throws or blocks while a measurement is recorded
+    /// only loses samples. Instruments are published inside <see cref="OpenAsync"/>, which fails if a listener throws
+    /// there.</remarks>
     public const string MeterName = "CoreEngine";
 
     private readonly EngineHost _host;
@@ -84,8 +87,10 @@ public sealed class Engine : IAsyncDisposable
     /// <summary>Opens a Line history: recovers its log, then takes part in its elections and replication.</summary>
     /// <param name="name">The group's name; its first record holds it, another name is refused.</param>
     /// <param name="machine">A fresh machine: it is brought up to date by the committed log.</param>
-    /// <param name="options">What the group is.</param>
-    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <param name="options">What the group is. Each group of an engine needs its own
+    /// <see cref="GroupOptions.Group"/>, and stays open until the engine is disposed.</param>
+    /// <param name="cancellationToken">If the call ends as cancelled, the group was not opened, the state machine was
+    /// not called, and the call can be retried.</param>
     /// <exception cref="ArgumentException">A setting makes no sense, or the group is open already.</exception>
     /// <exception cref="EngineOpenException">The log holds this group under another name or other members.</exception>
     public ValueTask<Group> OpenGroupAsync(
@@ -133,6 +138,11 @@ public sealed class Engine : IAsyncDisposable
     /// <see cref="EngineOptions.CloseTimeout"/> for what is pending (the rest ends as Unknown), seals the log, stops
     /// the threads and releases the directory.
     /// </summary>
+    /// <remarks>Once it has returned, no state machine, snapshot or query is running or will be called again.</remarks>
+    /// <exception cref="TimeoutException">Application code was still running three seconds after the close timeout, or
+    /// disk I/O thirty seconds after it; the message says which. No committed data is lost. Unless the shard's own
+    /// thread is blocked, pending calls have completed and the directory is free. Call again to wait longer.
+    /// </exception>
     /// <exception cref="InvalidOperationException">Called from inside <see cref="IStateMachine.Apply"/>.</exception>
     public ValueTask DisposeAsync() => _host.DisposeAsync();
 }

@@ -177,9 +177,11 @@ public sealed record EngineOptions
     public ulong Seed { get; init; }
 
     /// <summary>
-    /// Receives one line per event of note (links, elections, faults). Called from the engine's threads; must not
-    /// block. May be null.
+    /// Receives one line per event of note (links, elections, faults). May be null.
     /// </summary>
+    /// <remarks>Called on a dedicated thread, in order, with control characters escaped. It may block or throw without
+    /// affecting replication: up to 16,384 lines are queued, and a later line reports how many were dropped. Opening
+    /// and disposal each wait up to two seconds for queued lines.</remarks>
     public Action<string>? Log { get; init; }
 }
 
@@ -271,6 +273,8 @@ public sealed record GroupOptions
     /// never, as for replicas whose machines are of different versions. The same on every replica, or fewer points
     /// are compared. Default 4,096.
     /// </summary>
+    /// <remarks>With 0, a snapshot is restored even if the digest afterwards differs from the one stored with it. Use
+    /// this after changing the digest function.</remarks>
     public int DigestEvery { get; init; } = 4096;
 
     /// <summary>

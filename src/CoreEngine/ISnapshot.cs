@@ -15,8 +15,9 @@ public interface ISnapshot
 {
     /// <summary>Writes the whole state. Runs on a worker, beside <see cref="IStateMachine.Apply"/>.</summary>
     /// <remarks>The snapshot counts only if the returned task succeeds, so do not swallow errors. An exception is
-    /// logged, the partial snapshot is discarded and the log is kept. While this method blocks, the group keeps
-    /// running, but takes and installs no other snapshot.</remarks>
+    /// logged, the partial snapshot is discarded and the log is kept; the engine tries again after a second, doubling
+    /// the delay up to ten minutes. While this method blocks, the group keeps running, but takes and installs no other
+    /// snapshot.</remarks>
     /// <param name="writer">Takes the bytes until the task ends; flush often, since each flush waits while the disk is
     /// behind. Completing it, or disposing a stream around it, has no effect. Completing it with an exception is the
     /// same as throwing.</param>

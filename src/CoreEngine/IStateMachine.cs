@@ -24,9 +24,9 @@ public interface IStateMachine
 
     /// <summary>A digest of the state, equal on all replicas at equal index. Cheap: kept, not computed.</summary>
     /// <remarks>It must be the same in every process, so do not use <see cref="HashCode"/> or string hash codes. To
-    /// change the function, deploy it with <see cref="GroupOptions.DigestEvery"/> set to 0, take a snapshot on every
-    /// replica, then enable digests again. An exception counts as one from the call that preceded it:
-    /// <see cref="Apply"/>, <see cref="Capture"/> or <see cref="RestoreAsync"/>.</remarks>
+    /// change the function, deploy it with <see cref="GroupOptions.DigestEvery"/> set to 0, commit a command, take a
+    /// snapshot on every replica, then enable digests again. An exception counts as one from the call that preceded
+    /// it: <see cref="Apply"/>, <see cref="Capture"/> or <see cref="RestoreAsync"/>.</remarks>
     ulong StateDigest { get; }
 
     /// <summary>Takes in a batch of committed entries, in order, each exactly once per life of the machine.</summary>
@@ -37,7 +37,7 @@ public interface IStateMachine
     /// kept, and a restart applies the entry again. Report an invalid command in its reply instead of throwing.</para>
     /// <para>If it blocks on a worker, replication and other groups continue. After
     /// <see cref="EngineOptions.ProposalTimeout"/>, proposals made here end as Unknown, and reads and snapshot requests
-    /// are refused with <c>StateMachineBusy</c>.</para>
+    /// are refused with <see cref="Model.RefusalCode.StateMachineBusy"/>.</para>
     /// <para>If it is still running a second after <see cref="EngineOptions.CloseTimeout"/> has expired, enumerating
     /// the batch throws <see cref="OperationCanceledException"/> between two entries. Let it propagate.</para>
     /// </remarks>

@@ -32,7 +32,9 @@ public sealed record SessionOptions
 /// <para>The session is replicated state (Raft thesis, 6.3): a number, given by the log, and the newest
 /// <see cref="Limits.SessionWindow"/> sequences with their replies. At most that many proposals may wait at a time. A
 /// client that restarts goes on under the same number: <see cref="Group.ResumeSessionAsync"/>.</para>
-/// <para>One handle per session at a time; its members may be called from any thread.</para>
+/// <para>One handle per session at a time; its members may be called from any thread. If a handle is dropped
+/// without disposal, its session expires after the handle has been garbage collected. The rules for awaiting and
+/// cancelling are those of <see cref="Group"/>.</para>
 /// </remarks>
 public sealed class Session : IAsyncDisposable
 {
@@ -60,7 +62,13 @@ public sealed class Session : IAsyncDisposable
         if (options.KeepAlive && IsOpen)
         {
             TimeSpan period = options.Timeout / 3;
-            _keeper = new Timer(static state => ((Session)state!).KeepAlive(), this, period, period);
+
+            // The reference is weak so that a dropped handle is collected and its session expires.
+            _keeper = new Timer(
+                static state => (((WeakReference)state!).Target as Session)?.KeepAlive(),
+                new WeakReference(this),
+                period,
+                period);
         }
     }
 
@@ -114,7 +122,8 @@ public sealed class Session : IAsyncDisposable
     /// once.</param>
     /// <returns>
     /// Committed: it took effect once, and the reply is that of this one time. Refused: it never will. Unknown: the
-    /// group stopped, or the session expired between two tries; <see cref="Receipt.Sequence"/> names it. Await it once.
+    /// group stopped, the session expired between two tries, or a retry was refused while an earlier try may still
+    /// commit. Pass <see cref="Receipt.Sequence"/> to <see cref="RepeatAsync"/> or <see cref="ResolveAsync"/> then.
     /// </returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<Receipt> ProposeAsync(

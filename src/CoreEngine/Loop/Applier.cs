@@ -262,6 +262,13 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
             return any;
         }
 
+        if (any && group.Snapshots.IsBusy)
+        {
+            // A slow state machine always has a next batch. Leave it idle for one turn, or no snapshot could begin.
+            loop.Schedule.Signal(group);
+            return true;
+        }
+
         bool queries = group.Reads.TryTakeReady(loop, group, _queries);
         ReadOnlySpan<byte> records = NextPiece();
         if (records.IsEmpty && !queries)

@@ -19,6 +19,7 @@ internal static class SessionRetry
         EngineLoop loop, GroupRuntime group, ProposalSource source, ref Receipt receipt)
     {
         RetryNote note = source.Retry!;
+        note.MayCommit |= receipt.Outcome == Outcome.Unknown;
         bool isFirst = note.Attempts <= 1;
         if (receipt.Outcome == Outcome.Refused && !isFirst && IsForgetful(receipt.Refusal.Code))
         {
@@ -31,6 +32,12 @@ internal static class SessionRetry
             source.Note.Deadline = loop.Now;
             loop.Retrying.Add(source);
             return true;
+        }
+
+        if (note.MayCommit && receipt.Outcome == Outcome.Refused && !IsByTable(receipt.Refusal.Code))
+        {
+            // Only the retry was refused. A caller that took this for final would apply the command twice.
+            receipt = receipt with { Outcome = Outcome.Unknown };
         }
 
         receipt = receipt with { Sequence = note.Sequence };
@@ -97,6 +104,9 @@ internal sealed class RetryNote
     /// <summary>How often it has left the queue.</summary>
     internal int Attempts { get; set; }
 
+    /// <summary>An earlier attempt timed out and may still commit.</summary>
+    internal bool MayCommit { get; set; }
+
     /// <summary>The sequence within the session.</summary>
     internal ulong Sequence => Identity.Sequence;
 
@@ -117,6 +127,7 @@ internal sealed class RetryNote
         Owner = owner;
         Identity = identity;
         Attempts = 0;
+        MayCommit = false;
         if (_command.Length < command.Length)
         {
             _command = new byte[int.Max(64, command.Length)];

@@ -34,6 +34,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     private bool _isAsked;
     private long _bytes;
     private long _sinceNs;
+    private SnapshotRetry _retry;
 
     /// <summary>False once the state machine has shown that it has no snapshots.</summary>
     internal bool IsSupported => !_hasNone;
@@ -78,7 +79,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>When the group wants a turn for the sake of its snapshots.</summary>
-    internal long Deadline => long.Min(AgeDeadline, _transfers?.Deadline ?? long.MaxValue);
+    internal long Deadline => long.Min(long.Min(AgeDeadline, _retry.Deadline), _transfers?.Deadline ?? long.MaxValue);
 
     /// <summary>Any thread: a snapshot is wanted now. Null: nobody waits for it.</summary>
     internal void Ask(TaskCompletionSource<SnapshotResult>? waiter)
@@ -142,6 +143,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         }
 
         bool any = AcceptRequests();
+        _isAsked |= _retry.TakeIfDue(loop.Now);
         RefuseIfBlocked();
         any |= StepTransfers();
         if (_restoring is not null)
@@ -278,6 +280,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
         SnapshotTaking ended = _taking;
         _taking = null;
+        _retry.Record(ended.Refusal, loop.Now);
         if (ended.File is null)
         {
             _hasNone = ended.Refusal.Code == RefusalCode.NoSnapshots;

@@ -205,7 +205,8 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
                 Fail(
                     new InvalidDataException(mismatch),
                     "the file is intact. If StateDigest has changed or differs between processes, open the group with "
-                    + "GroupOptions.DigestEvery = 0 and take a new snapshot; otherwise fix WriteAsync or RestoreAsync");
+                    + "GroupOptions.DigestEvery = 0, commit a command and take a snapshot; "
+                    + "otherwise fix WriteAsync or RestoreAsync");
                 return true;
             }
 

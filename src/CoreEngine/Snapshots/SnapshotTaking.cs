@@ -41,6 +41,9 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private int _job;
     private bool _mayHaveBytes;
 
+    /// <summary>When a writer that has flushed nothing more is logged. Monotonic nanoseconds.</summary>
+    private long _warnAt = long.MaxValue;
+
     /// <param name="loop">The shard.</param>
     /// <param name="group">Everything up to its A is taken in, nobody is in its machine, and A is durable.</param>
     /// <param name="bell">Wakes the shard.</param>
@@ -203,9 +206,18 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
         if (!Volatile.Read(ref _mayHaveBytes))
         {
+            if (_loop.Now >= _warnAt)
+            {
+                _warnAt = long.MaxValue;
+                _loop.Options.Log?.Invoke(
+                    $"group {_group.Number} '{_group.Name}': ISnapshot.WriteAsync has flushed nothing for "
+                    + $"{_loop.Options.ProposalTimeout}; the log cannot be trimmed until it returns");
+            }
+
             return false;
         }
 
+        _warnAt = _loop.Now + _loop.ProposalTimeoutNs;
         Volatile.Write(ref _mayHaveBytes, false);
         Start();
         return true;

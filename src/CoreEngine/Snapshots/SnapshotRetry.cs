@@ -1,0 +1,32 @@
+using CoreEngine.Model;
+
+namespace CoreEngine.Snapshots;
+
+/// <summary>Retries a snapshot that application code failed, with exponential backoff. An idle group would otherwise
+/// never try again, even if the snapshot was to replace a corrupt one.</summary>
+internal struct SnapshotRetry
+{
+    private const long DelayNsMin = 1_000_000_000;
+    private const long DelayNsMax = 600 * DelayNsMin;
+
+    private long _delayNs;
+    private long _atNs;
+
+    /// <summary>Monotonic nanoseconds; <see cref="long.MaxValue"/> if no retry is scheduled.</summary>
+    internal readonly long Deadline => _atNs == 0 ? long.MaxValue : _atNs;
+
+    /// <summary>Records how an attempt ended.</summary>
+    internal void Record(in Refusal refusal, long nowNs)
+    {
+        bool hasThrown = refusal is { Code: RefusalCode.SnapshotFailed, First: 0 };
+        _delayNs = hasThrown ? long.Clamp(2 * _delayNs, DelayNsMin, DelayNsMax) : 0;
+        _atNs = hasThrown ? nowNs + _delayNs : 0;
+    }
+
+    internal bool TakeIfDue(long nowNs)
+    {
+        bool isDue = nowNs >= Deadline;
+        _atNs = isDue ? 0 : _atNs;
+        return isDue;
+    }
+}

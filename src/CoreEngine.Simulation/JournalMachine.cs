@@ -3,6 +3,8 @@ using System.Collections.Generic;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Simulation.Faults;
 using CoreEngine.Simulation.Hosting;
 
 namespace CoreEngine.Simulation;
@@ -13,6 +15,9 @@ namespace CoreEngine.Simulation;
 /// <remarks>Commands are eight bytes; the reply is how many were taken in before.</remarks>
 public sealed class JournalMachine : IKeyedMachine
 {
+    /// <summary>Values with these upper 32 bits get a reply that exceeds the limit.</summary>
+    internal const ulong OversizedValues = 0xB16_0000_0000;
+
     private readonly List<(ulong Index, ulong Value)> _entries = [];
     private ulong _digest;
 
@@ -65,7 +70,7 @@ public sealed class JournalMachine : IKeyedMachine
             if (Hosted is null)
             {
                 BinaryPrimitives.WriteInt64LittleEndian(reply, _entries.Count);
-                replies.Reply(entry, reply);
+                replies.Reply(entry, value >> 32 == OversizedValues >> 32 ? new byte[Limits.ReplyBytesMax + 1] : reply);
             }
 
             if (value == Forgets && Forgets != 0)
@@ -86,15 +91,31 @@ public sealed class JournalMachine : IKeyedMachine
     /// <summary>When true the machine has no snapshots.</summary>
     internal bool HasNoSnapshots { get; init; }
 
+    /// <summary>How the next snapshot fails; null if it does not.</summary>
+    internal ApplicationMistake? NextSnapshotMistake { get; set; }
+
+    /// <summary>How the latest snapshot failed; null if it did not.</summary>
+    internal ApplicationMistake? LastSnapshotMistake { get; private set; }
+
+    /// <summary>Whether a restore completes its reader, as disposing a stream around it does.</summary>
+    internal bool CompletesReader { get; set; }
+
     /// <inheritdoc/>
     /// <remarks>What was taken in never changes: the view is its length. A host's machine is captured with
     /// it.</remarks>
     public ISnapshot? Capture()
     {
+        (LastSnapshotMistake, NextSnapshotMistake) = (NextSnapshotMistake, null);
+        if (LastSnapshotMistake == ApplicationMistake.CaptureThrows)
+        {
+            throw new System.InvalidOperationException("injected capture failure");
+        }
+
+        bool fails = LastSnapshotMistake == ApplicationMistake.HalfSnapshot;
         ISnapshot? hosted = Hosted?.Machine.Capture();
         return HasNoSnapshots || (Hosted is not null && hosted is null)
             ? null
-            : new JournalSnapshot(_entries, _entries.Count, _digest, hosted);
+            : new JournalSnapshot(_entries, _entries.Count, _digest, hosted) { FailsHalfway = fails };
     }
 
     /// <inheritdoc/>
@@ -108,6 +129,11 @@ public sealed class JournalMachine : IKeyedMachine
         if (Hosted is not null)
         {
             await Hosted.Machine.RestoreAsync(reader, cancellationToken).ConfigureAwait(false);
+        }
+
+        if (CompletesReader)
+        {
+            await reader.CompleteAsync().ConfigureAwait(false);
         }
     }
 }

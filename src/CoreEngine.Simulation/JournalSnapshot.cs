@@ -19,10 +19,13 @@ internal sealed class JournalSnapshot(
     private const int EntryBytes = 16;
     private const int FlushEntries = 256;
 
+    /// <summary>Completes the writer after half of the entries, and throws.</summary>
+    internal bool FailsHalfway { get; init; }
+
     public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
     {
         Write(writer, (ulong)count, digest);
-        for (int i = 0; i < count; i++)
+        for (int i = 0; i < (FailsHalfway ? count / 2 : count); i++)
         {
             (ulong index, ulong value) = entries[i];
             Write(writer, index, value);
@@ -37,6 +40,12 @@ internal sealed class JournalSnapshot(
         }
 
         _ = await writer.FlushAsync(cancellationToken).ConfigureAwait(false);
+        if (FailsHalfway)
+        {
+            await writer.CompleteAsync().ConfigureAwait(false);
+            throw new IOException("injected snapshot failure");
+        }
+
         if (hosted is not null)
         {
             await hosted.WriteAsync(writer, cancellationToken).ConfigureAwait(false);

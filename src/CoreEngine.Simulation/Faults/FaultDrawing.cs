@@ -38,6 +38,7 @@ internal sealed class FaultDrawing(World world, Swarm swarm, Prng chance)
             FaultKind.LostWrite or FaultKind.MisdirectedWrite =>
                 fault with { Amount = chance.Between(0, 1 << 20) },
             FaultKind.FailSync => fault with { Amount = chance.Between(0, 10), DurationNs = 2 * swarm.StabilityNs },
+            FaultKind.MisbehavingApplication => fault with { Amount = chance.Between(0, ApplicationFaults.Mistakes) },
             _ => fault,
         };
     }

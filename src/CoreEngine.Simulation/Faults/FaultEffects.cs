@@ -16,6 +16,7 @@ internal sealed class FaultEffects
     private readonly PriorityQueue<Action, (long Time, long Sequence)> _ends = new();
     private readonly LinkEffects _links;
     private readonly MemberOperator _operator;
+    private readonly ApplicationFaults _application;
     private readonly long[] _counts = new long[Enum.GetValues<FaultKind>().Length];
     private readonly World _world;
     private long _sequence;
@@ -25,6 +26,7 @@ internal sealed class FaultEffects
         _world = world;
         _links = new LinkEffects(world, End);
         _operator = new MemberOperator(world);
+        _application = new ApplicationFaults(world);
     }
 
     /// <summary>Faults done so far, by kind.</summary>
@@ -121,6 +123,7 @@ internal sealed class FaultEffects
             FaultKind.FailSync => MayFailDisk(replica),
             FaultKind.FailRead => replica.IsRunning,
             FaultKind.TakeSnapshot => replica.IsSound && _world.Tracer is null,
+            FaultKind.MisbehavingApplication => _application.IsPossible(replica),
             FaultKind.BitRot => MayHarm(replica, isSeen: true) && MayRot(fault, replica),
             FaultKind.LostWrite or FaultKind.MisdirectedWrite => replica.IsSound && MayHarm(replica, isSeen: false),
             FaultKind.WipeDisk => MayHarm(replica, isSeen: false),
@@ -338,6 +341,9 @@ internal sealed class FaultEffects
             case FaultKind.TakeSnapshot:
                 replica.Runtime.Snapshots.Ask(null);
                 replica.Nudge();
+                break;
+            case FaultKind.MisbehavingApplication:
+                _application.Do(fault, replica);
                 break;
             case FaultKind.FullDisk:
                 replica.Disk.BytesFree = 0;

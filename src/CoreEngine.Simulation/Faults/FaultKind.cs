@@ -100,4 +100,8 @@ internal enum FaultKind
     /// <summary>No fault either: an operator asks a replica for a change of the members; see
     /// <see cref="MemberOperator"/>. Drawn by <see cref="MemberDrawing"/>.</summary>
     ChangeMembers,
+
+    /// <summary>The application at one replica makes the <see cref="ApplicationMistake"/> given by the amount.
+    /// </summary>
+    MisbehavingApplication,
 }

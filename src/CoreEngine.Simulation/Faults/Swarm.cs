@@ -159,10 +159,14 @@ internal sealed record Swarm
         for (int i = 0; i < weights.Length; i++)
         {
             // Operators have chance of their own.
-            bool isDrawn = i != (int)FaultKind.ChangeMembers && chance.Chance(2, 3);
+            bool isDrawn = (FaultKind)i is not (FaultKind.ChangeMembers or FaultKind.MisbehavingApplication)
+                && chance.Chance(2, 3);
             weights[i] = isDrawn ? (int)chance.Between(1, 10) : 0;
         }
 
+        // Application mistakes matter most where snapshots are frequent.
+        int snapshots = weights[(int)FaultKind.TakeSnapshot];
+        weights[(int)FaultKind.MisbehavingApplication] = snapshots >= 8 ? 4 * snapshots : 0;
         return weights;
     }
 

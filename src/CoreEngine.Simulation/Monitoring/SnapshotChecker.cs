@@ -84,6 +84,10 @@ internal sealed class SnapshotChecker(World world)
 
         SnapshotManifest manifest = file.Manifest;
         world.Check(
+            Monitor.TrimProof,
+            replica.Machine.LastSnapshotMistake is null,
+            $"replica {replica.Number} published a snapshot of {manifest.Index} although its writer failed");
+        world.Check(
             Monitor.SnapshotDurable,
             manifest.Index <= replica.Runtime.Frontiers.Durable && manifest.Index <= replica.Core.CommitIndex,
             $"replica {replica.Number} took a snapshot of {manifest.Index} at {replica.Runtime.Frontiers.Values}");

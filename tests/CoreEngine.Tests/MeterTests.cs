@@ -26,6 +26,7 @@ public sealed class MeterTests
         "coreengine.flush.duration",
         "coreengine.frames.dropped",
         "coreengine.frames.sent",
+        "coreengine.groups.stopped",
         "coreengine.handshakes.refused",
         "coreengine.lag.apply",
         "coreengine.lag.replication",
@@ -82,6 +83,8 @@ public sealed class MeterTests
             await cluster.CommitAsync(i);
         }
 
+        await ScriptedMachine.UntilAsync(
+            () => values.ContainsKey("coreengine.flush.duration") && values.ContainsKey("coreengine.commit.duration"));
         listener.RecordObservableInstruments();
         Assert.Equal(Named, values.Keys.Order(StringComparer.Ordinal));
         Assert.True(values["coreengine.proposals"] >= 50);

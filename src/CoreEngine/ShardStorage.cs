@@ -2,9 +2,11 @@ using System;
 using System.IO;
 using System.Security.Cryptography;
 using CoreEngine.IO.Log;
+using CoreEngine.IO.Pools;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Raft;
 using CoreEngine.Recovery;
 
 namespace CoreEngine;
@@ -43,7 +45,7 @@ internal sealed class ShardStorage : IDisposable
 
     internal SnapshotStore Snapshots => _snapshots!;
 
-    internal GroupRecovery Recovery { get; } = new();
+    internal GroupRecovery Recovery { get; } = new(capacityBytes: HeapLimit.CacheBytes(LogSuffix.DefaultCapacityBytes));
 
     /// <summary>What was found. For people.</summary>
     internal string Report { get; private set; } = string.Empty;

@@ -26,7 +26,9 @@ internal sealed class MemoryBudget
     private const int CollectionIntervalMs = 1000;
 
     private readonly KeyValueStore _store;
-    private readonly long _heapBytes;
+
+    /// <summary>Heap use above which the document may not grow.</summary>
+    private readonly long _documentLimit;
 
     /// <summary>False if the store's own replicated limit is reached first.</summary>
     private readonly bool _isBinding;
@@ -41,9 +43,9 @@ internal sealed class MemoryBudget
     internal MemoryBudget(KeyValueStore store, long heapBytes, long? dataBytesMax, int links = 0)
     {
         _store = store;
-        _heapBytes = heapBytes;
         long free = heapBytes - EngineBytes - (links * LinkBytes);
         DataBytesMax = long.Clamp(dataBytesMax ?? free / HeapPerDataByte, MiB, store.BytesMax);
+        _documentLimit = heapBytes - long.Max(free / 2, heapBytes / 4);
         _isBinding = DataBytesMax < store.BytesMax;
         ConnectionsMax = int.CreateSaturating(heapBytes / HeapPerConnection);
         LargeTransfers = new SemaphoreSlim(int.Max(2, int.CreateSaturating(heapBytes / HeapPerLargeTransfer)));
@@ -89,12 +91,11 @@ internal sealed class MemoryBudget
         }
     }
 
-    /// <summary>Whether the document may grow. Its tables double and its snapshots copy it, so it needs as much free
-    /// heap again as is in use.</summary>
+    /// <summary>Whether the document may grow. Its tables double and its snapshots copy it, so it may
+    /// fill only half of the heap that the engine leaves.</summary>
     internal bool CanGrowDocument()
     {
-        long limit = _heapBytes / 2;
-        if (GC.GetTotalMemory(forceFullCollection: false) <= limit)
+        if (GC.GetTotalMemory(forceFullCollection: false) <= _documentLimit)
         {
             return true;
         }
@@ -107,6 +108,6 @@ internal sealed class MemoryBudget
             GC.Collect();
         }
 
-        return GC.GetTotalMemory(forceFullCollection: false) <= limit;
+        return GC.GetTotalMemory(forceFullCollection: false) <= _documentLimit;
     }
 }

@@ -56,12 +56,14 @@ internal static class AdminCommand
                 return await RemoveAsync(server, words[1]);
             case "FORCE-RECOVER" when words.Length == 2 && words[1] == "accept-data-loss":
                 return await ChangeAsync(
-                    server, static (group, stop) => group.ForceRecoverAsync(acceptDataLoss: true, stop), Always);
+                    server,
+                    static (group, stop) => group.ForceRecoverAsync(acceptDataLoss: true, stop),
+                    static members => members.Members.Count > 1);
             default:
                 return AdminReply.Error(
-                    "ERR unknown subcommand of 'ce.admin', or its arguments: STATUS, MEMBERS, DOCUMENTS, "
-                    + "TRANSFER [replica] [ms], "
-                    + "ADD replica address, REMOVE replica, SNAPSHOT, FORCE-RECOVER accept-data-loss");
+                    "ERR unknown subcommand or wrong arguments for 'ce.admin'; use STATUS, MEMBERS, DOCUMENTS, "
+                    + "TRANSFER [replica] [ms], ADD replica address, REMOVE replica, SNAPSHOT, FORCE-RECOVER "
+                    + "accept-data-loss");
         }
     }
 
@@ -78,7 +80,7 @@ internal static class AdminCommand
                 server,
                 (group, stop) => group.AddLearnerAsync(added, endpoint, promote: true, stop),
                 members => members.Members.All(member => member.Replica != added))
-            : AdminReply.Error("ERR the address must be that where the replica listens for others, as 127.0.0.1:7101");
+            : AdminReply.Error("ERR expected the replica's peer address, such as 127.0.0.1:7101");
     }
 
     private static async ValueTask<AdminReply> RemoveAsync(ServerState server, string replica) =>
@@ -90,23 +92,33 @@ internal static class AdminCommand
             : NoReplica();
 
     /// <summary>Changes the members of the server's group, then those who have its document.</summary>
-    /// <param name="isWanted">The document's members are not yet as they should be.</param>
+    /// <param name="isWanted">Whether a group with these members still needs the change.</param>
     private static async ValueTask<AdminReply> ChangeAsync(
         ServerState server,
         Func<Group, CancellationToken, Task<MembershipOutcome>> change,
         Func<Membership, bool> isWanted)
     {
         AdminReply reply = await ChangeAsync(stop => change(server.Group, stop));
-        if (reply.IsError || server.Documents?.Document?.Control is not { } control || !isWanted(control.Members))
+
+        // When a command is repeated after PARTLY, the store refuses the change that it has made already.
+        bool isRepeat = reply.Text.AsSpan().StartsWith("REFUSED"u8) && !isWanted(server.Group.Members);
+        if ((reply.IsError && !isRepeat) || server.Documents is null)
+        {
+            return reply;
+        }
+
+        // Not through the document, which may be unable to open until this very change is made.
+        Group control = (await server.Engine.Host.Host.ControlAsync(CancellationToken.None)).Group;
+        if (!isWanted(control.Members))
         {
             return reply;
         }
 
         AdminReply documents = await ChangeAsync(stop => RepeatAsync(control, change, stop));
         return !documents.IsError
-            ? reply
+            ? isRepeat ? Json(writer => writer.WriteNumber("epoch", server.Group.Members.Epoch)) : reply
             : AdminReply.Error(
-                "PARTLY the group has changed, the members of its document have not; repeat the command: "
+                "PARTLY the store's membership changed but the document's did not; repeat the command: "
                 + Encoding.UTF8.GetString(documents.Text));
     }
 
@@ -129,8 +141,6 @@ internal static class AdminCommand
             : outcome;
     }
 
-    private static bool Always(Membership members) => true;
-
     private static async ValueTask<AdminReply> ChangeAsync(Func<CancellationToken, Task<MembershipOutcome>> change)
     {
         using var patience = new CancellationTokenSource(ChangePatience);
@@ -141,12 +151,12 @@ internal static class AdminCommand
             {
                 Outcome.Committed => Json(writer => writer.WriteNumber("epoch", outcome.Epoch)),
                 Outcome.Refused => Refused(outcome.Refusal),
-                _ => AdminReply.Error("UNKNOWN not decided in time; look at the members before repeating it"),
+                _ => AdminReply.Error("UNKNOWN the change timed out; check the members before repeating it"),
             };
         }
         catch (OperationCanceledException)
         {
-            return AdminReply.Error("UNKNOWN not decided in time; look at the members before repeating it");
+            return AdminReply.Error("UNKNOWN the change timed out; check the members before repeating it");
         }
     }
 
@@ -169,7 +179,7 @@ internal static class AdminCommand
         }
         catch (OperationCanceledException)
         {
-            return AdminReply.Error("UNKNOWN not written in time; it goes on");
+            return AdminReply.Error("UNKNOWN timed out; the snapshot is still being written");
         }
     }
 
@@ -214,7 +224,7 @@ internal static class AdminCommand
     private static bool TryReplica(string word, out uint replica) =>
         uint.TryParse(word, NumberStyles.None, CultureInfo.InvariantCulture, out replica) && replica > 0;
 
-    private static AdminReply NoReplica() => AdminReply.Error("ERR the replica must be a number from 1 on");
+    private static AdminReply NoReplica() => AdminReply.Error("ERR the replica ID must be from 1 to 4294967295");
 
     private static void WriteMembers(Utf8JsonWriter writer, Membership membership)
     {
@@ -243,14 +253,14 @@ internal static class AdminCommand
         int within = WithinMsDefault;
         if (words.Length > 1 && !uint.TryParse(words[1], NumberStyles.None, CultureInfo.InvariantCulture, out target))
         {
-            return AdminReply.Error("ERR the replica is no number; 0 stands for the fittest");
+            return AdminReply.Error("ERR invalid replica ID; use 0 to choose the most suitable replica");
         }
 
         if (words.Length > 2
             && !(int.TryParse(words[2], NumberStyles.None, CultureInfo.InvariantCulture, out within)
                 && within is > 0 and <= WithinMsMax))
         {
-            return AdminReply.Error($"ERR the time must be 1 to {WithinMsMax} milliseconds");
+            return AdminReply.Error($"ERR the timeout must be 1 to {WithinMsMax} milliseconds");
         }
 
         TransferResult result = await group.TransferLeadershipAsync(

@@ -5,6 +5,7 @@ using System.Globalization;
 using System.IO;
 using System.Net;
 using System.Text.Json;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Workload;
@@ -54,11 +55,44 @@ public sealed class MembersTests : IDisposable
         Assert.Equal("hello", (await client.CallAsync("GET", "greeting")).String);
     }
 
+    [Fact]
+    public async Task Cli_Admin_ForceRecoverRightAfterARestartIncludesTheDocument()
+    {
+        var directory = DemoDirectory.Create(_path);
+        using DemoCluster cluster = DemoCluster.Format(directory);
+        await cluster.StartAsync();
+        ReplicaProcess survivor = await cluster.FindLeaderAsync(Patience, default);
+        await DocumentOpensAsync(survivor);
+        foreach (ReplicaProcess replica in cluster.Replicas)
+        {
+            await replica.KillAsync();
+        }
+
+        await survivor.StartAsync();
+        await AdminCalls.AdminAsync(survivor, "force-recover", "--accept-data-loss");
+
+        using ReplicaProcess joiner = AdminCalls.FormatJoiner(directory, 4, survivor.ConfigFile, out IPEndPoint listen);
+        await joiner.StartAsync();
+        await AdminCalls.AdminAsync(survivor, "add", "4", listen.ToString());
+        await DocumentOpensAsync(joiner);
+    }
+
     public void Dispose()
     {
         if (Directory.Exists(_path))
         {
             Directory.Delete(_path, recursive: true);
+        }
+    }
+
+    private static async Task DocumentOpensAsync(ReplicaProcess at)
+    {
+        using var timeout = new CancellationTokenSource(Patience);
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
+        using RespConnection client = await RespConnection.ConnectAsync(at.Client, Patience, default);
+        while ((await client.CallAsync("C.INCR", "n")).Type == RespReplyType.Error)
+        {
+            await pace.WaitForNextTickAsync(timeout.Token);
         }
     }
 

@@ -13,7 +13,7 @@ internal static class Program
     internal static async Task<int> Main(string[] arguments)
     {
         var root =
-            new RootCommand("CoreEngine: replicated histories that survive failure, as a key-value store over RESP2.")
+            new RootCommand("CoreEngine: a fault-tolerant replicated key-value store, served over RESP2.")
         {
             FormatCommand.Create(),
             CertificatesCommand.Create(),
@@ -38,7 +38,7 @@ internal static class Program
             }
 
             await Console.Error.WriteLineAsync(
-                "'coreengine --help' and 'coreengine COMMAND --help' show what there is");
+                "see 'coreengine --help' or 'coreengine COMMAND --help' for usage");
             return ExitCode.BadInput;
         }
 

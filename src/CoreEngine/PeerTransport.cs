@@ -56,9 +56,9 @@ internal static class PeerTransportChoice
             if (kind == PeerTransport.IoUring)
             {
                 throw new EngineOpenException(
-                    $"io_uring is demanded for the network and not granted: {reason}. Set "
-                    + $"{nameof(EngineOptions)}.{nameof(EngineOptions.PeerTransport)} to "
-                    + $"{nameof(PeerTransport.Auto)} or {nameof(PeerTransport.Pipelines)}");
+                    $"io_uring was requested for the network but is unavailable: {reason}. Set "
+                    + $"{nameof(EngineOptions)}.{nameof(EngineOptions.PeerTransport)} to {nameof(PeerTransport.Auto)} "
+                    + $"or {nameof(PeerTransport.Pipelines)}");
             }
 
             options.Log($"network: threads and pipes serve shard {options.Shard}, io_uring is not used: {reason}");
@@ -105,11 +105,11 @@ internal static class PeerTransportChoice
     {
         if (options.Credentials is not null)
         {
-            reason = "TLS is spoken through pipes";
+            reason = "TLS requires the Pipelines transport";
             return null;
         }
 
-        reason = "the disk is not served by io_uring, and sockets need its ring";
+        reason = "sockets share the disk's ring, and the disk does not use io_uring";
         return ring?.TryOpenNetwork(RingTransport.NewBuffers, out reason);
     }
 }

@@ -80,7 +80,7 @@ public sealed class PeerTransportTests
         };
         EngineOpenException refused =
             await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
-        Assert.Contains("demanded for the network and not granted", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("for the network but is unavailable", refused.Message, StringComparison.Ordinal);
         Assert.Contains(nameof(EngineOptions.PeerTransport), refused.Message, StringComparison.Ordinal);
         cluster.Options = static options => options;
         await cluster.StartAsync(1);

@@ -99,10 +99,10 @@ public sealed class TransportSecurityTests : IDisposable
         TransportSecurity files = _trial.Of(1);
         await File.WriteAllTextAsync(files.KeyFile, "nothing");
         EngineOpenException error = Assert.Throws<EngineOpenException>(() => cluster.Engine(1).ReloadCredentials());
-        Assert.Contains("holds no key of the certificate", error.Message, StringComparison.Ordinal);
+        Assert.Contains("does not contain the key of the", error.Message, StringComparison.Ordinal);
         await cluster.StopAsync(1);
         error = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
-        Assert.Contains("holds no key of the certificate", error.Message, StringComparison.Ordinal);
+        Assert.Contains("does not contain the key of the", error.Message, StringComparison.Ordinal);
 
         // The port and the directory are free again after the refusal.
         _ = _trial.Write(1, _trial.Authority, _trial.Authority.RootPem);

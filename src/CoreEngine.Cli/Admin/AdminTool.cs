@@ -19,28 +19,28 @@ internal static class AdminTool
 
     private static readonly Option<string> Connect = new("--connect")
     {
-        Description = "A replica's address for clients, as ADDRESS:PORT.",
+        Description = "A replica's client address, as ADDRESS:PORT.",
         Required = true,
         Recursive = true,
     };
 
     private static readonly Option<bool> AsJson = new("--json")
     {
-        Description = "Prints one JSON object, errors too.",
+        Description = "Prints the result or error as one JSON object.",
         Recursive = true,
     };
 
     internal static Command Create()
     {
-        var status = new Command("status", "Shows role, boundaries, and why there is no progress, if there is none.");
+        var status = new Command("status", "Shows the replica's role, its log frontiers and the cause of any stall.");
         status.SetAction((parsed, stop) => AskAsync(parsed, stop, "STATUS"));
         var target = new Option<uint>("--to")
         {
-            Description = "The replica that is to lead; without it the fittest other one.",
+            Description = "The ID of the new leader. Default: the most suitable other replica.",
         };
         var within = new Option<int>("--within-ms")
         {
-            Description = "After this the old leader goes on.",
+            Description = "Timeout in milliseconds, after which the current leader stays.",
             DefaultValueFactory = _ => 5000,
         };
         var transfer = new Command("transfer", "Hands leadership to another replica.") { target, within };
@@ -50,7 +50,7 @@ internal static class AdminTool
             "TRANSFER",
             parsed.GetValue(target).ToString(CultureInfo.InvariantCulture),
             parsed.GetValue(within).ToString(CultureInfo.InvariantCulture)));
-        return new Command("admin", "Operates running replicas.")
+        return new Command("admin", "Administers running replicas.")
         {
             Connect, AsJson, status, transfer, Members(), Documents(), Add(), Remove(), Snapshot(), ForceRecover(),
         };
@@ -58,7 +58,7 @@ internal static class AdminTool
 
     private static Command Members()
     {
-        var members = new Command("members", "Shows who takes part.");
+        var members = new Command("members", "Lists the cluster's members.");
         members.SetAction((parsed, stop) => AskAsync(parsed, stop, "MEMBERS"));
         return members;
     }
@@ -66,16 +66,16 @@ internal static class AdminTool
     private static Command Documents()
     {
         var documents = new Command(
-            "documents", "Shows the server's document: what it holds, who lacks what, who holds stability back.");
+            "documents", "Shows the document's size, each peer's lag and which replica delays the stable cut.");
         documents.SetAction((parsed, stop) => AskAsync(parsed, stop, "DOCUMENTS"));
         return documents;
     }
 
     private static Command Add()
     {
-        var replica = new Argument<uint>("REPLICA") { Description = "Its number; it runs with --join already." };
-        var address = new Argument<string>("ADDRESS") { Description = "Where it listens for replicas." };
-        var add = new Command("add", "Adds a replica: a learner, that votes once it has caught up.")
+        var replica = new Argument<uint>("REPLICA") { Description = "The ID of a replica running with --join." };
+        var address = new Argument<string>("ADDRESS") { Description = "Its peer address, as ADDRESS:PORT." };
+        var add = new Command("add", "Adds a replica as a learner, which becomes a voter once it catches up.")
         {
             replica, address,
         };
@@ -86,7 +86,7 @@ internal static class AdminTool
 
     private static Command Remove()
     {
-        var replica = new Argument<uint>("REPLICA") { Description = "Its number." };
+        var replica = new Argument<uint>("REPLICA") { Description = "The replica's ID." };
         var remove = new Command("remove", "Removes a replica.") { replica };
         remove.SetAction((parsed, stop) => AskAsync(parsed, stop, "REMOVE", Number(parsed.GetRequiredValue(replica))));
         return remove;
@@ -94,7 +94,7 @@ internal static class AdminTool
 
     private static Command Snapshot()
     {
-        var snapshot = new Command("snapshot", "Has the replica asked write a snapshot, and trims its log.");
+        var snapshot = new Command("snapshot", "Makes the replica write a snapshot and trim its log.");
         snapshot.SetAction((parsed, stop) => AskAsync(parsed, stop, "SNAPSHOT"));
         return snapshot;
     }
@@ -103,15 +103,15 @@ internal static class AdminTool
     {
         var accept = new Option<bool>("--accept-data-loss")
         {
-            Description = "Says that you know: what only the lost replicas had acknowledged is lost.",
+            Description = "Confirms that writes stored only on the lost replicas will be lost.",
         };
         var recover = new Command(
-            "force-recover", "After a quorum was lost for good: the replica asked goes on alone.") { accept };
+            "force-recover", "Makes this replica the only member after a permanent loss of quorum.") { accept };
         recover.SetAction((parsed, stop) => parsed.GetValue(accept)
             ? AskAsync(parsed, stop, "FORCE-RECOVER", "accept-data-loss")
             : throw new BadInputException(
-                "forced recovery may lose acknowledged writes; choose the survivor with the longest log "
-                + "('admin status' shows it) and say --accept-data-loss"));
+                "forced recovery may lose acknowledged writes; choose the survivor with the longest log (see 'admin "
+                + "status') and pass --accept-data-loss"));
         return recover;
     }
 
@@ -122,7 +122,7 @@ internal static class AdminTool
         string address = parsed.GetRequiredValue(Connect);
         if (!EndpointText.TryParse(address, out IPEndPoint? endpoint))
         {
-            throw new BadInputException($"--connect: \"{address}\" is no address; {EndpointText.Remedy}");
+            throw new BadInputException($"--connect: \"{address}\" is not an address; {EndpointText.Remedy}");
         }
 
         bool asJson = parsed.GetValue(AsJson);

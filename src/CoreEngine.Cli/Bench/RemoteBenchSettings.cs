@@ -42,8 +42,8 @@ internal sealed record RemoteBenchSettings
         if (errno != 0)
         {
             throw new IOException(
-                $"--cores {string.Join(',', cores.ToArray())}: the system refuses ({Errno.Text(errno)}); see lscpu and "
-                + "taskset");
+                $"--cores {string.Join(',', cores.ToArray())}: cannot set the CPU affinity ({Errno.Text(errno)}); see "
+                + "lscpu and taskset");
         }
     }
 

@@ -40,7 +40,7 @@ internal sealed record RemoteReplica(IPEndPoint Address, IReadOnlyDictionary<str
 
             return lines.ContainsKey("coreengine_version")
                 ? new RemoteReplica(address, lines)
-                : throw new IOException($"{address} answers INFO, but not as a CoreEngine replica does");
+                : throw new IOException($"{address} replies to INFO but is not a CoreEngine replica");
         }
         catch (SocketException error)
         {
@@ -80,7 +80,7 @@ internal sealed class RemoteCluster(IReadOnlyList<IPEndPoint> peers, IPAddress? 
         cancellationToken.ThrowIfCancellationRequested();
         string seen = string.Join("; ", all.Select(static replica =>
             $"{replica.Address} is {replica["role"]}, knows leader {replica["leader"]}, mode {replica["mode"]}"));
-        throw new IOException($"none of the named replicas leads: {seen}. Name all replicas with --peers");
+        throw new IOException($"none of these replicas is the leader: {seen}. List all replicas in --peers");
     }
 
     /// <summary>Waits until the replicas hold the same index, and compares their states there.</summary>
@@ -102,7 +102,7 @@ internal sealed class RemoteCluster(IReadOnlyList<IPEndPoint> peers, IPAddress? 
         while (!cancellationToken.WaitHandle.WaitOne(Pace) && Stopwatch.GetElapsedTime(started) < AgreePatience);
 
         cancellationToken.ThrowIfCancellationRequested();
-        return $"the replicas did not come to the same index within {AgreePatience.TotalSeconds} s: {States(all)}";
+        return $"the replicas did not reach the same index within {AgreePatience.TotalSeconds} s: {States(all)}";
     }
 
     private static string States(IReadOnlyList<RemoteReplica> all) => string.Join("; ", all.Select(static replica =>

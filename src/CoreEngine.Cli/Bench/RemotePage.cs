@@ -25,10 +25,10 @@ internal static class RemotePage
         return new PageModel
         {
             Title = "CoreEngine: running replicas, seen by a client",
-            Lead = "Each operation below is a SET over RESP2 at the leader, answered when its durability class says "
-                + "so. The load ran on its own; what the replicas used up is not in these figures.",
+            Lead = "Each operation is a SET sent to the leader over RESP2 and acknowledged at its durability class. "
+                + "The figures do not include the replicas' resource use.",
             Facts = FactsOf(settings, bench),
-            Warnings = bench.Difference is null ? [] : [$"BROKEN: {bench.Difference}. These figures prove nothing."],
+            Warnings = bench.Difference is null ? [] : [$"BROKEN: {bench.Difference}. These figures are not valid."],
             Charts = charts,
             Tables = tables,
         };
@@ -54,11 +54,11 @@ internal static class RemotePage
     }
 
     private static Chart Throughput(RemoteBenchSettings settings, IReadOnlyList<Row> rows) => new(
-        "Throughput against what is under way",
-        "A closed loop: so many SETs are under way at all times, on up to 16 pipelined connections. Thin lines are the "
-            + "range of the repetitions. A hollow point contradicts itself (rate times mean latency is not what was "
-            + "under way) or saw refusals.",
-        new ChartAxis("SETs under way", AxisUnit.Count, IsLog: true),
+        "Throughput by requests in flight",
+        "Closed loop: a fixed number of SETs is in flight on up to 16 pipelined connections. Thin lines show the range "
+        + "of the repetitions. A hollow point had refusals or is inconsistent (rate times mean latency differs from "
+        + "the number in flight).",
+        new ChartAxis("SETs in flight", AxisUnit.Count, IsLog: true),
         new ChartAxis("SETs per second", AxisUnit.Rate, IsLog: true),
         [.. settings.Payloads.Select((payload, color) => new ChartSeries(
             $"{payload} B",
@@ -67,9 +67,9 @@ internal static class RemotePage
             Points(rows, payload, static row => row.Rate, true)))]);
 
     private static Chart Latency(RemoteBenchSettings settings, IReadOnlyList<Row> rows) => new(
-        "Latency against what is under way",
-        "Of the same closed loops: the median solid, the 99th percentile dashed.",
-        new ChartAxis("SETs under way", AxisUnit.Count, IsLog: true),
+        "Latency by requests in flight",
+        "The same closed loops: median (solid) and 99th percentile (dashed).",
+        new ChartAxis("SETs in flight", AxisUnit.Count, IsLog: true),
         new ChartAxis("latency", AxisUnit.Microseconds, IsLog: true),
         [.. settings.Payloads.SelectMany((payload, color) => new[]
         {

@@ -23,51 +23,50 @@ internal static class BenchCommand
 {
     private static readonly Option<string> Peers = new("--peers")
     {
-        Description = "Where all replicas serve clients: ADDRESS:PORT, separated by commas. SETs go to the leader.",
+        Description = "Client addresses of all replicas: ADDRESS:PORT, separated by commas. SETs go to the leader.",
         Required = true,
     };
 
     private static readonly Option<double> Seconds = new("--seconds")
     {
-        Description = "Measured seconds of a row.",
+        Description = "Seconds to measure each row.",
         DefaultValueFactory = static _ => 5,
     };
 
     private static readonly Option<int> Repetitions = new("--repetitions")
     {
-        Description = "Repetitions, of which the medians are shown.",
+        Description = "Number of repetitions; the median is reported.",
         DefaultValueFactory = static _ => 3,
     };
 
     private static readonly Option<int[]> Payloads = new("--payloads")
     {
-        Description = "Bytes of a value.",
+        Description = "Value sizes in bytes.",
         AllowMultipleArgumentsPerToken = true,
         DefaultValueFactory = static _ => [16, 256],
     };
 
     private static readonly Option<int[]> Outstanding = new("--outstanding")
     {
-        Description = "SETs under way at a time.",
+        Description = "Numbers of SETs in flight.",
         AllowMultipleArgumentsPerToken = true,
         DefaultValueFactory = static _ => [1, 16, 64, 256, 1024, 4096],
     };
 
     private static readonly Option<string?> Cores = new("--cores")
     {
-        Description = "Cores for the load's threads, such as 2,3 or 4-7. Those of a replica's shards are named by "
-            + "\"cores\" in its configuration.",
+        Description = "CPU cores for the load threads, such as 2,3 or 4-7. To pin a replica's shards, set \"cores\" in "
+            + "its configuration.",
     };
 
     private static readonly Option<string?> Bind = new("--bind")
     {
-        Description = "The network interface to use: its name or its local address. Replicas choose theirs by what "
-            + "they listen at.",
+        Description = "The name or local address of the network interface to send from.",
     };
 
     private static readonly Option<FileInfo?> Page = new("--report")
     {
-        Description = "Runs open loops as well and writes everything as one page with charts (HTML).",
+        Description = "Also runs open-loop tests and writes an HTML report with charts to this file.",
     };
 
     private static readonly Option<FileInfo?> Json = new("--json") { Description = "Writes the rows to this file." };
@@ -75,7 +74,7 @@ internal static class BenchCommand
     internal static Command Create()
     {
         var command = new Command(
-            "bench", "Measures running replicas as a client: they may be on other hosts. Writes keys of 16 digits.")
+            "bench", "Benchmarks running replicas, local or remote, as a client. Writes 16-digit keys.")
         {
             Peers, Seconds, Repetitions, Payloads, Outstanding, Cores, Bind, Page, Json,
         };
@@ -92,7 +91,7 @@ internal static class BenchCommand
             string[] ends = part.Split('-', 2);
             if (!TryReadCore(ends[0], out int first) || !TryReadCore(ends[^1], out int last) || last < first)
             {
-                throw new BadInputException($"--cores: \"{part}\" is no core; write such as 2,3 or 4-7");
+                throw new BadInputException($"--cores: \"{part}\" is not a core or range; use a form like 2,3 or 4-7");
             }
 
             cores.UnionWith(Enumerable.Range(first, last - first + 1));
@@ -100,7 +99,7 @@ internal static class BenchCommand
 
         return cores.Count > 0
             ? [.. cores]
-            : throw new BadInputException("--cores: is empty; write such as 2,3 or 4-7");
+            : throw new BadInputException("--cores: is empty; use a form like 2,3 or 4-7");
     }
 
     /// <summary>Reads a local address, or the name of a network interface.</summary>
@@ -146,7 +145,7 @@ internal static class BenchCommand
         if (parsed.GetValue(Page) is { } page)
         {
             PageWriter.Write(page.FullName, RemotePage.Make(settings, bench));
-            await Console.Error.WriteLineAsync($"the page is {page.FullName}");
+            await Console.Error.WriteLineAsync($"report written to {page.FullName}");
         }
 
         return bench.Difference is null ? ExitCode.Ok : ExitCode.Fault;
@@ -165,7 +164,7 @@ internal static class BenchCommand
         }
         catch (OperationCanceledException)
         {
-            throw new IOException("broken off");
+            throw new IOException("interrupted");
         }
         catch (SocketException error)
         {
@@ -238,7 +237,7 @@ internal static class BenchCommand
         {
             peers.Add(EndpointText.TryParse(part, out IPEndPoint? endpoint)
                 ? endpoint
-                : throw new BadInputException($"--peers: \"{part}\" is no address; {EndpointText.Remedy}"));
+                : throw new BadInputException($"--peers: \"{part}\" is not an address; {EndpointText.Remedy}"));
         }
 
         return peers.Count > 0 ? peers : throw new BadInputException($"--peers: is empty; {EndpointText.Remedy}");

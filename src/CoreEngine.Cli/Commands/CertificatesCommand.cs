@@ -18,35 +18,35 @@ internal static class CertificatesCommand
     {
         var cluster = new Option<string>("--cluster")
         {
-            Description = "The cluster's 32 hexadecimal digits, as 'coreengine format' printed them.",
+            Description = "The cluster ID: the 32 hexadecimal digits printed by 'coreengine format'.",
             Required = true,
         };
         var replicas = new Option<int>("--replicas")
         {
-            Description = "Certificates for replicas 1 to so many.",
+            Description = "Issues certificates for replicas 1 to this ID.",
             DefaultValueFactory = static _ => 3,
         };
         var directory = new Option<string>("--out")
         {
-            Description = "The directory; made when missing.",
+            Description = "The output directory, created if missing.",
             DefaultValueFactory = static _ => "certificates",
         };
         var days = new Option<int>("--days")
         {
-            Description = "How long the certificates are good.",
+            Description = "Validity period in days.",
             DefaultValueFactory = static _ => 90,
         };
         var newAuthority = new Option<bool>("--new-authority")
         {
-            Description = "Only make another authority, and trust it beside the old one. A later run issues by it.",
+            Description = "Only creates a new CA and adds it to trust.pem. Later runs issue certificates from it.",
         };
         var dropOld = new Option<bool>("--drop-old-authorities")
         {
-            Description = "Only take the roots of older authorities out of trust.pem.",
+            Description = "Only removes older CAs from trust.pem.",
         };
         var command = new Command(
             "certificates",
-            "Makes an authority and the replicas' certificates, for first steps and tests; run again, it renews them.")
+            "Creates a test CA and a certificate for each replica. Run it again to renew the certificates.")
         {
             cluster, replicas, directory, days, newAuthority, dropOld,
         };
@@ -83,7 +83,7 @@ internal static class CertificatesCommand
         catch (CryptographicException error)
         {
             throw new BadInputException(
-                $"--out: the authority in {directory} cannot be used: {error.Message}; name another directory", error);
+                $"--out: the CA in {directory} cannot be used: {error.Message}; choose another directory", error);
         }
     }
 
@@ -97,14 +97,14 @@ internal static class CertificatesCommand
 
         Console.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
-            $"{(isNew ? "made an authority and" : "made anew, by the authority that was there,")} the certificates of "
-            + $"replicas 1 to {replicas} of cluster {cluster} in {directory}, good for {life.TotalDays:0} days"));
+            $"{(isNew ? "created a CA and" : "renewed")} the certificates of replicas 1 to {replicas} of cluster "
+            + $"{cluster} in {directory}, valid for {life.TotalDays:0} days"));
         Console.WriteLine(
-            "for first steps and tests: whoever can read authority.key can make certificates that replicas believe");
+            "for testing only: anyone who can read authority.key can issue certificates that the replicas trust");
         if (isNew)
         {
             Console.WriteLine();
-            Console.WriteLine("next: in the configuration of replica 1, and alike in the others,");
+            Console.WriteLine("next: add this to the configuration of replica 1, and likewise for the others:");
             Console.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
                 $"  \"tlsCertificate\": \"{files.Of(1).Certificate}\", \"tlsKey\": \"{files.Of(1).Key}\", "
@@ -119,20 +119,20 @@ internal static class CertificatesCommand
         if (dropOld)
         {
             throw new BadInputException(
-                "--drop-old-authorities: not together with --new-authority: between the two every replica must have "
-                + "got a certificate of the new one");
+                "--drop-old-authorities: cannot be combined with --new-authority; every replica needs a certificate "
+                + "from the new CA first");
         }
 
         files.ReplaceAuthority(cluster);
-        Console.WriteLine("made another authority; both are trusted from the replicas' next look at trust.pem on");
-        Console.WriteLine("next: when all have looked (tlsReloadSeconds), run again without --new-authority");
+        Console.WriteLine("created a new CA; the replicas trust both CAs once they reload trust.pem");
+        Console.WriteLine("next: wait for tlsReloadSeconds, then run again without --new-authority");
         return ExitCode.Ok;
     }
 
     private static int DropOld(TrialFiles files)
     {
         files.DropOldAuthorities();
-        Console.WriteLine("trust.pem holds the present authority alone");
+        Console.WriteLine("trust.pem now contains only the current CA");
         return ExitCode.Ok;
     }
 

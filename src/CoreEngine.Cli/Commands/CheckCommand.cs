@@ -19,16 +19,16 @@ internal static class CheckCommand
         };
         var trace = new Option<string[]>("--trace")
         {
-            Description = "Judges this protocol trace (simulate or run --protocol-trace) by Raft's rules, and no "
-                + "history; those of several replicas of one machine are merged by time.",
+            Description = "Checks protocol traces (written with --protocol-trace) against Raft's rules instead of a "
+                + "history. Traces of replicas on one machine are merged by time.",
             AllowMultipleArgumentsPerToken = true,
         };
-        var edn = new Option<string?>("--edn") { Description = "Also writes it to this file, as Jepsen's EDN." };
+        var edn = new Option<string?>("--edn") { Description = "Also writes the history to this file as Jepsen EDN." };
         var porcupine = new Option<string?>("--porcupine")
         {
             Description = "Also writes the history as Porcupine operations, in JSON Lines, to this file.",
         };
-        var command = new Command("check", "Judges a recorded history, or a protocol trace.")
+        var command = new Command("check", "Checks a history for linearizability, or validates a protocol trace.")
         {
             files, edn, porcupine, trace,
         };
@@ -39,12 +39,12 @@ internal static class CheckCommand
             {
                 return histories.Length == 0
                     ? ProtocolTraceFile.Check(protocol)
-                    : throw new BadInputException("--trace judges protocol traces; give histories in another run");
+                    : throw new BadInputException("--trace cannot be combined with history files");
             }
 
             return histories.Length > 0
                 ? Run(histories, parsed.GetValue(edn), parsed.GetValue(porcupine))
-                : throw new BadInputException("say which histories to judge (FILE...), or --trace FILE");
+                : throw new BadInputException("specify history files (FILE...) or --trace FILE");
         });
         return command;
     }

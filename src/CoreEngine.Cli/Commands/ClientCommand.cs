@@ -21,21 +21,21 @@ internal static class ClientCommand
     };
 
     private static readonly Option<int> Seconds =
-        Number("--seconds", 10, "How long; 0 means until the standard input closes.");
+        Number("--seconds", 10, "Duration in seconds; 0 runs until standard input closes.");
     private static readonly Option<int> Clients =
-        Number("--clients", 4, "Checked clients: one operation at a time, all recorded.");
-    private static readonly Option<int> Keys = Number("--keys", 32, "Keys of the checked clients.");
-    private static readonly Option<int> Reads = Number("--reads", 50, "Reads among a hundred operations.");
-    private static readonly Option<int> Seed = Number("--seed", 1, "Decides which operations are made.");
+        Number("--clients", 4, "Number of checked clients, which record one operation at a time.");
+    private static readonly Option<int> Keys = Number("--keys", 32, "Number of keys for checked clients.");
+    private static readonly Option<int> Reads = Number("--reads", 50, "Percentage of reads.");
+    private static readonly Option<int> Seed = Number("--seed", 1, "Random seed for the workload.");
     private static readonly Option<int> ProcessBase =
         Number("--process-base", 0, "First process id in the history; unique among client processes.");
     private static readonly Option<int> ThinkMs =
         Number("--think-ms", 0, "Pause of a checked client after each operation.");
     private static readonly Option<int> Load =
-        Number("--load", 0, "Unchecked clients that keep a pipeline full, on keys of their own.");
+        Number("--load", 0, "Number of unrecorded, pipelining load clients; they use separate keys.");
     private static readonly Option<int> Pipeline =
         Number("--pipeline", 16, "Operations that a load client keeps in flight.");
-    private static readonly Option<int> ValueBytes = Number("--value-bytes", 16, "Bytes of a load client's values.");
+    private static readonly Option<int> ValueBytes = Number("--value-bytes", 16, "Value size for load clients.");
     private static readonly Option<string?> History = new("--history")
     {
         Description = "Where the history is recorded (JSON Lines).",
@@ -43,7 +43,7 @@ internal static class ClientCommand
 
     private static readonly Option<string> Prefix = new("--prefix")
     {
-        Description = "Keys of the checked clients begin with this; nobody else may touch them.",
+        Description = "Key prefix for checked clients. No other client may write these keys.",
         DefaultValueFactory = _ => "checked:",
     };
 
@@ -108,7 +108,7 @@ internal static class ClientCommand
         {
             endpoints.Add(EndpointText.TryParse(part, out IPEndPoint? endpoint)
                 ? endpoint
-                : throw new BadInputException($"--connect: \"{part}\" is no address; {EndpointText.Remedy}"));
+                : throw new BadInputException($"--connect: \"{part}\" is not an address; {EndpointText.Remedy}"));
         }
 
         return endpoints.Count > 0 ? endpoints

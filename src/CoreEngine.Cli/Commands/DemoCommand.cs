@@ -18,7 +18,7 @@ internal static class DemoCommand
     {
         var seconds = new Option<int>("--seconds")
         {
-            Description = "How long the clients work; elections and restarts come on top.",
+            Description = "Seconds of client load, not counting elections and restarts.",
             DefaultValueFactory = _ => 20,
         };
         var history = new Option<string?>("--history")
@@ -31,14 +31,14 @@ internal static class DemoCommand
         };
         var tls = new Option<bool>("--tls")
         {
-            Description = "Links between replicas by TLS 1.3, with certificates made for this run.",
+            Description = "Uses TLS 1.3 between replicas, with certificates created for this run.",
         };
         var documents = new Option<bool>("--crdt")
         {
-            Description = "Another demonstration: a replica is cut off, all go on changing a document, it merges.",
+            Description = "Runs the CRDT demo instead: replicas edit a document during a partition, then merge.",
         };
         var command =
-            new Command("demo", "Runs three replicas under load, kills them, and judges what the clients saw.")
+            new Command("demo", "Runs three replicas under load, kills them and checks the clients' history.")
         {
             seconds, history, keep, tls, documents,
         };
@@ -98,7 +98,7 @@ internal static class DemoCommand
         }
         catch (OperationCanceledException) when (stop.Token.IsCancellationRequested)
         {
-            await Console.Error.WriteLineAsync("demo: stopped before its end; every child process was ended");
+            await Console.Error.WriteLineAsync("demo: interrupted; all child processes were stopped");
         }
 
         await Console.Error.WriteLineAsync($"data, logs and histories are kept in {directory.Path}");

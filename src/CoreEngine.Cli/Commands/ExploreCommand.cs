@@ -17,25 +17,25 @@ internal static class ExploreCommand
     {
         Option<int> terms = Number("--terms", "Highest term of an election, 1 to 7.", Defaults.TermMax);
         Option<int> timeouts = Number("--timeouts", "Election timeouts and step-downs.", Defaults.Timeouts);
-        Option<int> entries = Number("--entries", "Commands beside the leaders' anchors.", Defaults.Entries);
-        Option<int> crashes = Number("--crashes", "Crashes that lose what is not written.", Defaults.Crashes);
+        Option<int> entries = Number("--entries", "Commands, not counting no-op entries.", Defaults.Entries);
+        Option<int> crashes = Number("--crashes", "Crashes that lose unwritten state.", Defaults.Crashes);
         Option<int> duplicates = Number("--duplicates", "Messages that arrive twice.", Defaults.Duplicates);
-        Option<int> drops = Number("--drops", "Messages taken off (loss is free without it).", Defaults.Drops);
-        Option<int> heartbeats = Number("--heartbeats", "Heartbeats of leaders.", Defaults.Heartbeats);
-        Option<int> resends = Number("--resends", "Resends after silence.", Defaults.Resends);
+        Option<int> drops = Number("--drops", "Explicit drops (any message may also never arrive).", Defaults.Drops);
+        Option<int> heartbeats = Number("--heartbeats", "Leader heartbeats.", Defaults.Heartbeats);
+        Option<int> resends = Number("--resends", "Retransmissions.", Defaults.Resends);
         var members = new Option<string>("--members")
         {
-            Description = $"Who is there and what is asked for: {string.Join(", ", PlanNames())}.",
+            Description = $"Membership scenario: {string.Join(", ", PlanNames())}.",
             DefaultValueFactory = static _ => MemberPlan.Fixed.Name,
         };
-        Option<int> changes = Number("--changes", "Changes of members that a leader takes up.", Defaults.Changes);
-        Option<int> snapshots = Number("--snapshots", "Snapshots, each gives up the log.", Defaults.Snapshots);
+        Option<int> changes = Number("--changes", "Membership changes.", Defaults.Changes);
+        Option<int> snapshots = Number("--snapshots", "Snapshots; each trims the log.", Defaults.Snapshots);
         Option<int> transfers = Number("--transfers", "Snapshots that a leader sends.", Defaults.Transfers);
-        Option<int> flight = Number("--in-flight", "Messages on their way at a time, 2 to 48.", Defaults.InFlightMax);
+        Option<int> flight = Number("--in-flight", "Messages in flight, 2 to 48.", Defaults.InFlightMax);
         Option<int> batch = Number("--batch", "Entries in one message.", Defaults.AppendEntriesMax);
-        Option<int> depth = Number("--depth", "Steps from the start.", int.MaxValue);
+        Option<int> depth = Number("--depth", "Maximum search depth.", int.MaxValue);
         Option<int> states = Number("--states-max", "Distinct states.", Defaults.StatesMax);
-        var minutes = new Option<double?>("--minutes") { Description = "Ends after so long." };
+        var minutes = new Option<double?>("--minutes") { Description = "Time limit in minutes." };
         var writes = new Option<bool>("--writes-apart") { Description = "Every completion of a write is a step." };
         var preVotes = new Option<bool>("--pre-votes") { Description = "Explores the messages of pre-votes too." };
         var command = new Command("explore", "Tries every order of events on a few real Raft cores, within bounds.")
@@ -87,7 +87,7 @@ internal static class ExploreCommand
         value >= low && value <= high
             ? value
             : throw new BadInputException(
-                $"{name} is {value}: it must be from {low} to {high} (a log holds 8 entries at most, with anchors)");
+                $"{name} is {value}: it must be from {low} to {high} (a log holds at most 8 entries, no-ops included)");
 
     private static int Run(ExplorerBounds bounds)
     {

@@ -24,20 +24,20 @@ internal static class FormatCommand
         };
         var replica = new Option<uint?>("--replica")
         {
-            Description = "This replica's number, from 1. For one DIR only; default 1.",
+            Description = "The replica ID, from 1. Only with a single DIR. Default: 1.",
         };
         var cluster = new Option<string?>("--cluster")
         {
-            Description = "The cluster's 32 hexadecimal digits. Default: a new cluster.",
+            Description = "The cluster ID, 32 hexadecimal digits. Default: a new random ID.",
         };
         var segmentBytes = new Option<long>("--segment-bytes")
         {
-            Description = "Bytes of a log segment, a multiple of 1 MiB; the same as segmentBytes in the configuration.",
+            Description = "Log segment size, a multiple of 1 MiB. Must match segmentBytes in the configuration.",
             DefaultValueFactory = _ => SegmentBytesDefault,
         };
         var shards = new Option<int>("--shards")
         {
-            Description = "Logs, each with a thread of its own; the same as shards in every configuration.",
+            Description = "Number of shards, each with a log and a thread. Must match shards in the configuration.",
             DefaultValueFactory = _ => 1,
         };
         var command = new Command("format", "Prepares data directories for the replicas of a cluster.")
@@ -87,12 +87,12 @@ internal static class FormatCommand
     {
         if (replica == 0)
         {
-            throw new BadInputException("--replica: is 0; replicas count from 1");
+            throw new BadInputException("--replica: is 0; replica IDs start at 1");
         }
 
         if (replica is not null && directories.Length > 1)
         {
-            throw new BadInputException("--replica: belongs to one DIR; several are numbered 1, 2, ... by themselves");
+            throw new BadInputException("--replica: needs a single DIR; several directories get the IDs 1, 2, ...");
         }
 
         if (segmentBytes < 1024 * 1024 || segmentBytes % (1024 * 1024) != 0)
@@ -111,7 +111,7 @@ internal static class FormatCommand
             if (!seen.Add(Path.GetFullPath(directory)))
             {
                 throw new BadInputException(
-                    $"DIR: {directory} stands there twice; every replica has its own directory");
+                    $"DIR: {directory} is listed twice; each replica needs its own directory");
             }
         }
     }

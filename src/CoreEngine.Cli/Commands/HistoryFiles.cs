@@ -19,7 +19,7 @@ internal static class HistoryFiles
             if (!File.Exists(path))
             {
                 throw new BadInputException(
-                    $"{path} does not exist; name a history in JSON Lines, such as the demo's --history writes");
+                    $"{path} does not exist; specify a JSON Lines history, as written by 'demo --history'");
             }
 
             histories.Add(HistoryReader.TryRead(path, out RecordedHistory? history, out string? reason)
@@ -38,7 +38,8 @@ internal static class HistoryFiles
         return HistoryMerge.TryMerge(histories, out IReadOnlyList<HistoryEvent>? merged, out string? why)
             ? merged
             : throw new BadInputException(
-                $"the files are not one history: {why}; give each client process its own --process-base");
+                $"the events do not form one history: {why}; keep each file in time order, and give each client "
+                + $"process its own --process-base");
     }
 
     /// <summary>Writes a history for other checkers, to each file that is named.</summary>
@@ -57,7 +58,7 @@ internal static class HistoryFiles
             using var memory = new MemoryStream();
             if (!PorcupineExport.TryWrite(memory, events, out string? reason))
             {
-                throw new BadInputException($"{porcupine} is not written, the events are no history: {reason}");
+                throw new BadInputException($"{porcupine} was not written because the history is invalid: {reason}");
             }
 
             using FileStream file = Create(porcupine);

@@ -63,8 +63,9 @@ internal static class ProtocolTraceFile
         {
             if (!File.Exists(path))
             {
-                throw new BadInputException($"there is no trace {path}; 'coreengine simulate --seed S "
-                    + $"--protocol-trace {path}' writes one, 'coreengine run' likewise");
+                throw new BadInputException(
+                    $"the trace {path} does not exist; record one with the --protocol-trace option of 'coreengine "
+                    + $"simulate' or 'coreengine run'");
             }
         }
 
@@ -80,7 +81,7 @@ internal static class ProtocolTraceFile
         string names = string.Join(", ", paths);
         if (monitor.Lines == 0)
         {
-            throw new BadInputException($"the trace {names} holds no line");
+            throw new BadInputException($"the trace {names} is empty");
         }
 
         Console.WriteLine(string.Create(
@@ -112,7 +113,7 @@ internal static class ProtocolTraceFile
         }
         else if (last is not null)
         {
-            Console.WriteLine($"{path}: its last line was cut off, and is left out");
+            Console.WriteLine($"{path}: the last line is incomplete and was skipped");
         }
     }
 

@@ -75,7 +75,7 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
 
         IReadOnlyList<RareState> missing = _totals.Rare.Missing();
         Console.WriteLine(missing.Count == 0
-            ? $"release gate passed; {path} has the sum"
+            ? $"release gate passed; the totals are in {path}"
             : $"release gate failed: never reached {string.Join(", ", missing)}");
         return missing.Count == 0 ? ExitCode.Ok : ExitCode.Fault;
     }
@@ -90,26 +90,26 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
         string[] lines = File.ReadAllLines(path);
         if (lines.Length < 3 || lines[0] != Heading)
         {
-            throw new BadInputException($"{path} holds no notes of a release gate; name another file by --notes");
+            throw new BadInputException($"{path} is not a release gate progress file; choose another with --notes");
         }
 
         if (lines[1] != Program())
         {
-            throw new BadInputException($"{path} is of another build of this program; delete it to begin anew");
+            throw new BadInputException($"{path} was written by another build; delete it to start over");
         }
 
         string[] times = lines[2].Split(' ');
         if (times.Length != 2 || !TryTime(times[0], out _wall) || !TryTime(times[1], out _cpu))
         {
-            throw new BadInputException($"{path}: '{lines[2]}' is not two times; delete the file to begin anew");
+            throw new BadInputException($"{path}: '{lines[2]}' is not two durations; delete the file to start over");
         }
 
         if (!TotalsText.TryRead(lines[3..], out _totals, out string reason))
         {
-            throw new BadInputException($"{path}: {reason}; delete the file to begin anew");
+            throw new BadInputException($"{path}: {reason}; delete the file to start over");
         }
 
-        Console.WriteLine($"going on behind seed {_totals.Seeds}, as {path} says");
+        Console.WriteLine($"resuming after seed {_totals.Seeds} from {path}");
     }
 
     private static bool TryTime(string text, out TimeSpan time) =>

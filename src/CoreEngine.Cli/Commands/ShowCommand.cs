@@ -11,15 +11,15 @@ internal static class ShowCommand
     {
         var word = new Argument<string?>("WORD")
         {
-            Description = "What to show; nothing lists what there is.",
+            Description = "The demonstration to run. Omit it to list them.",
             Arity = ArgumentArity.ZeroOrOne,
         };
         var seed = new Option<ulong>("--seed")
         {
-            Description = "Decides everything that chance decides; the same seed prints the same page.",
+            Description = "Random seed; the same seed gives the same output.",
             DefaultValueFactory = _ => Demonstrator.DefaultSeed,
         };
-        var command = new Command("show", "Shows what theory says about histories, on the engine in virtual time.")
+        var command = new Command("show", "Demonstrates results from distributed systems theory in the simulator.")
         {
             word, seed,
         };

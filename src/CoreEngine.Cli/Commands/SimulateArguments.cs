@@ -9,17 +9,17 @@ internal sealed class SimulateArguments
 
     internal Option<string?> Plan { get; } = new("--plan")
     {
-        Description = "Runs exactly what this file says, as a shrunk failure was saved.",
+        Description = "Replays a fault plan file, such as a saved failure.",
     };
 
     internal Option<bool> Shrink { get; } = new("--shrink")
     {
-        Description = "With --seed: when it fails, looks for the smallest plan that fails alike.",
+        Description = "With --seed: on failure, searches for the smallest plan that fails the same way.",
     };
 
     internal Option<long?> Steps { get; } = new("--steps")
     {
-        Description = "With --seed or --plan: ends after so many events.",
+        Description = "With --seed or --plan: stops after this many events.",
     };
 
     internal Option<bool> Trace { get; } = new("--trace")
@@ -34,10 +34,10 @@ internal sealed class SimulateArguments
 
     internal Option<long?> HashEvery { get; } = new("--hash-every")
     {
-        Description = "With --seed or --plan: prints the hash after so many events each, to find where two runs part.",
+        Description = "With --seed or --plan: prints the hash every N events, to find where two runs diverge.",
     };
 
-    internal Option<int?> Seeds { get; } = new("--seeds") { Description = "Runs so many seeds, one after another." };
+    internal Option<int?> Seeds { get; } = new("--seeds") { Description = "Number of consecutive seeds to run." };
 
     internal Option<ulong> First { get; } = new("--first")
     {
@@ -58,35 +58,35 @@ internal sealed class SimulateArguments
 
     internal Option<double?> Minutes { get; } = new("--minutes")
     {
-        Description = "Soaks for so long, from a random first seed unless --first is given.",
+        Description = "Runs for this many minutes, from a random seed unless --first is given.",
     };
 
     internal Option<int> Jobs { get; } = new("--jobs")
     {
-        Description = "Seeds at a time.",
+        Description = "Number of seeds to run in parallel.",
         DefaultValueFactory = _ => 1,
     };
 
     internal Option<string> Save { get; } = new("--save")
     {
-        Description = "Directory for the script of a failure.",
+        Description = "Directory in which to save the plan of a failure.",
         DefaultValueFactory = _ => ".",
     };
 
     internal Option<bool> Gate { get; } = new("--release-gate")
     {
-        Description = "One simulated year; notes how far it came, and goes on from there when run again.",
+        Description = "Simulates one year. Saves its progress and resumes when run again.",
     };
 
     internal Option<string> Notes { get; } = new("--notes")
     {
-        Description = "With --release-gate: the file of its notes.",
+        Description = "With --release-gate: the progress file.",
         DefaultValueFactory = _ => "release-gate.txt",
     };
 
     internal Option<double> Hours { get; } = new("--hours")
     {
-        Description = "With --release-gate: simulated hours, when it is not to be a year.",
+        Description = "With --release-gate: hours to simulate instead of a year.",
         DefaultValueFactory = _ => ReleaseGate.YearHours,
     };
 

@@ -85,7 +85,7 @@ internal static class SimulateCommand
 
         Check(
             parsed.GetValue(arguments.Protocol) is null,
-            "--protocol-trace writes the steps of one run: say --seed S or --plan FILE");
+            "--protocol-trace records a single run: specify --seed S or --plan FILE");
 
         return RunMany(arguments, parsed, faultSeconds);
     }
@@ -96,7 +96,7 @@ internal static class SimulateCommand
         int? count = parsed.GetValue(arguments.Seeds);
         Check(
             soak is not null || count is not null,
-            "say --seed S, --plan FILE, --seeds N, --minutes M or --release-gate");
+            "specify --seed S, --plan FILE, --seeds N, --minutes M or --release-gate");
         bool isDrawn = soak is not null && parsed.GetResult(arguments.First) is null or { Implicit: true };
         ulong start = isDrawn ? (ulong)Stopwatch.GetTimestamp() : parsed.GetValue(arguments.First);
         var first = new SimulatorOptions
@@ -115,7 +115,7 @@ internal static class SimulateCommand
     {
         ulong? seed = parsed.GetValue(arguments.Seed);
         string? path = parsed.GetValue(arguments.Plan);
-        Check(seed is null || path is null, "--plan names its own seed; leave --seed away");
+        Check(seed is null || path is null, "--plan contains its own seed; omit --seed");
         long hashEvery = parsed.GetValue(arguments.HashEvery) ?? long.MaxValue;
         Check(hashEvery > 0, "--hash-every must be at least 1");
         SimulatorOptions? one = path is not null ? OptionsOfPlan(path)

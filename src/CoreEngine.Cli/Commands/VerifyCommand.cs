@@ -14,7 +14,7 @@ internal static class VerifyCommand
         var directory =
             new Argument<string>("DIR") { Description = "The data directory of a replica; it should not be in use." };
         var command =
-            new Command("verify", "Walks every checksum of a data directory; says what is sound, torn or damaged.")
+            new Command("verify", "Verifies every checksum in a data directory and reports torn writes and corruption.")
         {
             directory,
         };

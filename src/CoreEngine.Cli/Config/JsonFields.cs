@@ -50,7 +50,7 @@ internal ref struct JsonFields
         _key = key;
         if (!(_peer ?? _seen).Add(key))
         {
-            Complain("stands there twice; keep one of them");
+            Complain("appears twice; remove one");
         }
 
         _json.Read();
@@ -75,7 +75,7 @@ internal ref struct JsonFields
                 return true;
             }
 
-            Complain("holds something that is no { \"replica\": ..., \"address\": ... }");
+            Complain("each element must be { \"replica\": ..., \"address\": ... }");
             Skip();
             _peer = null;
         }
@@ -91,7 +91,7 @@ internal ref struct JsonFields
             _key = key;
             if (!_peer!.Contains(key))
             {
-                Complain("is missing; a peer has replica and address");
+                Complain("is missing; a peer needs replica and address");
             }
         }
 
@@ -105,7 +105,7 @@ internal ref struct JsonFields
             return text;
         }
 
-        Reject("must be a text in quotes, not empty");
+        Reject("must be a non-empty string");
         return string.Empty;
     }
 
@@ -117,7 +117,7 @@ internal ref struct JsonFields
             return endpoint;
         }
 
-        Reject($"is no address; {EndpointText.Remedy}");
+        Reject($"is not an address; {EndpointText.Remedy}");
         return new IPEndPoint(IPAddress.Loopback, 0);
     }
 

@@ -16,12 +16,12 @@ internal static class ReplicaConfigCheck
     private const int ConnectionsTop = 65_536;
     private const int TlsReloadSecondsMax = 86_400;
     private const string LinkRemedy = "use 127.0.0.1 or [::1], or set tlsCertificate, tlsKey and tlsTrust";
-    private const string ClientRemedy = "use 127.0.0.1 or [::1], or, only where everybody on the network may read, "
-        + "write and administer this cluster, set remoteClientsInPlaintext to true";
+    private const string ClientRemedy = "use 127.0.0.1 or [::1], or set remoteClientsInPlaintext to true if everyone "
+        + "on the network may read, write and administer this cluster";
 
     internal static void Verify(ReplicaConfig config, Complaints complaints)
     {
-        complaints.Require(config.Replica > 0, "replica", "is 0; replicas count from 1");
+        complaints.Require(config.Replica > 0, "replica", "is 0; replica IDs start at 1");
         VerifyTimes(config, complaints);
         VerifySizes(config, complaints);
         VerifyTls(config, complaints);
@@ -52,11 +52,11 @@ internal static class ReplicaConfigCheck
         complaints.Require(
             config.SpinMicros is >= 0 and <= 1000,
             "spinMicros",
-            $"is {config.SpinMicros}, must be from 0 to 1000: longer pauses are slept through");
+            $"is {config.SpinMicros}, must be from 0 to 1000 microseconds");
         complaints.Require(
             config.GatherMicros is >= 0 and <= 100_000,
             "gatherMicros",
-            $"is {config.GatherMicros}, must be from 0 to 100000: every write but the first waits so long");
+            $"is {config.GatherMicros}, must be from 0 to 100000 microseconds");
         long least = 3L * config.HeartbeatMs;
         complaints.Require(
             config.ElectionMinMs >= least,
@@ -89,11 +89,11 @@ internal static class ReplicaConfigCheck
         complaints.Require(
             config.Cores is null || config.Cores.Count == config.Shards,
             "cores",
-            $"names {config.Cores?.Count} for {config.Shards} shard(s); name one core for each, or leave it out");
+            $"lists {config.Cores?.Count} core(s) for {config.Shards} shard(s); list one per shard, or omit it");
         complaints.Require(
             config.Cores is null || config.Cores.All(static core => core is >= 0 and < NativeMethods.CoresMax),
             "cores",
-            $"must be from 0 to {NativeMethods.CoresMax - 1}; lscpu shows which there are");
+            $"must be from 0 to {NativeMethods.CoresMax - 1}; lscpu lists the available cores");
         complaints.Require(
             config.ConnectionsMax is >= 1 and <= ConnectionsTop,
             "connectionsMax",
@@ -110,11 +110,11 @@ internal static class ReplicaConfigCheck
             complaints.Require(
                 !config.HasTls || path.Length > 0,
                 setting,
-                "is missing; tlsCertificate, tlsKey and tlsTrust belong together");
+                "is missing; tlsCertificate, tlsKey and tlsTrust must be set together");
             complaints.Require(
                 path.Length == 0 || File.Exists(path),
                 setting,
-                $"{path} does not exist; 'coreengine certificates' makes a set for first steps");
+                $"{path} does not exist; 'coreengine certificates' creates test certificates");
         }
 
         complaints.Require(
@@ -127,13 +127,13 @@ internal static class ReplicaConfigCheck
         complaints.Require(
         IPAddress.IsLoopback(endpoint.Address),
         setting,
-        $"{endpoint} is not a loopback address, and plaintext leaves this machine nowhere; {remedy}");
+        $"{endpoint} is not a loopback address, and plaintext is allowed only on loopback; {remedy}");
 
     private static void VerifyPeers(ReplicaConfig config, Complaints complaints)
     {
         complaints.Require(
             config.Peers.Count < Limits.ReplicasMax, "peers",
-            $"holds {config.Peers.Count} replicas, at most {Limits.ReplicasMax - 1} fit");
+            $"lists {config.Peers.Count} replicas; the limit is {Limits.ReplicasMax - 1}");
         complaints.Require(
             !config.Listen.Equals(config.Client), "client",
             $"{config.Client} is also 'listen'; give clients a port of their own");
@@ -141,13 +141,13 @@ internal static class ReplicaConfigCheck
         var addresses = new HashSet<IPEndPoint> { config.Listen, config.Client };
         foreach (Peer peer in config.Peers)
         {
-            complaints.Require(peer.Replica > 0, "peers.replica", "is 0; replicas count from 1");
+            complaints.Require(peer.Replica > 0, "peers.replica", "is 0; replica IDs start at 1");
             complaints.Require(
                 replicas.Add(peer.Replica),
                 "peers.replica",
                 peer.Replica == config.Replica
                     ? $"{peer.Replica} is this replica itself; list only the others"
-                    : $"{peer.Replica} stands there twice; every replica has its own number");
+                    : $"{peer.Replica} appears twice; each replica needs a unique ID");
             complaints.Require(
                 addresses.Add(peer.Address), "peers.address",
                 $"{peer.Address} is used twice; every replica has its own address and port");

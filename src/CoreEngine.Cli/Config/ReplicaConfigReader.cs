@@ -82,7 +82,7 @@ internal static class ReplicaConfigReader
         catch (InvalidOperationException error)
         {
             // Bytes that are no characters, in a name or a value.
-            fields.Complain($"is no text: {error.Message} Save the file as UTF-8");
+            fields.Complain($"is not valid text: {error.Message} Save the file as UTF-8");
             return config;
         }
 
@@ -151,7 +151,7 @@ internal static class ReplicaConfigReader
             case "connectionsMax":
                 return config with { ConnectionsMax = fields.Whole() };
             default:
-                fields.Complain($"is no setting; remove it, or use one of: {Keys}");
+                fields.Complain($"is not a known setting; remove it, or use one of: {Keys}");
                 fields.Skip();
                 return config;
         }
@@ -168,7 +168,7 @@ internal static class ReplicaConfigReader
             case "io_uring":
                 return DiskRing.IoUring;
             default:
-                fields.Complain("is no ring; use \"auto\", \"portable\" or \"io_uring\"");
+                fields.Complain("must be \"auto\", \"portable\" or \"io_uring\"");
                 return DiskRing.Auto;
         }
     }
@@ -186,7 +186,7 @@ internal static class ReplicaConfigReader
             case "fabric":
                 return PeerTransport.Fabric;
             default:
-                fields.Complain("is no transport; use \"auto\", \"pipelines\", \"io_uring\" or \"fabric\"");
+                fields.Complain("must be \"auto\", \"pipelines\", \"io_uring\" or \"fabric\"");
                 return PeerTransport.Auto;
         }
     }
@@ -227,7 +227,7 @@ internal static class ReplicaConfigReader
                         address = fields.Endpoint();
                         break;
                     default:
-                        fields.Complain("is no setting of a peer; a peer has replica and address");
+                        fields.Complain("is not a peer setting; a peer has replica and address");
                         fields.Skip();
                         break;
                 }
@@ -251,12 +251,12 @@ internal static class ReplicaConfigReader
             if (!file.Exists)
             {
                 throw new BadInputException(
-                    $"{path} does not exist; copy the sample replica.json and name it with --config");
+                    $"{path} does not exist; copy the sample replica.json and pass its path to --config");
             }
 
             return file.Length <= FileBytesMax
                 ? File.ReadAllBytes(path)
-                : throw new BadInputException($"{path} has {file.Length} bytes: that is no configuration");
+                : throw new BadInputException($"{path} is too large for a configuration file ({file.Length} bytes)");
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

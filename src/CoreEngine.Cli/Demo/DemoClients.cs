@@ -87,7 +87,7 @@ internal sealed class DemoClients : IDisposable
 
         if (_badLines > 0)
         {
-            throw new DemoException($"client processes wrote {_badLines} lines that are no progress");
+            throw new DemoException($"client processes wrote {_badLines} malformed progress lines");
         }
     }
 

@@ -86,7 +86,7 @@ internal sealed class DemoCluster : IDisposable
                         other => other?.Leader == view.Replica && other.Term == view.Term) > ReplicaCount / 2);
                 return found is not null;
             },
-            "no leader that a majority knows",
+            "no leader is known to a majority",
             patience,
             stop);
         return Replicas.First(replica => replica.Replica == found!.Replica);

@@ -114,7 +114,7 @@ internal static class DemoReport
                 + $"unknown outcome) on {verdict.Keys} keys");
         string answer = judgement.Planted is null ? "not tried" : judgement.Planted.Verdict == Verdict.Violation
             ? "refused" : "NOT refused";
-        Line(output, string.Empty, $"the same history with one stale read planted is {answer}: "
+        Line(output, string.Empty, $"the same history with one injected stale read is {answer}: "
             + $"{judgement.PlantedText}");
     }
 
@@ -123,7 +123,7 @@ internal static class DemoReport
         HistoryJudgement judgement = results.Judgement!;
         if (results.Steady!.Answered == 0)
         {
-            yield return "no operation was answered while nothing was killed";
+            yield return "no operation completed during the fault-free period";
         }
 
         if (results.Final.Select(static view => (view.StateIndex, view.StateDigest)).Distinct().Count() != 1)
@@ -156,7 +156,7 @@ internal static class DemoReport
 
         if (judgement.Planted?.Verdict != Verdict.Violation)
         {
-            yield return $"the checker was not shown to refuse a stale read ({judgement.PlantedText})";
+            yield return $"the checker did not detect an injected stale read ({judgement.PlantedText})";
         }
     }
 

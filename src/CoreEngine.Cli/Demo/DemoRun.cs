@@ -39,7 +39,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
             $"formatted {Cluster.Replicas.Count} data directories in {directory.Path} ({directory.FileSystem})"));
         if (options.Tls)
         {
-            screen.Note("links: TLS 1.3, every replica with a certificate of its own, made for this demonstration");
+            screen.Note("links: TLS 1.3, with a temporary certificate for each replica");
         }
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
@@ -142,7 +142,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         await Cluster.StartAsync();
         string name = string.Create(
             CultureInfo.InvariantCulture,
-            $"all three killed and restarted, {held:N0} entries to be applied again by each");
+            $"all three killed and restarted, each replaying {held:N0} entries");
         await MeasureAsync(name, killed, Cluster.Endpoints, stop);
         await Task.Delay(options.Part(AfterAllPart), stop);
     }
@@ -173,11 +173,11 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
             static views => views.All(
                 view => view is not null && view.Applied == views[0]?.Applied && view.Committed == view.Applied
                 && view.Durable == view.Appended && view.Appended == view.Committed),
-            "the replicas did not come to rest at one index",
+            "the replicas did not converge on one index",
             Patience,
             stop);
         _results.Final = [.. views.Select(static view => view!)];
-        screen.Note($"clients stopped; {keys.Count} keys read back at every replica; judging the history");
+        screen.Note($"clients stopped; {keys.Count} keys read back at every replica; checking the history");
         IReadOnlyList<HistoryEvent> events = HistoryFiles.Load(files);
         _results.HistoryPath = options.History ?? directory.File("history.jsonl");
         HistoryFiles.Save(_results.HistoryPath, events);

@@ -156,17 +156,17 @@ internal sealed class DocumentSession
         if (amountAt > 0 && (!TryNumber(reader, amountAt, out long amount)
             || (amount < 0 && code != CommandCode.DocumentIncrBy)))
         {
-            return "ERR the amount must be a whole number of 64 bits, and positive for all but C.INCRBY";
+            return "ERR the amount must be a 64-bit integer, and only C.INCRBY accepts a negative one";
         }
 
         if (code == CommandCode.DocumentGrant
             && (!TryNumber(reader, 2, out long actor) || actor is < 1 or > ushort.MaxValue))
         {
-            return "ERR C.GRANT takes the number under which the other replica writes: 'actor' in its INFO documents";
+            return "ERR C.GRANT takes the other replica's actor ID: see 'actor' in its INFO documents";
         }
 
         return code == CommandCode.DocumentSetFields && reader.Count % 2 != 0
-            ? "ERR C.HSET takes a value behind every field"
+            ? "ERR C.HSET takes a value after every field"
             : null;
     }
 
@@ -211,7 +211,7 @@ internal sealed class DocumentSession
     {
         if (!DocumentToken.TryParse(text, out DocumentToken token) || token.Document != document.Number)
         {
-            output.Error("ERR this is no token of this document: C.WAIT takes what C.TOKEN answered"u8);
+            output.Error("ERR invalid token for this document: C.WAIT takes a reply of C.TOKEN"u8);
             return;
         }
 
@@ -251,7 +251,7 @@ internal sealed class DocumentSession
                 RefusalReply.Write(output, receipt.Refusal);
                 break;
             default:
-                output.Error("UNKNOWN the change was not durable in time; it may or may not take effect: look first"u8);
+                output.Error("UNKNOWN the change timed out; it may or may not take effect, so read before retrying"u8);
                 break;
         }
     }

@@ -115,7 +115,7 @@ internal readonly ref struct KeyValueReply
     /// <summary>What a RESP client is told of an error, without the leading dash.</summary>
     internal static ReadOnlySpan<byte> TextOf(KeyValueError error) => error switch
     {
-        KeyValueError.BadCommand => "ERR the command in the log makes no sense to this version"u8,
+        KeyValueError.BadCommand => "ERR the logged command is not valid for this version"u8,
         KeyValueError.NotAnInteger => "ERR value is not an integer or out of range"u8,
         KeyValueError.Overflow => "ERR increment or decrement would overflow"u8,
         KeyValueError.ValueTooLarge => "ERR string exceeds maximum allowed size"u8,

@@ -19,7 +19,7 @@ internal static class ConfigCommand
         {
             output.Error(isGet
                 ? "ERR wrong number of arguments for 'config|get' command"u8
-                : "ERR only CONFIG GET is supported: settings stand in the replica's configuration file"u8);
+                : "ERR only CONFIG GET is supported: change settings in the replica's configuration file"u8);
             return;
         }
 

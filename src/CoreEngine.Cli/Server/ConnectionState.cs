@@ -83,9 +83,9 @@ internal sealed class ConnectionState : IDisposable
 
     /// <summary>What a client is told of a write whose fate is open. Allocates: they are rare.</summary>
     internal byte[] TextOfUnknown(in Receipt receipt) => Encoding.ASCII.GetBytes(HasSession
-        ? $"UNKNOWN the write was not decided in time; it may or may not take effect, once: SESSION REPEAT "
-            + $"{receipt.Sequence}, then the same command, settles it"
-        : "UNKNOWN the write was not decided in time; it may or may not take effect");
+        ? $"UNKNOWN the write timed out and takes effect at most once; to resolve it, send SESSION REPEAT "
+            + $"{receipt.Sequence}, then the same command"
+        : "UNKNOWN the write timed out; it may or may not take effect");
 
     /// <summary>As a connection begins: nothing of the one before is left.</summary>
     internal void Reset()

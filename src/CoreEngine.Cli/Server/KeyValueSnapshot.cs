@@ -63,7 +63,7 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
 
             if (read.IsCompleted)
             {
-                throw new InvalidDataException("the snapshot of the store ends early");
+                throw new InvalidDataException("the store's snapshot is truncated");
             }
         }
     }
@@ -124,7 +124,7 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
 
             if ((uint)keyLength > KeyValueCommand.KeyBytesMax || (uint)valueLength > KeyValueCommand.ValueBytesMax)
             {
-                throw new InvalidDataException("the snapshot of the store names lengths that no command may have");
+                throw new InvalidDataException("the store's snapshot contains an invalid key or value length");
             }
 
             if (rest.Length < LengthsBytes + keyLength + valueLength)

@@ -64,7 +64,7 @@ internal static class LocalCommands
             return;
         }
 
-        output.Error("ERR unknown subcommand of 'client', or its arguments: SETNAME, SETINFO, GETNAME are known"u8);
+        output.Error("ERR unknown subcommand or wrong arguments for 'client'; use SETNAME, SETINFO or GETNAME"u8);
     }
 
     private static void AnswerHello(RespReader reader, RespWriter output)

@@ -332,7 +332,7 @@ internal sealed class RespSession : IDisposable
         _server.Documents is not { } served ? "NODOCUMENT this server has no document"
         : served.Document is not { } document ? served.Problem
         : entry.HasKey && !DocumentSession.IsKey(_reader.Argument(1))
-            ? $"ERR a key of the document is text in UTF-8 of at most {DocumentSession.KeyBytesMax} bytes"
+            ? $"ERR a document key must be UTF-8 text of at most {DocumentSession.KeyBytesMax} bytes"
         : entry.Kind == CommandKind.DocumentWrite ? _documents.Prepare(entry.Code, _reader, document)
         : null;
 

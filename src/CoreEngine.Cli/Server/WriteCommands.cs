@@ -14,7 +14,7 @@ internal static class WriteCommands
     {
         if (!TryOperation(code, reader, out KeyValueOperation operation))
         {
-            return "ERR syntax error: SET takes NX or XX behind the value; expiry and GET are not supported";
+            return "ERR syntax error: SET takes NX or XX after the value; expiry and GET are not supported";
         }
 
         int size = 1;

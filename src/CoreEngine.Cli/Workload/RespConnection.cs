@@ -201,7 +201,7 @@ internal sealed class RespConnection : IDisposable
         int line = bytes.IndexOf("\r\n"u8);
         if (line < 1)
         {
-            return line < 0 ? false : throw new IOException("an empty line is no reply");
+            return line < 0 ? false : throw new IOException("the reply is an empty line");
         }
 
         ReadOnlyMemory<byte> text = _input.AsMemory(_start + 1, line - 1);
@@ -222,7 +222,7 @@ internal sealed class RespConnection : IDisposable
             case (byte)'$':
                 return TryParseBulk(Number(text.Span), line + 2, out reply);
             default:
-                throw new IOException($"a reply of type {bytes[0]} was not asked for");
+                throw new IOException($"unexpected reply type {bytes[0]}");
         }
 
         _start += line + 2;
@@ -257,5 +257,5 @@ internal sealed class RespConnection : IDisposable
     private static long Number(ReadOnlySpan<byte> text) =>
         Utf8Parser.TryParse(text, out long number, out int used) && used == text.Length
             ? number
-            : throw new IOException("a reply holds a number that is none");
+            : throw new IOException("the reply contains an invalid number");
 }

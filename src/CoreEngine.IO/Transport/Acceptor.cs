@@ -207,7 +207,7 @@ internal sealed class Acceptor : IDisposable
         if (refusal == HelloRefusal.None && port.Tls is { } tls && tls.Replica != hello.Replica)
         {
             refusal = HelloRefusal.CertificateClaim;
-            detail = $" (it says that it is replica {hello.Replica}, its certificate is that of {tls.Replica})";
+            detail = $" (it claims to be replica {hello.Replica}, but its certificate is for {tls.Replica})";
             _ = HelloExchange.TrySend(port, Doorway.AnswerTo(hello, refusal, _state.Options));
         }
 
@@ -272,7 +272,7 @@ internal sealed class Acceptor : IDisposable
         Refuse(
             refusal,
             remote,
-            $" (replica {hello.Replica} means shard {hello.Shard} of {hello.Shards}; there are {_doors.Length} here)");
+            $" (replica {hello.Replica} wants shard {hello.Shard} of {hello.Shards}; there are {_doors.Length} here)");
         return false;
     }
 

@@ -225,11 +225,11 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     {
         HelloRefusal.NotAHello => $" ({fault})",
         HelloRefusal.RefusedByPeer => $" ({answer.Verdict})",
-        HelloRefusal.Shards => $" (it has {answer.Shards}, this replica {state.Options.Shards}: "
-            + "all replicas of a cluster are formatted with the same number)",
+        HelloRefusal.Shards => $" (it has {answer.Shards} shards and this replica has {state.Options.Shards}; format "
+            + "all replicas with the same number)",
         HelloRefusal.SpeaksTls => " (configure TransportSecurity here as on the other replicas)",
         HelloRefusal.CredentialsRefused =>
-            $" ({port.Tls?.Failure}; the other side's log says why it does not take this replica's certificate)",
+            $" ({port.Tls?.Failure}; the peer's log says why it rejects this replica's certificate)",
         HelloRefusal.Closed when port.Tls is not null =>
             " (it may have refused this replica's certificate: its log says why)",
         _ => string.Empty,

@@ -98,7 +98,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         }
 
         Acceptor.Refuse(
-            state, refusal, remote, $" (says: replica {hello.Replica} of cluster {hello.Cluster}, {hello.Lane})");
+            state, refusal, remote, $" (from replica {hello.Replica} of cluster {hello.Cluster}, {hello.Lane})");
         return null;
     }
 

@@ -147,7 +147,7 @@ internal sealed class PeerLink
         {
             if (_isDialer)
             {
-                TakeDown("the other side dials");
+                TakeDown("the peer is connecting instead");
                 Volatile.Write(ref _isDialer, false);
                 _session = 0;
             }
@@ -165,7 +165,7 @@ internal sealed class PeerLink
                 return false;
             }
 
-            TakeDown("this side dials");
+            TakeDown("this replica is connecting instead");
             Volatile.Write(ref _isDialer, true);
             Dialers++;
             _session = _firstSession;
@@ -182,7 +182,7 @@ internal sealed class PeerLink
             if (IsPassing && _isDialer)
             {
                 // Ends the other lane's dialer too, and a lane that stands alone: they would wait for this one.
-                TakeDown("the other side has left");
+                TakeDown("the peer left the cluster");
                 Volatile.Write(ref _isDialer, false);
             }
 
@@ -280,7 +280,7 @@ internal sealed class PeerLink
                 return;
             }
 
-            TakeDown("the other lane ended");
+            TakeDown("the link's other connection closed");
         }
 
         _state.Options.Wake();

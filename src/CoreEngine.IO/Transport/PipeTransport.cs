@@ -126,7 +126,7 @@ internal sealed class PipeTransport : ITransport
         PeerLink? link = _links.FindOrAdd(where, dials) ?? _links.MakeRoom(where, dials);
         if (link is null)
         {
-            _state.Log($"replica {peer} at {address} is not linked: there are {Limits.ReplicasMax - 1} links already");
+            _state.Log($"cannot connect to replica {peer} at {address}: the limit is {Limits.ReplicasMax - 1} peers");
             return;
         }
 

@@ -284,7 +284,7 @@ internal sealed class RingConnection : IConnection, IUringSocket
 
         if (!_transport.Network.TryAttach(_port.Descriptor, _group, this, out _slot))
         {
-            Close($"the ring has no place for more than {UringNetwork.SlotsMax} connections");
+            Close($"the io_uring limit of {UringNetwork.SlotsMax} connections was reached");
             return;
         }
 

@@ -37,7 +37,7 @@ internal sealed class TransportListener : IDisposable
         }
         else
         {
-            _state.Log($"{left} threads that listen did not end within {_state.Options.CloseTimeout}");
+            _state.Log($"{left} listener threads did not end within {_state.Options.CloseTimeout}");
         }
     }
 }

@@ -122,7 +122,7 @@ internal sealed record TransportOptions
         Require(HandshakeTimeout > TimeSpan.Zero, "HandshakeTimeout is not positive");
         Require(BackoffMin >= TimeSpan.FromMilliseconds(1), "BackoffMin is below one millisecond");
         Require(BackoffMax >= BackoffMin, "BackoffMax is below BackoffMin");
-        Require(Shard < Shards, $"shard {Shard} is none of {Shards}; shards count from 0");
+        Require(Shard < Shards, $"shard {Shard} is out of range for {Shards} shards; shard IDs start at 0");
         Require(HandshakesMax >= 1, "HandshakesMax is below one");
         Require(ConnectionsPerPeerMax >= 4, "ConnectionsPerPeerMax is below four: two lanes, old and new");
     }

@@ -127,24 +127,24 @@ public sealed class ReplicaConfigTests : IDisposable
     [InlineData("\"replica\": 1", "\"replica\": 2", "peers.replica: 2 is this replica itself")]
     [InlineData("\"replica\": 1,", "", "replica: is missing")]
     [InlineData("\"directory\": \"data\",", "", "directory: is missing")]
-    [InlineData("\"directory\": \"data\"", "\"directory\": \"\"", "directory: must be a text")]
-    [InlineData("\"directory\": \"data\"", "\"directory\": \"\\ud800\"", "line 4: directory: is no text")]
+    [InlineData("\"directory\": \"data\"", "\"directory\": \"\"", "directory: must be a non-empty string")]
+    [InlineData("\"directory\": \"data\"", "\"directory\": \"\\ud800\"", "line 4: directory: is not valid text")]
     [InlineData("\"directory\": \"data\"", "\"directory\": \"nowhere\"",
         "nowhere does not exist; create it with 'coreengine format")]
     [InlineData("\"listen\": \"127.0.0.1:7101\",", "", "listen: is missing")]
-    [InlineData("127.0.0.1:7101", "127.0.0.1", "listen: is no address; write ADDRESS:PORT")]
-    [InlineData("127.0.0.1:7101", "host.example:7101", "listen: is no address")]
-    [InlineData("127.0.0.1:7101", "127.0.0.1:99999", "listen: is no address")]
+    [InlineData("127.0.0.1:7101", "127.0.0.1", "listen: is not an address; write ADDRESS:PORT")]
+    [InlineData("127.0.0.1:7101", "host.example:7101", "listen: is not an address")]
+    [InlineData("127.0.0.1:7101", "127.0.0.1:99999", "listen: is not an address")]
     [InlineData("127.0.0.1:7101", "0.0.0.0:7101", "listen: 0.0.0.0:7101 is not a loopback address")]
     [InlineData("127.0.0.1:7201", "10.0.0.1:7201", "client: 10.0.0.1:7201 is not a loopback address")]
     [InlineData("127.0.0.1:7102", "10.0.0.1:7102", "peers.address: 10.0.0.1:7102 is not a loopback address")]
     [InlineData("127.0.0.1:7201", "127.0.0.1:7101", "client: 127.0.0.1:7101 is also 'listen'")]
-    [InlineData("\"replica\": 3", "\"replica\": 2", "peers.replica: 2 stands there twice")]
+    [InlineData("\"replica\": 3", "\"replica\": 2", "peers.replica: 2 appears twice")]
     [InlineData("\"replica\": 3", "\"replica\": 0", "peers.replica: is 0")]
     [InlineData("[::1]:7103", "127.0.0.1:7102", "peers.address: 127.0.0.1:7102 is used twice")]
     [InlineData("\"replica\": 3, ", "", "peers.replica: is missing")]
-    [InlineData("\"replica\": 3, ", "\"replica\": 3, \"port\": 1, ", "peers.port: is no setting of a peer")]
-    [InlineData("{ \"replica\": 2, \"address\": \"127.0.0.1:7102\" }", "17", "peers: holds something that is no {")]
+    [InlineData("\"replica\": 3, ", "\"replica\": 3, \"port\": 1, ", "peers.port: is not a peer setting")]
+    [InlineData("{ \"replica\": 2, \"address\": \"127.0.0.1:7102\" }", "17", "peers: each element must be {")]
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 0", "heartbeatMs: is 0; use 1 to")]
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 101",
         "electionMinMs: is 300, must be at least three heartbeats (303)")]
@@ -163,8 +163,8 @@ public sealed class ReplicaConfigTests : IDisposable
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"cluster\": \"abc\"",
         "cluster: must be the 32 hexadecimal digits")]
     [InlineData("\"heartbeatMs\"", "\"hartbeatMs\"",
-        "line 8: hartbeatMs: is no setting; remove it, or use one of: replica, directory")]
-    [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"heartbeatMs\": 60", "heartbeatMs: stands there twice")]
+        "line 8: hartbeatMs: is not a known setting; remove it, or use one of: replica, directory")]
+    [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"heartbeatMs\": 60", "heartbeatMs: appears twice")]
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\" 50", "line 8: file: is not JSON")]
     public void A_setting_that_makes_no_sense_is_named(string sound, string senseless, string complaint)
     {

@@ -89,7 +89,7 @@ public sealed class ThreeProcessTests : IDisposable
             config.Replace("replica-3.pem", "replica-2.pem", StringComparison.Ordinal)
                 .Replace("replica-3.key", "replica-2.key", StringComparison.Ordinal));
         DemoException error = await Assert.ThrowsAsync<DemoException>(third.StartAsync);
-        Assert.Contains("is that of replica 2", error.Message, StringComparison.Ordinal);
+        Assert.Contains("belongs to replica 2", error.Message, StringComparison.Ordinal);
     }
 
     private static string ClusterOf(string configFile) => File.ReadAllLines(configFile)

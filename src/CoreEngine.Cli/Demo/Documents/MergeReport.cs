@@ -42,15 +42,15 @@ internal static class MergeReport
         output.WriteLine();
         Line(output, "apart", $"{Digests(results.Apart)}");
         Line(output, "merged", $"{Digests(results.Merged)}");
-        Line(output, "after", $"{results.MergeTime.TotalMilliseconds:0} ms from the healing to equal digests");
+        Line(output, "after", $"{results.MergeTime.TotalMilliseconds:0} ms from healing to equal digests");
         Line(
             output,
             "sent",
-            $"{results.MergeBytes:N0} bytes by all three to become equal; the state has {merged.Entries:N0} entries, "
+            $"{results.MergeBytes:N0} bytes sent to converge; the state has {merged.Entries:N0} entries, "
             + $"{merged.Bytes:N0} bytes of names and values");
-        Line(output, "visits", $"{merged.Visits:N0}, every one of three replicas counted");
+        Line(output, "visits", $"{merged.Visits:N0}, including the increments of all three replicas");
         Line(output, "stock", $"{merged.Left} left of {MergeRun.Pieces}; sold {string.Join(" + ", results.Sold)}");
-        Line(output, "cart", $"{merged.Cart.Count} things; milk was put in and taken out at once, and stays");
+        Line(output, "cart", $"{merged.Cart.Count} items; milk was added and removed concurrently, and the add wins");
         List<string> failures = [.. FindFailures(results)];
         output.WriteLine();
         failures.ForEach(failure => output.WriteLine($"FAILED: {failure}"));
@@ -67,7 +67,7 @@ internal static class MergeReport
 
         if (results.Apart.Select(static view => view.Digest).Distinct().Count() == 1)
         {
-            yield return "the replicas were equal during the cut: it cut nothing";
+            yield return "the replicas did not diverge during the partition";
         }
 
         if (results.Merged.Select(static view => view.Digest).Distinct().Count() != 1)
@@ -96,7 +96,7 @@ internal static class MergeReport
 
         if (results.MergeBytes >= results.Merged[0].Bytes)
         {
-            yield return "to become equal took as many bytes as the whole state has";
+            yield return "converging transferred as many bytes as the whole state";
         }
 
         if (results.TokenReply != "OK")

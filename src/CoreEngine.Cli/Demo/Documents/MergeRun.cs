@@ -56,7 +56,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
             _lookers.Add(await DocumentCaller.ConnectAsync(replica, stop));
         }
 
-        screen.Note("three replicas run as three processes, with one document between them");
+        screen.Note("three replicas run as three processes and share one document");
         await PrepareAsync(stop);
         await CutAsync(stop);
         await EditAsync(stop);
@@ -93,7 +93,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         _ = await first.NumberAsync("C.FILL", Stock, Text(Pieces));
         _ = await first.NumberAsync("C.GRANT", Stock, Text(views[1].Actor), Text(RightsOfSecond));
         _ = await first.NumberAsync("C.GRANT", Stock, Text(views[2].Actor), Text(RightsOfLast));
-        views = await WaitAsync(AreEqual, "the replicas did not become equal", stop);
+        views = await WaitAsync(AreEqual, "the replicas did not converge", stop);
         screen.Note(string.Create(
             CultureInfo.InvariantCulture,
             $"all have {views[0].Entries:N0} entries and {Pieces} pieces in stock, with rights to take "
@@ -103,8 +103,8 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     private async Task CutAsync(CancellationToken stop)
     {
         Cluster.Door!.Shut();
-        await WaitAsync(static views => views[^1].Links == 0, "the cut was not noticed", stop);
-        screen.Note("replica 3 is cut off: nothing reaches it from the others, nor them from it");
+        await WaitAsync(static views => views[^1].Links == 0, "the partition was not detected", stop);
+        screen.Note("replica 3 is partitioned from the others in both directions");
     }
 
     /// <summary>All go on; what needs an order is refused where there is no majority, what merges is not.</summary>
@@ -166,8 +166,8 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         string token = await _editors[^1].TextAsync("C.TOKEN");
         long start = Stopwatch.GetTimestamp();
         Cluster.Door!.Open();
-        screen.Note("the cut is healed");
-        _results.Merged = await WaitAsync(AreEqual, "the replicas did not become equal again", stop);
+        screen.Note("the partition has healed");
+        _results.Merged = await WaitAsync(AreEqual, "the replicas did not converge again", stop);
         _results.MergeTime = Stopwatch.GetElapsedTime(start);
         _results.MergeBytes =
             _results.Merged.Sum(static view => view.BytesSent) - _results.Apart.Sum(static view => view.BytesSent);
@@ -175,7 +175,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
         // A client of the replica that was away goes on at another one, and sees what it did.
         _results.TokenReply = await _editors[0].TextAsync("C.WAIT", token);
         screen.Note(string.Create(
-            CultureInfo.InvariantCulture, $"all are equal {_results.MergeTime.TotalMilliseconds:0} ms later"));
+            CultureInfo.InvariantCulture, $"all converged {_results.MergeTime.TotalMilliseconds:0} ms later"));
         screen.Note(MergeScreen.Summary(_results.Merged));
     }
 

@@ -23,7 +23,7 @@ internal sealed record CredentialFiles(string Certificate, string Key, string Tr
         const UnixFileMode Open = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.GroupWrite;
         return OperatingSystem.IsWindows() || !File.Exists(Key) || (File.GetUnixFileMode(Key) & Open) == 0
             ? null
-            : $"the private key {Key} is open to others: whoever reads it can speak as this replica; run chmod 600";
+            : $"the private key {Key} is accessible to other users, who could impersonate this replica; run chmod 600";
     }
 
     /// <summary>Undoes the effects of concatenating or pasting PEM files, which the parser would skip.</summary>
@@ -41,12 +41,12 @@ internal sealed record CredentialFiles(string Certificate, string Key, string Tr
             if (!file.Exists)
             {
                 throw new CredentialException(
-                    $"{path} does not exist; 'coreengine certificates' makes a set for first steps");
+                    $"{path} does not exist; 'coreengine certificates' creates test certificates");
             }
 
             return file.Length <= BytesMax
                 ? Normalize(File.ReadAllText(path))
-                : throw new CredentialException($"{path} has {file.Length} bytes: that is no PEM file");
+                : throw new CredentialException($"{path} is too large for a PEM file ({file.Length} bytes)");
         }
         catch (CredentialException)
         {

@@ -49,8 +49,8 @@ internal static class CredentialReader
             NotAfterUtc = end,
             Text = string.Create(
                 CultureInfo.InvariantCulture,
-                $"{PeerName.Of(cluster, replica)}, serial {leaf.SerialNumber}, of {leaf.Issuer}, "
-                + $"good until {end:yyyy-MM-dd HH:mm:ss} UTC"),
+                $"{PeerName.Of(cluster, replica)}, serial {leaf.SerialNumber}, issued by {leaf.Issuer}, valid until "
+                + $"{end:yyyy-MM-dd HH:mm:ss} UTC"),
         };
         return TlsSelfTest.FindProblem(credentials, cluster, replica) is { } problem
             ? throw new CredentialException(
@@ -83,7 +83,7 @@ internal static class CredentialReader
         }
         catch (CryptographicException error)
         {
-            throw new CredentialException($"{path} holds a damaged certificate: {error.Message}", error);
+            throw new CredentialException($"{path} contains a corrupt certificate: {error.Message}", error);
         }
 
         // The importer skips blocks that it cannot parse, which would silently drop a root or an intermediate.
@@ -99,7 +99,7 @@ internal static class CredentialReader
         return found.Count > 0
             ? found
             : throw new CredentialException(
-                $"{path} holds no certificate; it must be PEM, -----BEGIN CERTIFICATE-----");
+                $"{path} contains no certificate; it must be PEM, -----BEGIN CERTIFICATE-----");
     }
 
     private static X509Certificate2 WithKey(CredentialFiles files, CredentialTexts texts)
@@ -120,8 +120,8 @@ internal static class CredentialReader
         catch (Exception error) when (error is CryptographicException or ArgumentException)
         {
             throw new CredentialException(
-                $"{files.Key} holds no key of the certificate in {files.Certificate}: {error.Message}; "
-                + "it must be its PEM private key, not encrypted",
+                $"{files.Key} does not contain the key of the first certificate in {files.Certificate}: "
+                + $"{error.Message}; use the matching unencrypted PEM private key",
                 error);
         }
     }
@@ -132,7 +132,7 @@ internal static class CredentialReader
         bool isRead = PeerName.TryRead(leaf, out ClusterId itsCluster, out uint itsReplica, out string? complaint);
         if (!isRead || itsCluster != cluster || itsReplica != replica)
         {
-            complaint ??= $"is that of replica {itsReplica} of cluster {itsCluster}";
+            complaint ??= $"belongs to replica {itsReplica} of cluster {itsCluster}";
             throw new CredentialException(
                 $"the certificate in {files.Certificate} {complaint}; this replica's must have the DNS name "
                 + PeerName.Of(cluster, replica));
@@ -147,8 +147,8 @@ internal static class CredentialReader
         {
             throw new CredentialException(string.Create(
                 CultureInfo.InvariantCulture,
-                $"the certificate in {files.Certificate} is good from {start:u} to {end:u} only, and it is "
-                + $"{nowUtc:u} here; renew it, or set the clock right"));
+                $"the certificate in {files.Certificate} {(nowUtc < start ? "is not yet valid" : "has expired")} "
+                + $"(valid from {start:u} to {end:u}, now {nowUtc:u}); renew it or correct the clock"));
         }
     }
 
@@ -164,8 +164,8 @@ internal static class CredentialReader
         {
             string why = string.Join(", ", chain.ChainStatus.Select(static status => status.Status));
             throw new CredentialException(
-                $"the certificate in {files.Certificate} does not end in a root of {files.Trust} ({why}): the other "
-                + "replicas would refuse it; while roots change, that file holds the old and the new");
+                $"the certificate in {files.Certificate} does not chain to a root in {files.Trust} ({why}), so other "
+                + "replicas would reject it; during a CA rotation that file needs both roots");
         }
     }
 }

@@ -51,7 +51,7 @@ internal sealed class CredentialStore : IDisposable
         CredentialTexts texts = files.Read();
         _seen = texts.Fingerprint();
         _current = CredentialReader.Read(files, texts, cluster, replica, previous: null, DateTime.UtcNow);
-        log($"replicas are spoken to by TLS 1.3 as {_current.Text}");
+        log($"peer connections use TLS 1.3 as {_current.Text}");
         TellOfKeyAndTime();
         _timer = new Timer(_ => Look(), state: null, every, every);
     }
@@ -146,8 +146,9 @@ internal sealed class CredentialStore : IDisposable
 
         if (Current.NotAfterUtc - DateTime.UtcNow < EndsSoon)
         {
-            _log($"the certificate ends soon, and no link is made with it afterwards: {Current.Text}; renew "
-                + $"{_files.Certificate} and {_files.Key}, which are looked at without a restart");
+            _log(
+                $"the certificate expires soon or has expired, after which new connections fail: {Current.Text}; renew "
+                + $"{_files.Certificate} and {_files.Key} (no restart is needed)");
         }
     }
 }

@@ -28,7 +28,7 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
         if (certificate is not X509Certificate2 shown)
         {
             Refusal = HelloRefusal.NoCertificate;
-            Text = "it shows no certificate; give that process one of this cluster (TransportSecurity)";
+            Text = "it sent no certificate; configure TransportSecurity there with one for this cluster";
             return false;
         }
 
@@ -40,7 +40,7 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
         {
             // Bytes from outside: what cannot be read is not believed.
             Refusal = HelloRefusal.CertificateName;
-            Text = $"its certificate cannot be read: {error.Message}; issue it anew";
+            Text = $"its certificate cannot be read: {error.Message}; reissue it";
         }
 
         return Refusal == HelloRefusal.None;
@@ -63,8 +63,8 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
         if (untrusted != 0)
         {
             return (HelloRefusal.CertificateUntrusted,
-                $"{About(certificate)} does not end in a trusted root ({untrusted}); issue it by this cluster's "
-                + "authority, or add its root to the trust file of this replica");
+                $"{About(certificate)} does not chain to a trusted root ({untrusted}); issue it from this cluster's "
+                + "CA, or add its root to the trust file of this replica");
         }
 
         if (flags != 0)
@@ -86,11 +86,11 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
         DateTime now = DateTime.UtcNow;
         string time = string.Create(
             CultureInfo.InvariantCulture,
-            $"{About(certificate)} is good from {certificate.NotBefore.ToUniversalTime():u} to "
-            + $"{certificate.NotAfter.ToUniversalTime():u}, and it is {now:u} here");
+            $"{About(certificate)} is valid from {certificate.NotBefore.ToUniversalTime():u} to "
+            + $"{certificate.NotAfter.ToUniversalTime():u}, and the time here is {now:u}");
         return now < certificate.NotBefore.ToUniversalTime()
-            ? (HelloRefusal.CertificateNotYetValid, $"{time}: set the clocks right, or issue it anew")
-            : (HelloRefusal.CertificateExpired, $"{time}: it, or what issued it, has ended; renew it there");
+            ? (HelloRefusal.CertificateNotYetValid, $"{time}: correct the clocks or reissue it")
+            : (HelloRefusal.CertificateExpired, $"{time}: it or its issuer has expired; renew it there");
     }
 
     private (HelloRefusal Refusal, string Text) JudgeName(X509Certificate2 certificate)
@@ -104,10 +104,10 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
         }
 
         string wanted = replica is { } one ? PeerName.Of(cluster, one) : $"replica-N.{cluster}.coreengine";
-        complaint ??= $"is that of replica {itsReplica} of cluster {itsCluster}";
+        complaint ??= $"belongs to replica {itsReplica} of cluster {itsCluster}";
         return (HelloRefusal.CertificateName,
-            $"{About(certificate)} {complaint}; it must have the DNS name {wanted}: an address or a file is mixed up, "
-            + "or somebody speaks for another");
+            $"{About(certificate)} {complaint}; it must have the DNS name {wanted}: check for a wrong address, a wrong "
+            + "file or an impostor");
     }
 
     private static string About(X509Certificate2 certificate) =>

@@ -72,7 +72,7 @@ internal static class TlsHandshake
         AllowRenegotiation = false,
     };
 
-    private static string VersionText => "it does not speak TLS 1.3, which alone is spoken between replicas";
+    private static string VersionText => "it does not support TLS 1.3, which replicas require";
 
     [SuppressMessage("Reliability", "CA2000", Justification = "stream and wire go with the session")]
     private static TlsSession Shake(
@@ -87,7 +87,7 @@ internal static class TlsHandshake
             return stream.IsMutuallyAuthenticated
                 ? new TlsSession(stream, wire, judge.Replica, own.Generation)
                 : throw new TlsRefusedException(
-                    HelloRefusal.TlsFailed, "it did not ask for this replica's certificate: no replica does so");
+                    HelloRefusal.TlsFailed, "it did not request a client certificate, so it is not a replica");
         }
         catch (Exception error) when (error is IOException
             or AuthenticationException
@@ -131,7 +131,7 @@ internal static class TlsHandshake
         return wire.IsEnded
             ? new TlsRefusedException(
                 HelloRefusal.Closed,
-                "it ended during the TLS handshake; it may speak plaintext, or refuse this replica: its log says why",
+                "it closed the TLS handshake; it may use plaintext or reject this replica: its log says why",
                 error)
             : new TlsRefusedException(
                 HelloRefusal.TlsFailed,

@@ -124,7 +124,7 @@ internal sealed class TlsSession : IDisposable
         _blocks += (part.Length / BlockBytes) + (2 * ((part.Length / RecordBytes) + 1));
         if (_blocks > BlocksMax)
         {
-            Failure = "its keys have encrypted as much as they may";
+            Failure = "the session keys reached their usage limit";
             return false;
         }
 

@@ -118,7 +118,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
         if (_timeout != Timeout.InfiniteTimeSpan && !WaitReadable())
         {
             Refusal = HelloRefusal.Timeout;
-            throw new TlsRefusedException(Refusal, "it did not finish in time");
+            throw new TlsRefusedException(Refusal, "the handshake timed out");
         }
 
         int count = port.ReceiveRaw(buffer);
@@ -155,7 +155,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
             && buffer.Length <= _gathered.Length - _gatheredEnd;
         if (!isExpected)
         {
-            throw new IOException("the other side asked for what no replica asks for: other keys in the middle");
+            throw new IOException("the peer requested a TLS key update, which replicas do not support");
         }
 
         buffer.CopyTo(_gathered.AsSpan(_gatheredEnd));
@@ -203,7 +203,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
             if (count <= 0)
             {
                 Refusal = count < 0 ? HelloRefusal.Closed : HelloRefusal.Timeout;
-                throw new TlsRefusedException(Refusal, "it does not take what is sent");
+                throw new TlsRefusedException(Refusal, "it stopped reading during the handshake");
             }
 
             bytes = bytes[count..];

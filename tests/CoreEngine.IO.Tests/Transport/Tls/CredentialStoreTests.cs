@@ -42,18 +42,18 @@ public sealed class CredentialStoreTests : IDisposable
     public void Io_Tls_FilesThatCannotWorkAreNamedAtOnce()
     {
         CredentialFiles files = _trial.Write(1, _trial.Good(1));
-        AssertRefused("is that of replica 2", () => _trial.Write(1, _trial.Good(2)));
-        AssertRefused("holds no key of the certificate", () => _trial.Write(
+        AssertRefused("belongs to replica 2", () => _trial.Write(1, _trial.Good(2)));
+        AssertRefused("does not contain the key of the", () => _trial.Write(
             1, _trial.Good(1) with { Key = _trial.Good(1).Key }));
-        AssertRefused("does not end in a root", () =>
+        AssertRefused("does not chain to a root", () =>
         {
             using TrialAuthority other = TrialCluster.NewAuthority();
             _trial.Write(1, _trial.Good(1), other.RootPem);
         });
         AssertRefused("renew it", () => _trial.Write(1, _trial.Authority.Issue(
             TrialCluster.Cluster, 1, TrialCluster.Begin, TrialCluster.Now.AddSeconds(-5))));
-        AssertRefused("holds no certificate", () => File.WriteAllText(files.Trust, "nothing"));
-        AssertRefused("damaged certificate", () => File.WriteAllText(
+        AssertRefused("contains no certificate", () => File.WriteAllText(files.Trust, "nothing"));
+        AssertRefused("corrupt certificate", () => File.WriteAllText(
             files.Trust, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"));
         AssertRefused("does not exist", () => File.Delete(files.Key));
     }
@@ -114,7 +114,7 @@ public sealed class CredentialStoreTests : IDisposable
 
         using CredentialStore store = _trial.Open(1);
         Assert.Contains(_trial.Lines, static line => line.Contains("chmod 600", StringComparison.Ordinal));
-        Assert.Contains(_trial.Lines, static line => line.Contains("ends soon", StringComparison.Ordinal));
+        Assert.Contains(_trial.Lines, static line => line.Contains("expires soon", StringComparison.Ordinal));
 
         // Once, not with every look.
         int told = _trial.Lines.Count;

@@ -34,7 +34,7 @@ public sealed class TlsRefusalTests : IDisposable
     {
         using TrialAuthority other = TrialCluster.NewAuthority();
         PemPair pair = other.Issue(TrialCluster.Cluster, 1, TrialCluster.Begin, TrialCluster.End);
-        Accepting(HelloRefusal.CertificateUntrusted, "does not end in a trusted root", pair);
+        Accepting(HelloRefusal.CertificateUntrusted, "does not chain to a trusted root", pair);
     }
 
     [Fact]
@@ -50,14 +50,14 @@ public sealed class TlsRefusalTests : IDisposable
     {
         PemPair pair = _trial.Authority.Issue(
             TrialCluster.Cluster, 1, TrialCluster.Now.AddHours(1), TrialCluster.End);
-        Accepting(HelloRefusal.CertificateNotYetValid, "set the clocks right", pair);
+        Accepting(HelloRefusal.CertificateNotYetValid, "correct the clocks", pair);
     }
 
     [Fact]
     public void Io_Tls_AcceptorRefusesACertificateOfAnotherCluster()
     {
         PemPair pair = _trial.Authority.Issue(new ClusterId(1, 2), 1, TrialCluster.Begin, TrialCluster.End);
-        Accepting(HelloRefusal.CertificateName, "is that of replica 1 of cluster 0000", pair);
+        Accepting(HelloRefusal.CertificateName, "belongs to replica 1 of cluster 0000", pair);
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class TlsRefusalTests : IDisposable
     /// <summary>The right certificate, but it does not want ours: no replica. The dialer lives on.</summary>
     [Fact]
     public void Io_Tls_DialerRefusesWhoDoesNotAskForItsCertificate() =>
-        Dialing(HelloRefusal.TlsFailed, "did not ask", _trial.Good(5), attempts: 3);
+        Dialing(HelloRefusal.TlsFailed, "did not request", _trial.Good(5), attempts: 3);
 
     [Fact]
     public void Io_Tls_AcceptorRefusesAHelloThatClaimsAnotherReplicaThanTheCertificate()
@@ -99,7 +99,7 @@ public sealed class TlsRefusalTests : IDisposable
         tls.ReadExactly(answer);
         Assert.True(Hello.TryReadBody(answer.AsSpan(FrameCodec.HeaderBytes), out Hello said));
         Assert.Equal(HelloRefusal.CertificateClaim, said.Verdict);
-        AssertOnly(rig, HelloRefusal.CertificateClaim, "its certificate is that of 2");
+        AssertOnly(rig, HelloRefusal.CertificateClaim, "its certificate is for 2");
         Assert.Equal(0, rig.Transport.Counters.ConnectionsOpened);
     }
 
@@ -126,7 +126,7 @@ public sealed class TlsRefusalTests : IDisposable
         Exception? error = Record.Exception(
             () => Dial(rig.Endpoint, _trial.Good(1), Older).Dispose());
         Assert.NotNull(error);
-        AssertOnly(rig, HelloRefusal.TlsVersion, "does not speak TLS 1.3");
+        AssertOnly(rig, HelloRefusal.TlsVersion, "does not support TLS 1.3");
     }
 
     [Fact]
@@ -184,7 +184,7 @@ public sealed class TlsRefusalTests : IDisposable
     {
         using TrialAuthority other = TrialCluster.NewAuthority();
         PemPair pair = other.Issue(TrialCluster.Cluster, 5, TrialCluster.Begin, TrialCluster.End);
-        Dialing(HelloRefusal.CertificateUntrusted, "does not end in a trusted root", pair);
+        Dialing(HelloRefusal.CertificateUntrusted, "does not chain to a trusted root", pair);
     }
 
     [Fact]
@@ -197,11 +197,11 @@ public sealed class TlsRefusalTests : IDisposable
 
     [Fact]
     public void Io_Tls_DialerRefusesAnotherReplicaOfTheSameCluster() =>
-        Dialing(HelloRefusal.CertificateName, "is that of replica 4", _trial.Good(4));
+        Dialing(HelloRefusal.CertificateName, "belongs to replica 4", _trial.Good(4));
 
     [Fact]
     public void Io_Tls_DialerRefusesAnOlderTls() =>
-        Dialing(HelloRefusal.TlsVersion, "does not speak TLS 1.3", _trial.Good(5), Older);
+        Dialing(HelloRefusal.TlsVersion, "does not support TLS 1.3", _trial.Good(5), Older);
 
     [Fact]
     public void Io_Tls_RefusedDialerIsToldThatItIsRefused()

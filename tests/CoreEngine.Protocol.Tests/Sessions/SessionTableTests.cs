@@ -129,6 +129,43 @@ public sealed class SessionTableTests
     }
 
     [Fact]
+    public void Sequences_up_to_the_largest_are_applied_once_and_survive_a_snapshot()
+    {
+        ulong session = Open();
+        foreach (ulong sequence in new[] { 1UL << 63, ulong.MaxValue - 16, ulong.MaxValue, ulong.MaxValue - 1 })
+        {
+            Assert.Equal(SessionVerdict.Fresh, Take(EntryIdentity.OfSession(session, sequence), 1).Verdict);
+            Assert.Equal(SessionVerdict.Repeat, Control(SessionControl.Settle, session, sequence).Verdict);
+            AssertSurvivesSnapshot();
+        }
+
+        Assert.Equal(SessionVerdict.TooOld, Take(EntryIdentity.OfSession(session, 1), 1).Verdict);
+    }
+
+    [Theory]
+    [InlineData(86_400u, 0u)]
+    [InlineData(1u, uint.MaxValue)]
+    public void A_long_lived_key_holds_back_expired_keys_only_for_entries_of_older_levels(uint seconds, uint entries)
+    {
+        EntryIdentity Long(ulong i) => EntryIdentity.OfKey(i, i, seconds, entries, sweeps: true);
+        for (ulong i = 0; i < Limits.IdempotencyKeysMax; i++)
+        {
+            Take(i % 4096 == 0 ? Long(i) : EntryIdentity.OfKey(i, i, 1, 0), 1, $"{i}");
+        }
+
+        var next = EntryIdentity.OfKey(0, 1, 1, 0, sweeps: true);
+        _ms += 999;
+        Assert.Equal(SessionVerdict.Full, Take(next, 1).Verdict);
+        _ms += 1;
+        Assert.Equal(SessionVerdict.Full, Take(EntryIdentity.OfKey(0, 1, 1, 0), 1).Verdict);
+        Assert.Equal(SessionVerdict.Fresh, Take(next, 1).Verdict);
+        Assert.Equal(5, _table.Keys.Count);
+        Assert.Equal(SessionVerdict.Repeat, Take(Long(4096), 1).Verdict);
+        Assert.Equal("4096", ReplyOf(Long(4096)));
+        AssertSurvivesSnapshot();
+    }
+
+    [Fact]
     public void Keys_within_their_retention_are_never_evicted()
     {
         for (ulong i = 0; i < Limits.IdempotencyKeysMax; i++)
@@ -292,6 +329,14 @@ public sealed class SessionTableTests
         var bytes = new ArrayBufferWriter<byte>();
         SessionTableCodec.Write(table, bytes);
         return bytes.WrittenSpan.ToArray();
+    }
+
+    private void AssertSurvivesSnapshot()
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        SessionTableCodec.Write(_table, bytes);
+        Assert.True(SessionTableCodec.TryRead(bytes.WrittenSpan, out SessionTable restored, out string reason), reason);
+        Assert.Equal(_table.Digest, restored.Digest);
     }
 
     private ulong Open(ulong timeoutMs = 60_000)

@@ -1,0 +1,82 @@
+// Goal: sessions and idempotency keys expire on time after clock jumps and during upgrades.
+// Method: scripted simulations.
+using System;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Sessions;
+using CoreEngine.Simulation.Scripting;
+using Xunit;
+
+namespace CoreEngine.Simulation.Tests.Scenarios;
+
+public sealed class ExpiryTests
+{
+    private const long FiveYears = 5 * 365 * 86_400 * Script.Second;
+
+    [Theory]
+    [InlineData(FiveYears, 0, 1u, false)]
+    [InlineData(FiveYears, 0, 2u, false)]
+    [InlineData(FiveYears, 0, 2u, true)]
+    [InlineData(0, -FiveYears, 1u, false)]
+    public void Expiry_continues_after_the_wall_clock_jumps_back(long before, long after, uint leader, bool restarts)
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1 });
+        script[1].WallOffsetNs = before;
+        ulong stamp = script.Commit(1).Stamp;
+        script[1].WallOffsetNs = after;
+        script.UntilEqual();
+        if (restarts)
+        {
+            script.World.PowerCutAll();
+            script.World.StartAll();
+        }
+
+        script.Elect(leader);
+        script.UntilEqual();
+        _ = script.OpenSession(3);
+        Assert.True(script.ProposeWithKey(3, 1, 5).Stamp > stamp);
+        script.World.RunFor(4800 * Script.Millisecond);
+        Assert.Equal(1, script[3].Runtime.Sessions.Open);
+        Assert.Equal(RefusalCode.RepeatDiffers, script.ProposeWithKey(3, 1, 5).Refusal.Code);
+
+        script.World.RunFor(2 * Script.Second);
+        Assert.Equal(0, script[3].Runtime.Sessions.Open);
+        Assert.Equal(Outcome.Committed, script.ProposeWithKey(3, 1, 5).Outcome);
+        QueryResult<int> read = script.Complete(script[3].CountAsync(Read.Stale(TimeSpan.FromSeconds(1))));
+        Assert.Equal(RefusalCode.None, read.Point.Refusal.Code);
+    }
+
+    [Fact]
+    public void A_forward_jump_does_not_expire_a_session_that_is_in_use()
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1 });
+        ulong session = script.OpenSession(2);
+        script[1].WallOffsetNs = FiveYears;
+        for (int i = 0; i < 3; i++)
+        {
+            script.World.RunFor(3 * Script.Second);
+            Receipt kept = script.Complete(
+                SimulatedSessions.ControlAsync(script[2], SessionControl.KeepAlive, session, 0));
+            Assert.Equal(Outcome.Committed, kept.Outcome);
+        }
+    }
+
+    [Fact]
+    public void Key_expiry_level_needs_mixed_retentions_and_every_member()
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1 });
+        bool IsAt(int level) => script[1].Group.FeatureLevel == level;
+        _ = script.ProposeWithKey(1, 1, 1000);
+        _ = script.ProposeWithKey(1, 2, 1000);
+        script.Throughout(Script.Second, () => IsAt(FeatureLevels.Newest), "one retention needs no new level");
+
+        script[3].FeatureLevel = FeatureLevels.PackedCommands;
+        script.Restart(3);
+        _ = script.ProposeWithKey(1, 3, 1);
+        script.Throughout(3 * Script.Second, () => IsAt(FeatureLevels.Newest), "an old member holds the level");
+
+        script[3].FeatureLevel = FeatureLevels.Highest;
+        script.Restart(3);
+        script.Until(() => IsAt(FeatureLevels.KeyExpiry), "the level rises");
+        script.UntilEqual();
+    }
+}

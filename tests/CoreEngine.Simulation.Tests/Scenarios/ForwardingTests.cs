@@ -1,0 +1,67 @@
+// Goal: forwarded requests get a true result soon, and only members may send them. Method: scripted simulations.
+using System;
+using System.Buffers.Binary;
+using System.Threading.Tasks;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Simulation.Scripting;
+using Xunit;
+
+namespace CoreEngine.Simulation.Tests.Scenarios;
+
+public sealed class ForwardingTests
+{
+    [Fact]
+    public void Writes_forwarded_to_a_frozen_leader_end_soon_after_the_election() => Play.Seeds(3, static seed =>
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = seed, ProposalTimeoutMs = 60_000 });
+        World world = script.World;
+        ulong session = script.OpenSession(2);
+        script[1].PausedUntil = world.Now + (10 * Script.Second);
+        Task<Receipt> retried = world.Sessions.ProposeAsync(script[2], session, 1, world.NextValue(), isRetried: true);
+        Task<Receipt> plain = script[2].ProposeAsync(world.NextValue());
+        script.Elect(2 + (uint)(seed % 2));
+        Assert.Equal(Outcome.Committed, script.Complete(retried, withinSeconds: 1).Outcome);
+        Assert.Equal(Outcome.Unknown, script.Complete(plain, withinSeconds: 2).Outcome);
+        script.UntilEqual();
+    });
+
+    [Theory]
+    [InlineData(1UL, 0u, Outcome.Refused)]
+    [InlineData(1UL, 1u, Outcome.Committed)]
+    [InlineData(2UL, 0u, Outcome.Committed)]
+    [InlineData(0UL, 1u, Outcome.Unknown)]
+    public void A_refusal_counts_only_for_the_frame_and_boot_that_it_names(ulong frame, uint bootMask, Outcome expected)
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1 });
+        _ = script.Rule(static (in header, _) =>
+            Frames.Is(header, MessageType.Forward) ? FrameFate.Hold : FrameFate.Pass);
+        Task<Receipt> proposal = script[2].ProposeAsync(script.World.NextValue());
+        script.Until(() => script[2].Runtime.Forwarded == 1, "it is forwarded");
+
+        EngineLoop loop = script[2].Loop!;
+        byte[] body = new byte[RefusalCodec.Bytes + sizeof(ulong)];
+        RefusalCodec.Write(body, new Refusal(RefusalCode.LogFull));
+        BinaryPrimitives.WriteUInt64LittleEndian(body.AsSpan(RefusalCodec.Bytes), loop.Undecided.First!.Correlation);
+        script.World.Network.Inject(
+            new FrameHeader((byte)MessageType.ForwardReply, 0, 1, 1, 2, 1, frame, loop.Life ^ bootMask), body);
+        script.World.RunFor(Script.Millisecond);
+        _ = script.DeliverHeld(_ => expected != Outcome.Refused);
+        Assert.Equal(expected, script.Complete(proposal).Outcome);
+    }
+
+    [Fact]
+    public void A_removed_replica_cannot_change_the_membership()
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1 });
+        Assert.Equal(Outcome.Committed, script.Change(1, new MembershipChange { Remove = [3] }).Outcome);
+        script.World.Network.Inject(
+            new FrameHeader((byte)MessageType.MemberRequest, 0, 1, 3, 1, 1, 0, (7UL << 32) | 1),
+            MemberChangeBody.ToBytes(new MemberChange { Remove = [2] }));
+        script.Throughout(Script.Second, () => script[1].Core.Configuration.Members.Length == 2, "two members remain");
+    }
+}

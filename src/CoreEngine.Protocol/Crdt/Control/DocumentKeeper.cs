@@ -45,6 +45,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// report from every member. Any thread may read it.</summary>
     internal bool AwaitsAllMembers { get; private set; }
 
+    /// <summary>It needs nothing from the control group except updates for its own document.</summary>
+    internal bool IsIdle => MayWrite && !port.IsAsking;
+
     /// <summary>Why it never will, for people; null while it may.</summary>
     internal string? Refusal { get; private set; }
 
@@ -145,12 +148,14 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// takes a majority of the control group; without one the document does not wait for long.</summary>
     private bool IsStarting => !_hasBegun && !_isNewest && !_isOlder && State.Actor != 0 && !IsEnding;
 
+    private bool IsRegistered => _isRegistered || Control.Find(options.Document)?.Name == options.Name;
+
     private bool NeedsNumber => (State.Actor == 0 || IsEnding) && _toRetire == 0 && !IsBeginning;
 
     /// <summary>What is missing most, if anything is.</summary>
     private void Ask()
     {
-        if (NeedsNumber && !_isRegistered)
+        if (NeedsNumber && !IsRegistered)
         {
             byte[] name = Encoding.UTF8.GetBytes(options.Name);
             Ask(ControlKind.Document, ControlCommand.Document(options.Document, name));
@@ -208,14 +213,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
 
     private void Take(in ControlReply reply, ulong index)
     {
+        Refusal ??= RefusalOf(reply);
         switch (_asked)
         {
-            case ControlKind.Document when reply.Verdict == ControlVerdict.NameTaken:
-                Refusal = "its ID is registered under another name. Use that name or an unused ID.";
-                break;
-            case ControlKind.Document or ControlKind.Assign when reply.Verdict == ControlVerdict.Full:
-                Refusal = LimitReached(reply.Value);
-                break;
             case ControlKind.Document:
                 _isRegistered = reply.Verdict == ControlVerdict.Done;
                 break;
@@ -255,8 +255,14 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
-    private string LimitReached(ulong limit) =>
-        $"the cluster has reached its limit of {limit} {(_asked == ControlKind.Document ? "documents" : "actor IDs")}.";
+    /// <summary>Why a reply means that the document can never open; null if it does not.</summary>
+    private string? RefusalOf(in ControlReply reply) => (_asked, reply.Verdict) switch
+    {
+        (_, ControlVerdict.NameTaken) => "its ID is registered under another name. Use that name or an unused ID.",
+        (ControlKind.Document, ControlVerdict.Full) => $"the cluster has reached its limit of {reply.Value} documents.",
+        (ControlKind.Assign, ControlVerdict.Full) => $"the cluster has used all of its {reply.Value} actor IDs.",
+        _ => null,
+    };
 
     /// <summary>More of the control group's members have lost what they knew than it can do without.</summary>
     private void TellForgotten(ulong known)

@@ -72,7 +72,8 @@ internal static class ClockCheck
         }
         else if (wallMs <= WallMs(sync) + (ulong)sync.Options.DriftMs)
         {
-            peer.AcceptedStamp = ulong.Max(peer.AcceptedStamp, stamp);
+            // A lead rather than a timestamp, because the hybrid clock keeps running.
+            peer.AcceptedLeadMs = ulong.Max(HybridClock.MillisecondsOf(stamp), WallMs(sync)) - WallMs(sync);
 
             // The peer may have discarded the refused events: ask again for whatever it has now.
             peer.RefusedStamp = ulong.Min(peer.RefusedStamp, stamp);
@@ -80,8 +81,7 @@ internal static class ClockCheck
     }
 
     private static bool IsAcceptable(SyncState sync, SyncPeer peer, ulong stamp) =>
-        HybridClock.MillisecondsOf(stamp)
-        <= ulong.Max(WallMs(sync) + (ulong)sync.Options.DriftMs, HybridClock.MillisecondsOf(peer.AcceptedStamp));
+        HybridClock.MillisecondsOf(stamp) <= WallMs(sync) + (ulong)sync.Options.DriftMs + peer.AcceptedLeadMs;
 
     private static ulong WallMs(SyncState sync) => (ulong)long.Max(sync.WallNs, 0) / NsPerMs;
 }

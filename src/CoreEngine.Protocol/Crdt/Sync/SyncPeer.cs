@@ -89,8 +89,9 @@ internal sealed class SyncPeer(uint id)
     /// <summary>The future timestamp for which its events are held back; 0 if none are.</summary>
     internal ulong RefusedStamp { get; set; }
 
-    /// <summary>The highest timestamp it reported while its wall clock was correct.</summary>
-    internal ulong AcceptedStamp { get; set; }
+    /// <summary>How far its hybrid clock was ahead of our wall clock when its own wall clock was last correct.
+    /// </summary>
+    internal ulong AcceptedLeadMs { get; set; }
 
     /// <summary>The earliest time for the next <see cref="SyncMessage.ClockRequest"/>.</summary>
     internal long ClockRequestAtNs { get; set; }

@@ -146,7 +146,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
             return true;
         }
 
-        Vacate();
+        Vacate(NewSuccessor());
         return false;
     }
 
@@ -206,12 +206,25 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
             return;
         }
 
-        byte[] reply = _callerReply.IsEmpty ? [] : new byte[int.Min(Cell.ReplyLength, _callerReply.Length)];
-        Take(reply, out Receipt receipt);
-        _note = new ProposalNote { Receipt = receipt };
-        _note.KeepReply(reply);
+        ProposalSource successor;
+        try
+        {
+            successor = NewSuccessor();
+            byte[] reply = _callerReply.IsEmpty ? [] : new byte[int.Min(Cell.ReplyLength, _callerReply.Length)];
+            Take(reply, out Receipt receipt);
+            var note = new ProposalNote { Receipt = receipt };
+            note.KeepReply(reply);
+            _note = note;
+        }
+        catch (OutOfMemoryException)
+        {
+            // The receipt stays in its slot, for the caller or the next sweep.
+            _claim.Offer();
+            return;
+        }
+
         _ = _registration.Unregister();
-        Vacate();
+        Vacate(successor);
         _claim.EndDetach();
     }
 
@@ -345,11 +358,13 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     }
 
     /// <summary>Frees the slot and leaves this object to the caller. It never touches the cell again.</summary>
-    private void Vacate()
+    private void Vacate(ProposalSource successor)
     {
         Stage = ProposalStage.Free;
-        Owner!.Replace(new ProposalSource(Slot, cells, cellPlace) { Owner = Owner });
+        Owner!.Replace(successor);
     }
+
+    private ProposalSource NewSuccessor() => new(Slot, cells, cellPlace) { Owner = Owner };
 
     private void Free()
     {

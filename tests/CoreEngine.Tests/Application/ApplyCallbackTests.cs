@@ -31,6 +31,17 @@ public sealed class ApplyCallbackTests
     }
 
     [Fact]
+    public void An_exception_from_MayTouch_counts_as_true()
+    {
+        var log = new Protocol.Raft.LogSuffix(1);
+        Assert.True(log.Append(1, 1, Protocol.Wire.EntryFlags.None, default, [1]));
+        var machine = new ScriptedMachine();
+        Assert.False(Loop.LimboRegion.MayTouch(log, 1, 1, machine, 0));
+        machine.Hook = ScriptedMachine.ThrowIn("MayTouch");
+        Assert.True(Loop.LimboRegion.MayTouch(log, 1, 1, machine, 0));
+    }
+
+    [Fact]
     public async Task The_last_reply_to_an_entry_counts()
     {
         await using var replica = new ScriptedReplica();

@@ -7,7 +7,7 @@ using System.Threading.Tasks;
 namespace CoreEngine.Tests.Support;
 
 /// <summary>Counts and echoes commands. Its snapshot has one byte per command, so a partial one loses some.</summary>
-internal sealed class ScriptedMachine : IVersionedMachine
+internal sealed class ScriptedMachine : IVersionedMachine, IKeyedMachine
 {
     internal int Count { get; private set; }
 
@@ -49,6 +49,8 @@ internal sealed class ScriptedMachine : IVersionedMachine
     };
 
     public IStateMachine ViewAsOf(ulong index) => Call(nameof(ViewAsOf), this);
+
+    public bool MayTouch(ReadOnlySpan<byte> command, ulong key) => Call(nameof(MayTouch), false);
 
     public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
     {

@@ -36,17 +36,17 @@ internal static class RunCommand
         };
         var join = new Option<bool>("--join")
         {
-            Description = "Joins a running cluster: waits until 'coreengine admin add' names this replica.",
+            Description = "Joins a running cluster: waits until 'coreengine admin add' adds this replica.",
         };
         var withParent = new Option<bool>("--stop-with-parent")
         {
-            Description = "Ends when the standard input closes: for a parent that must leave nothing behind.",
+            Description = "Stops when standard input closes, so that the replica cannot outlive its parent.",
             Hidden = true,
         };
         var command = new Command(
             "run",
-            "Runs one replica with the key-value machine, served over RESP2; READLEVEL and SESSION choose how a "
-                + "connection reads and writes.")
+            "Runs one replica of the key-value store and serves it over RESP2. READLEVEL and SESSION control how a "
+            + "connection reads and writes.")
         {
             config, trace, join, withParent,
         };
@@ -106,8 +106,9 @@ internal static class RunCommand
             + $"(heap {heapBytes >> 20} MiB, {ProcessLimits.OpenFiles} open files)");
         if (!IPAddress.IsLoopback(config.Client.Address))
         {
-            console.Log($"clients of other machines are served at {server.Endpoint} in plaintext and without a password: "
-                + "whoever reaches it may read, write and administer this cluster (remoteClientsInPlaintext)");
+            console.Log(
+                $"serving remote clients at {server.Endpoint} in plaintext and without a password: anyone who can "
+                + "connect can read, write and administer this cluster (remoteClientsInPlaintext)");
         }
 
         console.Print(string.Create(
@@ -127,7 +128,7 @@ internal static class RunCommand
         if (stop.IsCancellationRequested)
         {
             console.Print(string.Create(
-                CultureInfo.InvariantCulture, $"stopping: replica {engine.Replica} answers what it has received"));
+                CultureInfo.InvariantCulture, $"stopping: replica {engine.Replica} is finishing its requests"));
             return ExitCode.Ok;
         }
 

@@ -114,7 +114,7 @@ public sealed class ReplicaConfigTests : IDisposable
     [Theory]
     [InlineData("\"replica\": 1,", "\"replica\": 1, \"cores\": 2,", "cores: must be a list of whole numbers")]
     [InlineData("\"replica\": 1,", "\"replica\": 1, \"cores\": [\"a\"],", "cores: must be a whole number")]
-    [InlineData("\"replica\": 1,", "\"replica\": 1, \"cores\": [1, 2],", "cores: names 2 for 1 shard(s)")]
+    [InlineData("\"replica\": 1,", "\"replica\": 1, \"cores\": [1, 2],", "cores: lists 2 core(s) for 1 shard(s)")]
     [InlineData("\"replica\": 1,", "\"replica\": 1, \"cores\": [-1],", "cores: must be from 0 to 1023")]
     [InlineData("\"replica\": 1,", "\"replica\": 1, \"cores\": [1024],", "cores: must be from 0 to 1023")]
     [InlineData("\"replica\": 1,", "\"replica\": 1, \"remoteClientsInPlaintext\": 1,",
@@ -159,7 +159,7 @@ public sealed class ReplicaConfigTests : IDisposable
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"spinMicros\": 1001",
         "spinMicros: is 1001, must be from 0 to 1000")]
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"peerTransport\": \"pigeons\"",
-        "peerTransport: is no transport; use \"auto\", \"pipelines\", \"io_uring\" or \"fabric\"")]
+        "peerTransport: must be \"auto\", \"pipelines\", \"io_uring\" or \"fabric\"")]
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"cluster\": \"abc\"",
         "cluster: must be the 32 hexadecimal digits")]
     [InlineData("\"heartbeatMs\"", "\"hartbeatMs\"",

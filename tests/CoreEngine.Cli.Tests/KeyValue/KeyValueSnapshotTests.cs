@@ -76,7 +76,7 @@ public sealed class KeyValueSnapshotTests
 
         bytes[19] = 0x7f;
         InvalidDataException error = await Assert.ThrowsAsync<InvalidDataException>(() => ReadAsync(Store(), bytes));
-        Assert.Contains("lengths", error.Message, StringComparison.Ordinal);
+        Assert.Contains("value length", error.Message, StringComparison.Ordinal);
     }
 
     private static KeyValueStore Store() => new(new KeyValueStoreOptions { KeysExpected = 8 });

@@ -100,15 +100,15 @@ public sealed class DocumentCommandTests
         Assert.Equal("+OK", other.Call("C.WAIT", token));
         Assert.Equal(":1", other.Call("C.GET", "visits"));
         Assert.Equal("+OK", one.Call("C.WAIT", other.Call("C.TOKEN")));
-        Assert.StartsWith("-ERR this is no token", other.Call("C.WAIT", "tomorrow"), StringComparison.Ordinal);
+        Assert.StartsWith("-ERR invalid token", other.Call("C.WAIT", "tomorrow"), StringComparison.Ordinal);
     }
 
     [Theory]
-    [InlineData("C.INCRBY visits many", "whole number")]
-    [InlineData("C.TAKE stock -1", "positive")]
+    [InlineData("C.INCRBY visits many", "64-bit integer")]
+    [InlineData("C.TAKE stock -1", "negative")]
     [InlineData("C.GRANT stock 0 1", "'actor' in its INFO documents")]
     [InlineData("C.HSET ada born", "wrong number of arguments")]
-    [InlineData("C.HSET ada born 1815 died", "a value behind every field")]
+    [InlineData("C.HSET ada born 1815 died", "a value after every field")]
     [InlineData("C.HSET ada \xff 1", "UTF-8")]
     [InlineData("C.HGET ada \xff", "UTF-8")]
     [InlineData("C.INCR \xff", "UTF-8")]

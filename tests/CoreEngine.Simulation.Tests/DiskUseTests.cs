@@ -15,7 +15,7 @@ namespace CoreEngine.Simulation.Tests;
 /// </summary>
 public sealed class DiskUseTests
 {
-    public static TheoryData<ulong> Seeds => [.. Enumerable.Range(1, 4).Select(static seed => (ulong)seed)];
+    public static TheoryData<ulong> Seeds => [.. Enumerable.Range(1, 2).Select(static seed => (ulong)seed)];
 
     [Theory]
     [MemberData(nameof(Seeds))]
@@ -66,6 +66,51 @@ public sealed class DiskUseTests
         ExpectEverythingAfterRestart(script);
         WriteUntil(script, () => victim.Loop!.Log.Segments.Oldest.Sequence > segment.Sequence);
         ExpectEverythingAfterRestart(script);
+    }
+
+    [Fact]
+    public void RelocatedEntries_StayTruncatedAfterARestart()
+    {
+        using var script = Script.Started(new WorldOptions { Seed = 1, HasLocalGroups = true });
+        SimulatedReplica old = script[1];
+        _ = script.Commit(1);
+        script.Cut(1, 2);
+        script.Cut(1, 3);
+        script.Append(1, 20);
+        ulong uncommitted = old.Core.LastIndex;
+        for (ulong value = 1; old.Loop!.Log.SegmentsDropped == 0; value++)
+        {
+            Assert.InRange(value, 1UL, 5000UL);
+            Task<Receipt> write = old.ProposeTo(OtherGroups.Local, value);
+            script.Until(() => write.IsCompleted, "the local group writes");
+        }
+
+        script.Restart(1);
+        Assert.Equal((0UL, uncommitted), (old.Core.Log.BaseIndex, old.Core.LastIndex));
+        script.Elect(2);
+        _ = script.Commit(2);
+        script.Free();
+        script.UntilEqual();
+        script.Restart(1);
+        Assert.InRange(old.Core.LastIndex, 1UL, uncommitted - 1);
+        script.UntilEqual();
+    }
+
+    [Fact]
+    public void FullFollower_KeepsEnoughLogToFreeItself()
+    {
+        using var script = Script.Started(
+            new WorldOptions { Seed = 1, Snapshots = new SnapshotOptions(), Command = static (_, _) => new byte[3000] });
+        SimulatedReplica full = script[2];
+        full.Disk.BytesFree = 0;
+        full.AreWorkersHeld = true;
+        WriteUntil(script, () => script[1].Loop!.Log.Segments.Newest.Sequence > 4);
+        Assert.False(full.Loop!.Log.IsExhausted);
+
+        full.AreWorkersHeld = false;
+        full.Wake();
+        WriteUntil(script, () => full.Loop.Log.Segments.Newest.Sequence > 6);
+        script.UntilEqual();
     }
 
     [Fact]

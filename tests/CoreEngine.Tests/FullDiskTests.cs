@@ -77,7 +77,9 @@ public sealed class FullDiskTests
 
     private static async Task FillAsync(Engine engine, Dictionary<ulong, ulong> acks)
     {
-        Group group = await engine.OpenGroupAsync("test", new RecordingMachine(), GroupOptions.Raft());
+        // With snapshots the engine would free the disk by itself.
+        var keepsLog = new GroupOptions { Snapshots = new() { LogBytes = 0 } };
+        Group group = await engine.OpenGroupAsync("test", new RecordingMachine(), keepsLog);
         await group.WaitAsync(Frontier.Applied, 1).WaitAsync(Cluster.Patience);
         Receipt receipt;
         ulong number = 0;

@@ -23,6 +23,7 @@ internal sealed class EntryRelocation(SegmentedLog log)
     private LogIndex.Line? _line;
     private long _version;
     private ulong _beforeLsn;
+    private ulong _deadlineLsn;
     private ulong _through;
     private ulong _stagedAtBegin;
 
@@ -35,6 +36,9 @@ internal sealed class EntryRelocation(SegmentedLog log)
 
     internal bool IsRunning => _line is not null;
 
+    /// <summary>The log has grown past the LSN by which the run should have ended.</summary>
+    internal bool IsOverdue => IsRunning && log.StagedEnd > _deadlineLsn;
+
     /// <summary>The read error that ended the last run; null if there was none.</summary>
     internal CursorFault? Fault { get; private set; }
 
@@ -43,16 +47,16 @@ internal sealed class EntryRelocation(SegmentedLog log)
 
     /// <summary>Starts to copy the untrimmed entries that a group has before an LSN.</summary>
     /// <returns>False while another run is in progress or no cursor is free.</returns>
-    internal bool TryBegin(LogIndex.Line line, ulong beforeLsn)
+    internal bool TryBegin(LogIndex.Line line, ulong beforeLsn, ulong deadlineLsn)
     {
-        if (IsRunning || log.TryOpenCursor() is not { } cursor)
+        if (IsRunning || log.TryOpenCursor(isForRelocation: true) is not { } cursor)
         {
             return false;
         }
 
         (_cursor, _line, _version, _beforeLsn, Fault) = (cursor, line, line.Version, beforeLsn, null);
         _through = line.LastBefore(beforeLsn);
-        _stagedAtBegin = log.StagedEnd;
+        (_stagedAtBegin, _deadlineLsn) = (log.StagedEnd, deadlineLsn);
         line.Break();
         BeginChunk(line.Trimmed + 1);
         return true;

@@ -55,6 +55,7 @@ internal sealed class LogCursor : IDisposable
     private const int ReadCode = 2;
     private const int CloseCode = 3;
     private const int NoFile = -1;
+    private const int SkipBytesMin = 64 * 1024;
 
     private readonly SegmentedLog _log;
     private readonly int _slot;
@@ -92,6 +93,7 @@ internal sealed class LogCursor : IDisposable
     private ulong _readBase;
     private ulong _readFrom;
     private ulong _readTo;
+    private int _pagesAhead = int.MaxValue;
     private int _inFlight;
     private bool _isReading;
     private bool _isOpening;
@@ -287,7 +289,8 @@ internal sealed class LogCursor : IDisposable
         _batchLsn = _batch.Header.EndLsn;
         if (_log.Index.TryFind(_group, _wanted, out LogPiece next) && next.BatchLsn > _batchLsn)
         {
-            // Skip the batches of other groups.
+            // Skip the batches of other groups. After a long skip, reading far ahead is likely to be wasted.
+            _pagesAhead = next.BatchLsn - _batchLsn > SkipBytesMin ? 1 : _pagesAhead;
             (_piece, _batchLsn) = (next, next.BatchLsn);
         }
 
@@ -354,7 +357,9 @@ internal sealed class LogCursor : IDisposable
         }
 
         // Page by page where that is possible: one behind a page that cannot be read is read without it.
-        ulong pages = (ulong)(_log.Options.CursorBytes / LogFormat.PageBytes);
+        int wanted = int.Max(_pagesAhead, _batch.PagesWanted);
+        ulong pages = (ulong)int.Min(wanted, _log.Options.CursorBytes / LogFormat.PageBytes);
+        _pagesAhead = 4 * (int)pages;
         (ulong from, ulong most) = _isFilePlain
             ? (lsn, lsn + (pages * LogFormat.StreamBytes))
             : _segment.WindowAt(lsn, _log.Options.CursorBytes);

@@ -40,6 +40,9 @@ internal sealed partial class SegmentedLog
     /// <summary>Bytes that can be written without allocating disk space.</summary>
     internal long BytesLeft => BytesLeftInSegment + _spares.ReadyBytes;
 
+    /// <summary>Relocation has one read in flight; while it is overdue, the writers get no more than that.</summary>
+    private int WritesAllowed => Relocation.IsOverdue ? 1 : InFlightCredit;
+
     private long BytesLeftInSegment => _newestBytes - NextOffset;
 
     /// <summary>After the disk was full: tries to prepare segments again. Call it on a slow tick.</summary>

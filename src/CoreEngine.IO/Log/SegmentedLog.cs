@@ -87,7 +87,7 @@ internal sealed partial class SegmentedLog : IDisposable
         Relocation = new EntryRelocation(this);
         _newestBytes = state.NewestBytes;
         _depth = new WriteDepth(options.InFlightMin, options.InFlightMax);
-        _cursors = new LogCursor?[CursorsMax];
+        _cursors = new LogCursor?[CursorsMax + 1];
         Staging.Begin(DurableEnd, _previousLsn, _previousChecksum, _previousRuns);
     }
 
@@ -222,7 +222,7 @@ internal sealed partial class SegmentedLog : IDisposable
         PumpRewrites();
         _superblockWriter.Pump();
         int inFlight = InFlight;
-        if (Staging.StagedBytes == 0 || _isRolling || inFlight >= InFlightCredit
+        if (Staging.StagedBytes == 0 || _isRolling || inFlight >= WritesAllowed
             || (inFlight > 0 && Staging.StagedBytes < _options.SubmitBytesMin && !_isRefused))
         {
             return false;

@@ -309,7 +309,8 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
             return 0;
         }
 
-        if (!Errno.IsOutOfSpace(errno) || _step > Step.Rename)
+        // A descriptor shortage reaches this point only while the log closes.
+        if (!(Errno.IsOutOfSpace(errno) || Errno.IsOutOfDescriptors(errno)) || _step > Step.Rename)
         {
             return errno;
         }

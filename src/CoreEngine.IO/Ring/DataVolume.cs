@@ -58,7 +58,7 @@ internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWr
             _ = file >= 0 ? NativeMethods.Close(file) : 0;
 
             // An ancestor that is unreadable, read-only or without fsync was not created for this directory.
-            if (errno is not (0 or Errno.AccessDenied or Errno.ReadOnly or Errno.Invalid))
+            if (errno is not (0 or Errno.AccessDenied or Errno.ReadOnly or Errno.Invalid or Errno.NotSupported))
             {
                 throw new IOException($"Cannot fsync the directory {parent} ({Errno.Text(errno)}).");
             }

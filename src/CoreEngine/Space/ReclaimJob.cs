@@ -12,11 +12,8 @@ namespace CoreEngine.Space;
 internal sealed class ReclaimJob(
     EngineLoop loop, GroupRecovery recovery, ReclaimPolicy policy, LogIndex.Line line, ulong beforeLsn)
 {
-    /// <summary>The application may block a snapshot indefinitely; after this time the entries are copied.</summary>
-    private const long SnapshotTimeoutNs = 5_000_000_000;
-
-    private readonly long _deadlineNs = loop.Now + SnapshotTimeoutNs;
-    private readonly ulong _deadlineLsn = loop.Log.StagedEnd + (ulong)(2 * loop.Log.SegmentBytes);
+    private readonly (long Ns, ulong Lsn) _deadline = policy.NewDeadline();
+    private readonly bool _skipsSnapshot = policy.SkipsSnapshot(line);
     private bool _isSnapshotRequested;
     private bool _isRelocating;
 
@@ -39,17 +36,19 @@ internal sealed class ReclaimJob(
         }
 
         GroupRuntime? group = loop.Find(line.Group);
-        if (group is { Fault: null } && IsWaitingForSnapshot(group))
+        if (group is { Fault: null } && !_skipsSnapshot && IsWaitingForSnapshot(group))
         {
             return false;
         }
 
         RecoveredGroup? closed = group is null ? recovery.Peek(line.Group) : null;
-        if (!(group is null ? TryTrimClosed(closed) : TryMarkBase(group)))
-        {
-            return false;
-        }
+        return !loop.Log.Relocation.IsRunning
+            && (group is null ? TryTrimClosed(closed) : TryMarkBase(group))
+            && BeginRelocation(group, closed);
+    }
 
+    private bool BeginRelocation(GroupRuntime? group, RecoveredGroup? closed)
+    {
         if (line.Needed >= beforeLsn || !policy.ShouldRelocate(line, out ulong target))
         {
             return true;
@@ -61,7 +60,7 @@ internal sealed class ReclaimJob(
             return true;
         }
 
-        _isRelocating = loop.Log.Relocation.TryBegin(line, target);
+        _isRelocating = loop.Log.Relocation.TryBegin(line, target, policy.RelocationDeadline(line));
         return _isRelocating && StepRelocation();
     }
 
@@ -87,7 +86,7 @@ internal sealed class ReclaimJob(
 
         // A group that was just opened applies its entries only once it has a leader.
         bool isPending = group.Snapshots.ReclaimIndex > 0 || group.Suffix.BaseIndex > line.Trimmed;
-        return isPending && loop.Now < _deadlineNs && loop.Log.StagedEnd < _deadlineLsn;
+        return isPending && !policy.HasPassed(_deadline);
     }
 
     /// <summary>A group that is not open serves no lagging member, so it needs nothing that its snapshot covers.

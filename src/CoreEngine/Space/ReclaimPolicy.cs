@@ -14,12 +14,14 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
 {
     private const int SlackSegments = 4;
     private const long SnapshotBytesMin = 8 * 1024;
+    private const long SnapshotTimeoutNs = 5_000_000_000;
 
     /// <summary>On a full disk, so few bytes are copied even if that takes a short segment.</summary>
     private const long SmallCopyBytes = 256 * 1024;
 
     private readonly List<(ulong Lsn, LogIndex.Line Line)> _pins = new(16);
     private long _totalCost;
+    private (long Ns, ulong Lsn) _roundDeadline;
 
     private SegmentedLog Log => loop.Log;
 
@@ -33,6 +35,7 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     {
         _pins.Clear();
         _totalCost = 0;
+        _roundDeadline = NewDeadline();
         foreach (LogIndex.Line line in Log.Index.Lines)
         {
             ulong needed = line.Needed;
@@ -79,6 +82,21 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
             && (long)(newest - oldest.Base) > 2 * SharedCost(live)
             && (live <= SmallCopyBytes || long.Min(copied, Log.SegmentBytes) + SmallCopyBytes <= Log.BytesLeft);
     }
+
+    /// <summary>The end of the log at which a group's relocation starts to slow the writers down.</summary>
+    internal ulong RelocationDeadline(LogIndex.Line line) =>
+        line.Needed + (ulong)(WindowOf(line.BytesAfter(line.Trimmed)) + (2 * Log.SegmentBytes));
+
+    /// <summary>Once a round has taken too long, its remaining small groups are copied without trying a snapshot.
+    /// </summary>
+    internal bool SkipsSnapshot(LogIndex.Line line) =>
+        HasPassed(_roundDeadline) && line.BytesAfter(line.Trimmed) <= SmallCopyBytes;
+
+    /// <summary>Limits a wait for snapshots, which the application or a lost quorum can delay indefinitely.</summary>
+    internal (long Ns, ulong Lsn) NewDeadline() =>
+        (loop.Now + SnapshotTimeoutNs, Log.StagedEnd + (ulong)Log.SegmentBytes);
+
+    internal bool HasPassed((long Ns, ulong Lsn) deadline) => loop.Now >= deadline.Ns || Log.StagedEnd >= deadline.Lsn;
 
     private long WindowOf(long cost) => (SlackSegments * Log.SegmentBytes) + (2 * SharedCost(cost));
 

@@ -99,8 +99,7 @@ public sealed class DiskUseTests
     [Fact]
     public void FullFollower_KeepsEnoughLogToFreeItself()
     {
-        using var script = Script.Started(
-            new WorldOptions { Seed = 1, Snapshots = new SnapshotOptions(), Command = static (_, _) => new byte[3000] });
+        using var script = Script.Started(new WorldOptions { Seed = 1, Snapshots = new SnapshotOptions() });
         SimulatedReplica full = script[2];
         full.Disk.BytesFree = 0;
         full.AreWorkersHeld = true;

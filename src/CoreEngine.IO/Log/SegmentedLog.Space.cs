@@ -43,6 +43,9 @@ internal sealed partial class SegmentedLog
     /// <summary>Relocation has one read in flight; while it is overdue, the writers get no more than that.</summary>
     private int WritesAllowed => Relocation.IsOverdue ? 1 : InFlightCredit;
 
+    private bool NeedsAnySegment =>
+        IsOutOfSpace && !_isRolling && (BytesLeftInSegment < ReserveBytes || !HasPlace(Staging));
+
     private long BytesLeftInSegment => _newestBytes - NextOffset;
 
     /// <summary>After the disk was full: tries to prepare segments again. Call it on a slow tick.</summary>

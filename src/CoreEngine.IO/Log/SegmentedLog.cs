@@ -216,7 +216,7 @@ internal sealed partial class SegmentedLog : IDisposable
         }
 
         _spares.IsLogBusy = InFlight > 0 || Staging.StagedBytes > 0;
-        _spares.IsUrgent = IsOutOfSpace && !_isRolling && (BytesLeftInSegment < ReserveBytes || !HasPlace(Staging));
+        _spares.IsUrgent = NeedsAnySegment;
         _spares.Pump();
         PumpTrim();
         PumpRewrites();

@@ -122,7 +122,8 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
                 return true;
             }
 
-            if ((uint)keyLength > KeyValueCommand.KeyBytesMax || (uint)valueLength > KeyValueCommand.ValueBytesMax)
+            if (keyLength is < 0 or > KeyValueCommand.KeyBytesMax
+            || valueLength is < 0 or > KeyValueCommand.ValueBytesMax)
             {
                 throw new InvalidDataException("the store's snapshot contains an invalid key or value length");
             }

@@ -35,8 +35,6 @@ internal sealed class ApplicationFaults(World world)
     private const ulong DroppedValues = 1UL << 40;
     private const int DroppedCalls = 8;
 
-    private ulong _commands;
-
     /// <summary>Traced worlds take no snapshots, and a user's state machine gets only the user's commands.</summary>
     internal bool IsPossible(SimulatedReplica replica) =>
         replica.IsSound && world.Tracer is null && replica.Machine.Hosted is null;
@@ -47,7 +45,7 @@ internal sealed class ApplicationFaults(World world)
         switch (mistake)
         {
             case ApplicationMistake.OversizedReply:
-                _ = ProposeOversizedAsync(replica, JournalMachine.OversizedValues + ++_commands);
+                _ = ProposeOversizedAsync(replica, JournalMachine.OversizedValues + NextCommand());
                 break;
             case ApplicationMistake.DroppedCalls:
                 Drop(replica.Group);
@@ -82,6 +80,8 @@ internal sealed class ApplicationFaults(World world)
         };
     }
 
+    private ulong NextCommand() => ++world.Monitors.Reads.ProposedByFaults;
+
     private async Task ProposeOversizedAsync(SimulatedReplica replica, ulong value)
     {
         Receipt receipt = await replica.Group.ProposeAsync(world.BytesOf(value)).ConfigureAwait(false);
@@ -99,7 +99,7 @@ internal sealed class ApplicationFaults(World world)
         for (int i = 0; i < DroppedCalls; i++)
         {
             CancellationToken token = i % 2 == 0 ? cancellation.Token : CancellationToken.None;
-            _ = group.ProposeAsync(world.BytesOf(DroppedValues + ++_commands), token);
+            _ = group.ProposeAsync(world.BytesOf(DroppedValues + NextCommand()), token);
             _ = group.QueryAsync<JournalMachine, int, int>(
                 static (_, _) => throw new InvalidOperationException("injected query failure"), 0, Read.Local, token);
         }

@@ -11,6 +11,9 @@ internal sealed class ReadChecker(World world)
     /// <summary>Reads that were answered with a value.</summary>
     internal long Granted { get; private set; }
 
+    /// <summary>Commands that injected faults have proposed, in addition to the load's.</summary>
+    internal ulong ProposedByFaults { get; set; }
+
     /// <summary>The least that a read which starts now may return.</summary>
     internal int Floor => int.Max(_highest, world.Trunk.Acknowledged.Count);
 
@@ -25,7 +28,7 @@ internal sealed class ReadChecker(World world)
             $"stale read: replica {replica} counted {value}, {floor} were there before the call");
         world.Check(
             Monitor.LinearizableRead,
-            (ulong)value <= world.Proposed,
+            (ulong)value <= world.Proposed + ProposedByFaults,
             $"read of nothing: replica {replica} counted {value}, too many");
         world.Check(
             Monitor.ReadEvidence,

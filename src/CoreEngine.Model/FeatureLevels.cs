@@ -3,10 +3,9 @@ namespace CoreEngine.Model;
 /// <summary>Versions of the log and message formats. A group uses a level only after all its members support it, so
 /// builds of adjacent levels can run together.</summary>
 /// <remarks>
-/// 1: the first. 2: a configuration names its level, and a leader that gives way returns proposals whole. 3: large
-/// commands may be compressed. 4: idempotency keys expire in any order. A build reads every level from
-/// <see cref="Oldest"/> to <see cref="Highest"/>, and refuses a group of a later one by name: it cannot know what it
-/// would misread.
+/// Level 1 is the base format. Level 2 records the level in the configuration and lets a departing leader return
+/// forwarded proposals. Level 3 compresses large commands. Level 4 lets idempotency keys expire in any order. A build
+/// refuses to open a group whose level it does not support.
 /// </remarks>
 public static class FeatureLevels
 {

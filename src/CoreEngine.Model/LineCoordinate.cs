@@ -21,7 +21,7 @@ public readonly record struct LineCoordinate(uint Group, ulong ConfigEpoch, ulon
     {
         if (Group != other.Group)
         {
-            throw new ArgumentException("coordinates of different groups do not compare", nameof(other));
+            throw new ArgumentException("coordinates of different groups cannot be compared", nameof(other));
         }
 
         int epochs = ConfigEpoch.CompareTo(other.ConfigEpoch);

@@ -2,7 +2,8 @@ using System.Globalization;
 
 namespace CoreEngine.Model;
 
-/// <summary>Why a call was refused: a typed no.</summary>
+/// <summary>The reason for a <see cref="Refusal"/>. Its arguments are in <see cref="Refusal.First"/> and
+/// <see cref="Refusal.Second"/>.</summary>
 public enum RefusalCode : byte
 {
     /// <summary>Not refused.</summary>
@@ -18,7 +19,7 @@ public enum RefusalCode : byte
     /// <summary>The queue of proposals is full. Argument: proposals held.</summary>
     QueueFull,
 
-    /// <summary>The leader holds as much uncommitted work as it may. Argument: bytes uncommitted.</summary>
+    /// <summary>The leader has reached its limit of uncommitted entries. Argument: uncommitted bytes.</summary>
     UncommittedFull,
 
     /// <summary>The command is larger than the limit. Arguments: its bytes, the limit.</summary>
@@ -41,17 +42,16 @@ public enum RefusalCode : byte
     /// <summary>The leader has not yet committed an entry of its own term.</summary>
     NoAnchor,
 
-    /// <summary>The link to the leader cannot take more. Argument: the leader.</summary>
+    /// <summary>The send buffer to the leader is full. Argument: the leader.</summary>
     LinkFull,
 
-    /// <summary>The leader's medium has no room for another log segment.</summary>
+    /// <summary>The leader's disk has no space for another log segment.</summary>
     LogFull,
 
-    /// <summary>The leader gave way because its medium completed no write. Argument: for how long, in
-    /// milliseconds.</summary>
+    /// <summary>The leader stepped down because its disk stalled. Argument: the duration in milliseconds.</summary>
     DiskStalled,
 
-    /// <summary>The leader gave way because it cannot read an entry of its own log. Argument: its index.</summary>
+    /// <summary>The leader stepped down because a log entry is unreadable. Argument: its index.</summary>
     LogDamaged = 70,
 
     /// <summary>This replica holds no lease, or it ended before the answer. Argument: the leader, or 0.</summary>
@@ -64,61 +64,59 @@ public enum RefusalCode : byte
     /// (0: not known), the bound in milliseconds.</summary>
     NotFresh = 57,
 
-    /// <summary>The place was not applied here in time. Arguments: the last index applied, the index wanted.</summary>
+    /// <summary>The requested index was not applied in time. Arguments: the applied and requested indexes.</summary>
     NotReached = 58,
 
-    /// <summary>The state of that place cannot be given any more, or the place is not on this line. Arguments: the
-    /// index, the oldest index that can be given (0: none).</summary>
+    /// <summary>The requested version is no longer kept or is from another history. Arguments: its index and the oldest
+    /// available index, or 0.</summary>
     NoHistory = 59,
 
-    /// <summary>There is no such client session, or no longer. Argument: its number.</summary>
+    /// <summary>The session has expired, was closed or never existed. Argument: the session ID.</summary>
     SessionExpired = 60,
 
     /// <summary>The sequence has left the session's window. Arguments: the sequence, the window.</summary>
     SequenceTooOld = 61,
 
-    /// <summary>The group holds as many sessions, or keys within their retention, as it may. Argument: how
-    /// many.</summary>
+    /// <summary>The table of sessions or idempotency keys is full. Argument: its size.</summary>
     SessionsFull = 62,
 
-    /// <summary>The sequence was settled before its command came: it never takes effect. Argument: the
+    /// <summary>The sequence was resolved before its command arrived, so it never runs. Argument: the
     /// sequence.</summary>
     SequenceSettled = 63,
 
-    /// <summary>Another command was taken in under this sequence or key. Argument: the index where.</summary>
+    /// <summary>This sequence or key was used for a different command. Argument: that command's index.</summary>
     RepeatDiffers = 64,
 
     /// <summary>The session has used its last sequence number. Argument: the session ID.</summary>
     SequenceExhausted = 120,
 
-    /// <summary>Another change of members is under way. Argument: its configuration.</summary>
+    /// <summary>Another membership change is in progress. Argument: its configuration epoch.</summary>
     ChangeInProgress = 40,
 
     /// <summary>The configuration is not the one that the caller saw. Arguments: expected, in effect.</summary>
     ConfigurationChanged = 41,
 
-    /// <summary>The configuration is not joint: there is nothing to leave. Argument: it.</summary>
+    /// <summary>There is no joint configuration to leave. Argument: the configuration epoch.</summary>
     NotJoint = 42,
 
-    /// <summary>The replica is no member. Argument: the replica.</summary>
+    /// <summary>The replica is not a member. Argument: the replica ID.</summary>
     NoSuchMember = 43,
 
-    /// <summary>A member cannot be like that. Arguments: the replica, its weight.</summary>
+    /// <summary>A member's settings are invalid. Arguments: the replica ID and its weight.</summary>
     MemberInvalid = 44,
 
-    /// <summary>The replica is a member in another life, or its life is not known. Arguments: the replica, the
-    /// incarnation that is a member, or 0.</summary>
+    /// <summary>The replica's incarnation is unknown or differs from the member's. Arguments: the replica ID and the
+    /// member's incarnation, or 0.</summary>
     AnotherIncarnation = 45,
 
-    /// <summary>A learner has not caught up, or was never one. Arguments: the replica, entries missing.</summary>
+    /// <summary>A new voter has not caught up as a learner. Arguments: the replica ID and its lag in entries.</summary>
     LearnerLags = 46,
 
     /// <summary>No voter with data would be left, or there would be too many members. Arguments: members,
     /// limit.</summary>
     NobodyCouldLead = 47,
 
-    /// <summary>Two quorums would not meet. Arguments: the two, a bit per member in the order of their
-    /// numbers.</summary>
+    /// <summary>Two quorums would not intersect. Arguments: their bit masks, in order of replica ID.</summary>
     QuorumsDisjoint = 48,
 
     /// <summary>A quorum would be larger than all votes together. Arguments: its size, all votes.</summary>
@@ -131,45 +129,39 @@ public enum RefusalCode : byte
     /// <summary>This replica was removed from the group. Argument: the configuration without it.</summary>
     Removed = 81,
 
-    /// <summary>This replica is a witness: it serves nothing.</summary>
+    /// <summary>This replica is a witness and does not serve requests.</summary>
     WitnessServesNothing = 82,
 
-    /// <summary>Forced recovery is for a lost quorum, and this replica leads one. Argument: its term.</summary>
+    /// <summary>Forced recovery is unnecessary because this replica leads a quorum. Argument: its term.</summary>
     QuorumStands = 83,
 
-    /// <summary>The voters that hold data could elect nobody without a witness. Arguments: their votes, those that
-    /// elect.</summary>
+    /// <summary>An election would be impossible without a witness. Arguments: the other voters' weight and the election
+    /// quorum.</summary>
     WitnessesNeeded = 84,
 
-    /// <summary>Leadership is being handed over: the old leader takes nothing more, the new one does not lead yet.
-    /// Argument: to whom.</summary>
+    /// <summary>A leadership transfer is in progress. Argument: the target.</summary>
     TransferInProgress = 65,
 
-    /// <summary>The replica named as the next leader may not lead: no voter of the group. Argument: who.</summary>
+    /// <summary>The transfer target is not eligible to lead. Argument: the target.</summary>
     TransferTargetUnfit = 66,
 
-    /// <summary>The replica named as the next leader, or every one, is not heard. Argument: who; 0: all.</summary>
+    /// <summary>The transfer target is unreachable. Argument: the target, or 0 for all voters.</summary>
     TransferTargetSilent = 67,
 
-    /// <summary>Leadership was not handed over in time; the old leader goes on. Arguments: to whom, the time in
-    /// milliseconds.</summary>
+    /// <summary>The transfer timed out. Arguments: the target and the timeout in milliseconds.</summary>
     TransferTimedOut = 68,
 
-    /// <summary>Leadership changed, but not as asked. Arguments: to whom it was to go (0: to another), who leads
-    /// now.</summary>
+    /// <summary>A replica other than the target became leader. Arguments: the target (0 for any) and the
+    /// leader.</summary>
     LeadershipMoved = 69,
 
-    /// <summary>
-    /// The log no longer holds what follows the asker's position: only a snapshot helps. Arguments: the position
-    /// held, T.
-    /// </summary>
+    /// <summary>The requested entries have been trimmed. Arguments: the caller's position and the trim index.</summary>
     BelowTrim = 50,
 
-    /// <summary>The machine gives no snapshots.</summary>
+    /// <summary>The state machine does not support snapshots.</summary>
     NoSnapshots = 51,
 
-    /// <summary>The snapshot could not be written. Argument: the system's error number, 0 when the machine
-    /// threw.</summary>
+    /// <summary>The snapshot could not be written. Argument: errno, or 0 if application code failed.</summary>
     SnapshotFailed = 52,
 
     /// <summary>A call into the state machine has lasted longer than the proposal timeout. Argument: for how long, in
@@ -191,7 +183,7 @@ public enum RefusalCode : byte
     /// <summary>The counter would leave the range of 64 bits.</summary>
     CounterOutOfRange = 94,
 
-    /// <summary>The change has more bytes than one may have.</summary>
+    /// <summary>The change exceeds the size limit.</summary>
     ChangeTooLarge = 95,
 
     /// <summary>This replica currently has no actor ID to write to the document with.</summary>
@@ -206,14 +198,13 @@ public enum RefusalCode : byte
     /// <summary>Other ordered changes came first each time. Argument: how often it was tried.</summary>
     OrderContended = 99,
 
-    /// <summary>This replica's clock is further ahead of the leader's than clocks may differ.</summary>
+    /// <summary>This replica's clock is too far ahead of the leader's.</summary>
     ClockAhead = 100,
 
     /// <summary>The object's custom type refused the operation or threw an exception.</summary>
     RefusedByType = 101,
 
-    /// <summary>This replica has not reached a majority for so long that it may have been removed, and its rights of
-    /// bounded counters given to others.</summary>
+    /// <summary>This replica's lease on its bounded counter rights has expired.</summary>
     RightsExpired = 102,
 
     /// <summary>The token belongs to another document. Arguments: the token's document ID, this document's.</summary>
@@ -227,22 +218,22 @@ public enum RefusalCode : byte
     TooFewCopies = 112,
 }
 
-/// <summary>A typed no that names the missing evidence; its text is rendered only when somebody asks.</summary>
-/// <param name="Code">Which refusal.</param>
-/// <param name="First">First argument, by code.</param>
-/// <param name="Second">Second argument, by code.</param>
+/// <summary>Explains why a request had no effect.</summary>
+/// <param name="Code">The reason.</param>
+/// <param name="First">The first argument, as documented for the code.</param>
+/// <param name="Second">The second argument, as documented for the code.</param>
 public readonly record struct Refusal(RefusalCode Code, ulong First = 0, ulong Second = 0)
 {
     /// <summary>The evidence that is missing.</summary>
     public string MissingEvidence => RefusalText.Of(Code).Missing;
 
-    /// <summary>What cannot be known without it.</summary>
+    /// <summary>The fact that cannot be established without that evidence.</summary>
     public string CannotKnow => RefusalText.Of(Code).CannotKnow;
 
     /// <summary>The invariant that answering anyway would put at risk.</summary>
     public string AtRisk => RefusalText.Of(Code).AtRisk;
 
-    /// <summary>What happened and what to do, for people.</summary>
+    /// <summary>The cause and remedy. The wording may change, so programs should use <see cref="Code"/>.</summary>
     public string Statement =>
         string.Format(CultureInfo.InvariantCulture, RefusalText.StatementOf(this), First, Second);
 

@@ -1,6 +1,9 @@
+using System.ComponentModel;
+
 namespace CoreEngine.Model;
 
 /// <summary>What a <see cref="RecordType.Repair"/> record says.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public static class RepairFlags
 {
     /// <summary>Copies of the lost entries from its index to its term follow, in the same append.</summary>

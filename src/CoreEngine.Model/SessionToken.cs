@@ -39,7 +39,7 @@ public readonly record struct SessionToken(uint Group, ulong ConfigEpoch, ulong 
 
         if (Group != other.Group)
         {
-            throw new ArgumentException("tokens of different groups do not join; keep one for each", nameof(other));
+            throw new ArgumentException("tokens of different groups cannot be joined; keep one each", nameof(other));
         }
 
         return other.Index > Index ? other : this;

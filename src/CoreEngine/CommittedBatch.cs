@@ -22,13 +22,13 @@ public readonly ref struct CommittedBatch
         Count = count;
     }
 
-    /// <summary>Index of the first entry. Anchors of new leaders take an index but are not shown.</summary>
+    /// <summary>The first index in the batch. The engine's own entries have indexes but are not enumerated.</summary>
     public ulong First { get; }
 
-    /// <summary>Entries covered, anchors included.</summary>
+    /// <summary>The number of entries, including the engine's own.</summary>
     public int Count { get; }
 
-    /// <summary>Walks the host's entries.</summary>
+    /// <summary>Returns an enumerator over the application's commands.</summary>
     public Enumerator GetEnumerator() => new(_records, _progress);
 
     /// <summary>Reads entries one by one without copying.</summary>
@@ -45,10 +45,10 @@ public readonly ref struct CommittedBatch
             _progress = progress;
         }
 
-        /// <summary>The entry at hand.</summary>
+        /// <summary>The current entry.</summary>
         public readonly CommittedEntry Current => new(_record, _command);
 
-        /// <summary>Goes to the next entry that belongs to the host.</summary>
+        /// <summary>Advances to the next application command.</summary>
         /// <exception cref="OperationCanceledException">The engine is being disposed and its close timeout has
         /// expired. The remaining entries stay in the log.</exception>
         public bool MoveNext()
@@ -104,8 +104,7 @@ public readonly ref struct CommittedBatch
     }
 }
 
-/// <summary>One committed command. What it says of itself is read where it lies in the log's memory, when it is asked
-/// for.</summary>
+/// <summary>A committed command. Valid only during the call to <see cref="IStateMachine.Apply"/>.</summary>
 public readonly ref struct CommittedEntry
 {
     private readonly ReadOnlySpan<byte> _record;
@@ -118,16 +117,14 @@ public readonly ref struct CommittedEntry
         Command = command;
     }
 
-    /// <summary>Position on the line.</summary>
+    /// <summary>The entry's index in the log.</summary>
     public ulong Index => RecordHeader.IndexOf(_record);
 
-    /// <summary>The leader epoch that appended it.</summary>
+    /// <summary>The term in which it was appended.</summary>
     public ulong Term => RecordHeader.TermOf(_record);
 
-    /// <summary>
-    /// The leader's hybrid clock: milliseconds since 1970 in the upper 48 bits, a counter in the lower 16. Rises with
-    /// the index.
-    /// </summary>
+    /// <summary>The leader's hybrid logical clock timestamp: Unix milliseconds in the upper 48 bits and a counter in
+    /// the lower 16. It increases with the index.</summary>
     public ulong Stamp => EntryCodec.StampOf(_record);
 
     /// <summary>The command's bytes, as proposed. Valid while the batch is.</summary>

@@ -4,16 +4,16 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine;
 
-/// <summary>How an engine talks to its disks.</summary>
+/// <summary>The disk I/O backend.</summary>
 public enum DiskRing
 {
-    /// <summary>io_uring where the system grants it; else the portable ring, and the log says why.</summary>
+    /// <summary>Use io_uring if available. Otherwise use <see cref="Portable"/> and log the reason.</summary>
     Auto = 0,
 
-    /// <summary>A few threads, each blocked in its own system call. Needs nothing but Linux.</summary>
+    /// <summary>Use blocking system calls on worker threads.</summary>
     Portable = 1,
 
-    /// <summary>io_uring (Linux 5.19; best from 6.1 on), or the engine does not open.</summary>
+    /// <summary>Require io_uring (Linux 5.19 or later). Opening fails if it is unavailable.</summary>
     IoUring = 2,
 }
 
@@ -64,11 +64,11 @@ internal static class DiskRingChoice
         }
 
         return UringIoRing.TryOpen(directory, out string reason) ?? throw new EngineOpenException(
-            $"cannot open {directory}: io_uring is demanded and not granted: {reason}. "
+            $"cannot open {directory}: io_uring is required but unavailable: {reason}. "
             + $"Set {nameof(EngineOptions)}.{nameof(EngineOptions.DiskRing)} to {nameof(DiskRing.Auto)}, or allow it "
             + "(kernel.io_uring_disabled = 0, no sandbox that forbids io_uring_setup)");
     }
 
     private static string FallbackMessage(string directory, string reason) =>
-        $"disk: the portable ring serves {directory}, io_uring is not used: {reason}";
+        $"disk: using the portable ring for {directory}, io_uring is not used: {reason}";
 }

@@ -84,7 +84,7 @@ internal sealed class EngineHost
 
             return Options.ScrubBytesPerSecond == 0
                 ? "off"
-                : $"{bytes} bytes, {passes} passes, {found} damaged places found, {repaired} repaired";
+                : $"{bytes} bytes, {passes} passes, {found} corrupt ranges found, {repaired} repaired";
         }
     }
 
@@ -276,7 +276,7 @@ internal sealed class EngineHost
         {
             throw new EngineOpenException(
                 $"replica {options.Replica} cannot open {options.Directory}: the directory of shard {storage.Number} "
-                + $"is of incarnation {storage.Log.Identity.Incarnation:x16}, the data directory of "
+                + $"has incarnation {storage.Log.Identity.Incarnation:x16}, but the data directory has "
                 + $"{first.Log.Identity.Incarnation:x16}: they were not formatted together; restore the right one");
         }
     }

@@ -12,7 +12,7 @@ namespace CoreEngine;
 /// <summary>The group's members, and how they change.</summary>
 public sealed partial class Group
 {
-    /// <summary>The members in effect at this replica, as of the last turn: committed or not.</summary>
+    /// <summary>This replica's latest configuration, which may not be committed yet.</summary>
     public Membership Members
     {
         get
@@ -46,18 +46,15 @@ public sealed partial class Group
         }
     }
 
-    /// <summary>The formats that the group uses, as of the last turn (<see cref="FeatureLevels"/>): it rises once all
-    /// members speak a newer level, and never falls.</summary>
+    /// <summary>The group's feature level. It rises only if all members support the new level, and never
+    /// falls.</summary>
     public int FeatureLevel => _runtime.Configuration.Level;
 
-    /// <summary>Changes the members. At a follower the change is handed to the leader, once.</summary>
-    /// <param name="change">What is to be different.</param>
+    /// <summary>Changes the membership. A follower forwards the request to the leader.</summary>
+    /// <param name="change">The change to make.</param>
     /// <param name="cancellationToken">Stops the wait, not the change.</param>
-    /// <returns>
-    /// Committed: the new members decide from now on, and the old ones no more (a change that stays joint: both
-    /// do). Refused: without effect, for a named reason. Unknown: not decided in time; look at
-    /// <see cref="Members"/> before repeating it, or repeat it with <see cref="MembershipChange.ExpectedEpoch"/>.
-    /// </returns>
+    /// <returns>The outcome. After Unknown, check <see cref="Members"/> or retry with
+    /// <see cref="MembershipChange.ExpectedEpoch"/>.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public Task<MembershipOutcome> ChangeMembersAsync(
         MembershipChange change, CancellationToken cancellationToken = default)
@@ -78,11 +75,11 @@ public sealed partial class Group
             (loop, done) => _runtime.MemberChanges.Add(loop, _runtime, wanted, done), cancellationToken);
     }
 
-    /// <summary>Adds a replica that receives the log and counts in no quorum. Its engine must run, opened to join, so
-    /// that this replica or the leader has met it: it names this one as a peer.</summary>
-    /// <param name="replica">Its number.</param>
-    /// <param name="address">Where its engine listens.</param>
-    /// <param name="promote">Makes it a voter by itself, once it has caught up.</param>
+    /// <summary>Adds a non-voting member. Its engine must be running with <see cref="EngineOptions.Join"/> and be
+    /// connected to this replica or the leader.</summary>
+    /// <param name="replica">The new member's replica ID.</param>
+    /// <param name="address">The endpoint at which other replicas reach it.</param>
+    /// <param name="promote">Whether it becomes a voter automatically once it has caught up.</param>
     /// <param name="cancellationToken">Stops the wait, not the change.</param>
     /// <inheritdoc cref="ChangeMembersAsync"/>
     public Task<MembershipOutcome> AddLearnerAsync(
@@ -99,15 +96,14 @@ public sealed partial class Group
         return ChangeMembersAsync(new MembershipChange { Set = [learner] }, cancellationToken);
     }
 
-    /// <summary>Makes a learner that has caught up a voter.</summary>
+    /// <summary>Promotes a learner that has caught up to voter.</summary>
     /// <inheritdoc cref="ChangeMembersAsync"/>
     public Task<MembershipOutcome> PromoteAsync(uint replica, CancellationToken cancellationToken = default) =>
         ChangeMembersAsync(
             new MembershipChange { Set = [new Member { Replica = replica }] }, cancellationToken);
 
-    /// <summary>Removes a replica. Its engine goes on, hears that it is no member, and serves what it has as
-    /// Local. A leader hands over first, so that nobody has to notice its silence; where it cannot, within two election
-    /// timeouts, it is removed all the same.</summary>
+    /// <summary>Removes a member, which can still serve local reads afterwards. A leader first gets two election
+    /// timeouts to transfer leadership.</summary>
     /// <inheritdoc cref="ChangeMembersAsync"/>
     public async Task<MembershipOutcome> RemoveAsync(uint replica, CancellationToken cancellationToken = default)
     {
@@ -122,15 +118,12 @@ public sealed partial class Group
         return await ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Begins again with this replica alone, when a quorum is lost for good. What only the lost ones had acknowledged
-    /// is lost; the log records that, the config epoch and this replica's incarnation change, and the lost ones are
-    /// not heard should they turn up: format them anew and add them. Choose the survivor with the longest log.
-    /// </summary>
-    /// <param name="acceptDataLoss">Must be true: the caller has understood that acknowledged commands may be
-    /// lost.</param>
+    /// <summary>Makes this replica the only member after a quorum is permanently lost. Writes that it lacks are lost,
+    /// so choose the survivor with the most recent log. The other replicas must be reformatted before they are added
+    /// again.</summary>
+    /// <param name="acceptDataLoss">Must be true, to confirm that acknowledged commands may be lost.</param>
     /// <param name="cancellationToken">Stops the wait, not the recovery.</param>
-    /// <returns>Refused when this replica leads, which takes a quorum, or holds no data as a voter.</returns>
+    /// <returns>The outcome. It is Refused if this replica is the leader or is not a voter with data.</returns>
     /// <exception cref="ArgumentException"><paramref name="acceptDataLoss"/> is false.</exception>
     public Task<MembershipOutcome> ForceRecoverAsync(
         bool acceptDataLoss, CancellationToken cancellationToken = default)
@@ -138,7 +131,7 @@ public sealed partial class Group
         if (!acceptDataLoss)
         {
             throw new ArgumentException(
-                "forced recovery may lose acknowledged commands; say so to go on", nameof(acceptDataLoss));
+                "forced recovery may lose acknowledged commands; pass true to confirm", nameof(acceptDataLoss));
         }
 
         return AskAsync((loop, done) => _runtime.MemberChanges.Force(loop, _runtime, done), cancellationToken);

@@ -12,18 +12,18 @@ using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine;
 
-/// <summary>What an operator sees of a group at this replica.</summary>
+/// <summary>The status of a group on this replica.</summary>
 /// <param name="Role">Follower, PreCandidate, Candidate or Leader; Stopped after a fault or disposal.</param>
 /// <param name="Term">Current term.</param>
 /// <param name="Leader">The leader of that term; 0 when unknown.</param>
-/// <param name="Mode">How much the group may promise now.</param>
-/// <param name="Frontiers">The boundaries.</param>
+/// <param name="Mode">The current level of service.</param>
+/// <param name="Frontiers">The log indexes.</param>
 /// <param name="PendingProposals">Undecided proposals, tickets that have not been taken, and receipts of the last two
 /// seconds that have not been awaited.</param>
 public readonly record struct GroupStatus(
     string Role, ulong Term, uint Leader, Mode Mode, FrontierValues Frontiers, int PendingProposals);
 
-/// <summary>A Line history behind the host's machine. All members may be called from any thread.</summary>
+/// <summary>A Raft group that replicates commands to a state machine. All members are thread-safe.</summary>
 /// <remarks>
 /// <para>Await a returned <see cref="ValueTask{TResult}"/> at most once. Reading its result early or twice throws
 /// <see cref="InvalidOperationException"/> and does not affect the operation; call <c>AsTask()</c> to block on it or
@@ -44,17 +44,16 @@ public sealed partial class Group
 
     internal Group(GroupRuntime runtime) => _runtime = runtime;
 
-    /// <summary>The group's name, as its first record holds it.</summary>
+    /// <summary>The group's name.</summary>
     public string Name => _runtime.Name;
 
-    /// <summary>The group's number.</summary>
+    /// <summary>The group ID.</summary>
     public uint Number => _runtime.Number;
 
     /// <summary>Why the group stopped; null while it runs.</summary>
     public EngineFault? Fault => _runtime.Fault;
 
-    /// <summary>When a proposal is acknowledged that says nothing of its own, and what that survives, e.g.
-    /// <c>quorum/power</c>.</summary>
+    /// <summary>The default durability level and the storage class, for example <c>quorum/power</c>.</summary>
     public string Durability => new Contract
     {
         Durability = _runtime.Options.Durability,
@@ -63,10 +62,10 @@ public sealed partial class Group
             : _runtime.Medium,
     }.ToString();
 
-    /// <summary>The boundaries E, D, A, C, T at this replica, as of the last turn.</summary>
+    /// <summary>This replica's appended, durable, applied, committed and trimmed indexes.</summary>
     public FrontierValues Frontiers => _runtime.View.Read().Frontiers;
 
-    /// <summary>Role, term, leader, mode and boundaries, as of the last turn.</summary>
+    /// <summary>The group's current status on this replica.</summary>
     public GroupStatus Status
     {
         get
@@ -77,25 +76,20 @@ public sealed partial class Group
         }
     }
 
-    /// <summary>Why the group makes no progress here: which condition fails. Works also while the shard
-    /// is stuck.</summary>
+    /// <summary>Reports what prevents progress, if anything. It works even if the shard's thread is blocked.</summary>
     public ProgressReport ExplainProgress() =>
         _runtime.WithConflicts(StallExplainer.Explain(_runtime, MonotonicClock.Now()));
 
-    /// <summary>Proposes a command and waits until it is decided; the machine's reply is dropped.</summary>
+    /// <summary>Proposes a command and waits for its outcome, discarding the reply.</summary>
     /// <inheritdoc cref="ProposeAsync(ReadOnlySpan{byte}, Memory{byte}, CancellationToken)"/>
     public ValueTask<Receipt> ProposeAsync(ReadOnlySpan<byte> command, CancellationToken cancellationToken = default) =>
         ProposeAsync(command, default, cancellationToken);
 
-    /// <summary>Proposes a command and waits until it is decided. On a follower it is handed to the leader.</summary>
+    /// <summary>Proposes a command and waits for its outcome. A follower forwards it to the leader.</summary>
     /// <param name="command">Copied before the call returns; at most <see cref="Limits.EntryBytesMax"/> bytes.</param>
-    /// <param name="reply">Receives the machine's reply before the await ends; the caller's until then only if it
-    /// leaves it alone.</param>
+    /// <param name="reply">Receives the state machine's reply. Do not use it until the call completes.</param>
     /// <param name="cancellationToken">Stops the wait, not the proposal: it may still commit.</param>
-    /// <returns>
-    /// Committed: durable at a quorum and applied here. Refused: surely without effect. Unknown: not decided in time.
-    /// Await it once.
-    /// </returns>
+    /// <returns>The receipt; always check <see cref="Receipt.Outcome"/>. Await the task only once.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     [MethodImpl(MethodImplOptions.NoInlining)]
     public ValueTask<Receipt> ProposeAsync(
@@ -105,10 +99,10 @@ public sealed partial class Group
         return _runtime.ProposeAsync(command, reply, default, out _, cancellationToken);
     }
 
-    /// <summary>Proposes a command and says where the caller goes on.</summary>
-    /// <param name="command">As for a plain proposal.</param>
-    /// <param name="resumption">Inline is for callers that propose a few at a time and want them soon.</param>
-    /// <param name="reply">Receives the machine's reply.</param>
+    /// <summary>Proposes a command and chooses the thread on which the caller continues.</summary>
+    /// <param name="command">The command, copied before the call returns.</param>
+    /// <param name="resumption">Where the continuation runs.</param>
+    /// <param name="reply">Receives the state machine's reply.</param>
     /// <param name="cancellationToken">Stops the wait, not the proposal.</param>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<Receipt> ProposeAsync(
@@ -122,14 +116,13 @@ public sealed partial class Group
         return _runtime.ProposeAsync(command, reply, terms, out _, cancellationToken);
     }
 
-    /// <summary>Proposes a command that is acknowledged at a level of its own.</summary>
-    /// <param name="command">As for a plain proposal.</param>
-    /// <param name="durability">Below a quorum the answer is Acknowledged as soon as the leader alone holds the entry,
-    /// in memory or on its medium: it carries no reply and no certificate, and the entry may be lost with that
-    /// leader.</param>
-    /// <param name="reply">Receives the machine's reply when the answer is Committed.</param>
+    /// <summary>Proposes a command with a specific durability level.</summary>
+    /// <param name="command">The command, copied before the call returns.</param>
+    /// <param name="durability">With a level below quorum, the call returns Acknowledged without a reply once the
+    /// leader has the entry. The entry can be lost if that leader fails.</param>
+    /// <param name="reply">Receives the state machine's reply if the outcome is Committed.</param>
     /// <param name="cancellationToken">Stops the wait, not the proposal.</param>
-    /// <exception cref="ArgumentException">There is no such level.</exception>
+    /// <exception cref="ArgumentException">The level is undefined.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<Receipt> ProposeAsync(
         ReadOnlySpan<byte> command,
@@ -143,13 +136,12 @@ public sealed partial class Group
         return _runtime.ProposeAsync(command, reply, terms, out _, cancellationToken);
     }
 
-    /// <summary>Proposes a command under a name of the host's: within the key's retention it takes effect once, however
-    /// often it is proposed.</summary>
-    /// <param name="command">As for a plain proposal; a repeat must be the same command.</param>
-    /// <param name="key">The name.</param>
-    /// <param name="reply">Receives the reply of the one time.</param>
+    /// <summary>Proposes a command that takes effect at most once within the key's retention period.</summary>
+    /// <param name="command">The command, which must be identical on every retry.</param>
+    /// <param name="key">The key that identifies the request.</param>
+    /// <param name="reply">Receives the reply of the first execution.</param>
     /// <param name="cancellationToken">Stops the wait, not the proposal.</param>
-    /// <returns>As for a plain proposal. Unknown may be proposed again under the same key.</returns>
+    /// <returns>The receipt. After Unknown, it is safe to retry with the same key.</returns>
     /// <exception cref="ArgumentException">The key is <c>default</c>: it has no retention.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<Receipt> ProposeAsync(
@@ -160,7 +152,7 @@ public sealed partial class Group
     {
         if (key.RetentionSeconds == 0)
         {
-            throw new ArgumentException("a key needs a retention: make it by its constructor", nameof(key));
+            throw new ArgumentException("the key has no retention; create it with IdempotencyKey.Of", nameof(key));
         }
 
         cancellationToken.ThrowIfCancellationRequested();
@@ -169,11 +161,10 @@ public sealed partial class Group
         return _runtime.ProposeAsync(command, reply, new ProposalTerms(identity), out _, cancellationToken);
     }
 
-    /// <summary>Opens a client session: what is proposed in it takes effect exactly once.</summary>
-    /// <param name="options">Null takes the defaults.</param>
-    /// <param name="cancellationToken">Stops the wait; a session that is opened all the same expires.</param>
-    /// <returns>The session. When <see cref="Session.Opening"/> is not Committed it is not open, and the refusal says
-    /// why.</returns>
+    /// <summary>Opens a client session, whose commands take effect exactly once.</summary>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <param name="cancellationToken">Stops the wait. If the session opens anyway, it later expires.</param>
+    /// <returns>The session. If it is not open, <see cref="Session.Opening"/> gives the reason.</returns>
     /// <exception cref="ArgumentException">The timeout is too short or too long.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<Session> OpenSessionAsync(
@@ -188,13 +179,13 @@ public sealed partial class Group
         return new Session(_runtime, options, receipt, receipt.Coordinate.Index, next: 1);
     }
 
-    /// <summary>Goes on with a session that this client opened in an earlier life, or at another replica.</summary>
-    /// <param name="number">The session's number.</param>
-    /// <param name="nextSequence">The first sequence that the client has not used; 1 when it does not know: then those
-    /// that the group has seen are left out.</param>
-    /// <param name="options">Null takes the defaults; the timeout stays as it was opened with.</param>
+    /// <summary>Resumes a session after a client restart or on another replica.</summary>
+    /// <param name="number">The session ID.</param>
+    /// <param name="nextSequence">The first unused sequence. Pass 1 to continue after the highest the group has
+    /// seen.</param>
+    /// <param name="options">The options, or null for the defaults. The original timeout still applies.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
-    /// <returns>The session; not open, with the refusal, when it has expired.</returns>
+    /// <returns>The session, which is not open if it has expired.</returns>
     /// <exception cref="ArgumentException">The number or sequence is 0, the sequence is above
     /// <see cref="long.MaxValue"/>, or the options are invalid.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
@@ -219,17 +210,17 @@ public sealed partial class Group
         return new Session(_runtime, options, receipt, number, next);
     }
 
-    /// <summary>Proposes without a task: the receipt is polled by <see cref="TryTake"/>, or awaited by <see
-    /// cref="TakeAsync"/>. Allocates nothing.</summary>
+    /// <summary>Queues a proposal without allocating. Get its receipt from <see cref="TryTake"/> or
+    /// <see cref="TakeAsync"/>.</summary>
     /// <param name="command">Copied before the call returns.</param>
-    /// <param name="ticket">Names the proposal; every ticket must be taken, its place is free only then.</param>
-    /// <param name="refusal">Why not: typed back-pressure.</param>
+    /// <param name="ticket">Identifies the proposal. Take every ticket to free its slot.</param>
+    /// <param name="refusal">The reason, if the proposal was not queued.</param>
     /// <returns>False when the proposal was refused at once.</returns>
     public bool TryPropose(ReadOnlySpan<byte> command, out ProposalTicket ticket, out Refusal refusal) =>
         _runtime.TryEnqueue(command, out ticket, out refusal);
 
     /// <summary>Takes the receipt of a ticket, once.</summary>
-    /// <param name="reply">Receives as much of the machine's reply as it has room for.</param>
+    /// <param name="reply">Receives as much of the reply as fits.</param>
     /// <returns>False while the proposal is undecided, and for a ticket taken before.</returns>
     public bool TryTake(in ProposalTicket ticket, Span<byte> reply, out Receipt receipt)
     {
@@ -237,11 +228,10 @@ public sealed partial class Group
         return _runtime.Slots.TryTake(ticket, reply, out receipt);
     }
 
-    /// <summary>Takes the receipt of a ticket as soon as there is one: for who has taken all that were decided, and
-    /// would poll in vain.</summary>
-    /// <param name="ticket">Once the call was made, nobody else may take it.</param>
-    /// <param name="reply">Receives as much of the machine's reply as it has room for; left alone until then.</param>
-    /// <exception cref="InvalidOperationException">The ticket was taken before, or is waited for.</exception>
+    /// <summary>Waits for a ticket's receipt and takes it.</summary>
+    /// <param name="ticket">The ticket, which must not be used again.</param>
+    /// <param name="reply">Receives as much of the reply as fits. Do not use it until the call completes.</param>
+    /// <exception cref="InvalidOperationException">The ticket was already taken or is being awaited.</exception>
     public ValueTask<Receipt> TakeAsync(in ProposalTicket ticket, Memory<byte> reply = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(ticket.Slot, nameof(ticket));
@@ -254,11 +244,11 @@ public sealed partial class Group
         return _runtime.Slots.TryTake(ticket, reply.Span, out Receipt receipt)
             ? new ValueTask<Receipt>(receipt)
             : throw new InvalidOperationException(
-                "the ticket was taken before, or somebody waits for it: each has one receipt");
+                "the ticket was already taken or is being awaited; take each ticket once");
     }
 
-    /// <summary>Waits for a read point: afterwards this replica's machine reflects everything up to it.</summary>
-    /// <returns>The point with its certificate; or a refusal that names the missing evidence.</returns>
+    /// <summary>Waits until the local state machine is as fresh as the level requires.</summary>
+    /// <returns>The position reached, or a refusal.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<ReadResult> ReadAsync(Read level, CancellationToken cancellationToken = default)
     {
@@ -278,16 +268,14 @@ public sealed partial class Group
         return result;
     }
 
-    /// <summary>
-    /// Runs a query against the machine between two batches, when a read point of the wanted freshness is reached.
-    /// </summary>
-    /// <typeparam name="TMachine">The host's machine, as given to the group.</typeparam>
-    /// <typeparam name="TArgument">What the query needs; passed along to avoid a closure.</typeparam>
-    /// <typeparam name="TResult">What it returns; must not refer to the machine's own memory.</typeparam>
-    /// <param name="query">Must not change the machine. Runs on the machine's thread; an exception reaches this
-    /// caller only. A query that blocks has the same effect as a blocked <see cref="IStateMachine.Apply"/>.</param>
-    /// <param name="argument">Handed to the query.</param>
-    /// <param name="level">How fresh.</param>
+    /// <summary>Runs a query between two batches, once the state machine is as fresh as the level requires.</summary>
+    /// <typeparam name="TMachine">The type of the group's state machine.</typeparam>
+    /// <typeparam name="TArgument">The type of the argument, which lets the query avoid a closure.</typeparam>
+    /// <typeparam name="TResult">The type of the result, which must not refer to mutable state.</typeparam>
+    /// <param name="query">A read-only function that runs on the state machine's thread. Its exceptions reach only this
+    /// caller. Blocking has the same effect as in <see cref="IStateMachine.Apply"/>.</param>
+    /// <param name="argument">Passed to the query.</param>
+    /// <param name="level">The required freshness. The default is linearizable.</param>
     /// <param name="cancellationToken">Stops the wait; the query may still run.</param>
     public ValueTask<QueryResult<TResult>> QueryAsync<TMachine, TArgument, TResult>(
         Func<TMachine, TArgument, TResult> query,
@@ -300,7 +288,7 @@ public sealed partial class Group
         if (_runtime.Machine is not TMachine)
         {
             throw new ArgumentException(
-                $"the machine is a {_runtime.Machine.GetType().Name}, the query wants a {typeof(TMachine).Name}",
+                $"the machine is a {_runtime.Machine.GetType().Name}, the query expects a {typeof(TMachine).Name}",
                 nameof(query));
         }
 
@@ -316,15 +304,12 @@ public sealed partial class Group
         return result;
     }
 
-    /// <summary>
-    /// Hands leadership to another replica, from whichever replica this is called on. Proposals wait meanwhile; none is
-    /// lost.
-    /// </summary>
-    /// <param name="target">A voter of the group; null: the fittest other one.</param>
-    /// <param name="deadline">After this the old leader goes on. Positive, at most an hour.</param>
+    /// <summary>Transfers leadership. It can be called on any replica, and proposals wait meanwhile.</summary>
+    /// <param name="target">The new leader's replica ID, or null to choose another voter automatically.</param>
+    /// <param name="deadline">The timeout, up to one hour, after which the current leader continues.</param>
     /// <param name="cancellationToken">Stops the wait, not the transfer.</param>
-    /// <returns>Done, also when the target led already; or a refusal that says why not.</returns>
-    /// <exception cref="ArgumentOutOfRangeException">The deadline or the target makes no sense.</exception>
+    /// <returns>The result. It also succeeds if the target is already the leader.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The timeout or target is out of range.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<TransferResult> TransferLeadershipAsync(
         uint? target, TimeSpan deadline, CancellationToken cancellationToken = default)
@@ -339,15 +324,14 @@ public sealed partial class Group
             : result;
     }
 
-    /// <summary>Waits until a boundary of this replica has reached an index.</summary>
+    /// <summary>Waits until one of this replica's frontiers reaches an index.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     /// <exception cref="InvalidOperationException">The group stopped first; the message names the fault.</exception>
     public Task WaitAsync(Frontier frontier, ulong index, CancellationToken cancellationToken = default) =>
         _runtime.Waiters.WaitAsync(frontier, index, cancellationToken);
 
-    /// <summary>Takes a snapshot now, whatever the policy says, and waits until it is durable and the log is trimmed as
-    /// far as the members allow.</summary>
-    /// <returns>What it covers; or why there is none.</returns>
+    /// <summary>Takes a snapshot now, waits until it is durable, and trims the log as far as possible.</summary>
+    /// <returns>The snapshot's position and size, or a refusal.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<SnapshotResult> SnapshotAsync(CancellationToken cancellationToken = default)
     {
@@ -357,9 +341,9 @@ public sealed partial class Group
         return await done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Whether this replica's log still holds everything behind a position (the cliff theorem).</summary>
-    /// <param name="index">The last index that the asker holds.</param>
-    /// <param name="refusal">Otherwise: BelowTrim, with the position and T.</param>
+    /// <summary>Returns whether this replica's log still has all entries after an index.</summary>
+    /// <param name="index">The last index that the caller has.</param>
+    /// <param name="refusal"><see cref="RefusalCode.BelowTrim"/> if those entries have been trimmed.</param>
     public bool CanReplayFrom(ulong index, out Refusal refusal)
     {
         refusal = Protocol.Raft.Cliff.Judge(index, Frontiers.Trimmed);
@@ -369,7 +353,7 @@ public sealed partial class Group
     private ArgumentException? Validate(in Read level) => level.Group == 0 || level.Group == Number
         ? null
         : new ArgumentException(
-            $"the place belongs to group {level.Group}, this one is {Number}: a token is good for its own group",
+            $"the token or coordinate belongs to group {level.Group}, but this is group {Number}",
             nameof(level));
 
     private void Submit(IReadRequest read)

@@ -4,7 +4,7 @@ using System.Threading.Tasks;
 
 namespace CoreEngine;
 
-/// <summary>A view of a machine's state at one index, written to a file while the machine goes on.</summary>
+/// <summary>A point-in-time view of a state machine, written while later commands are applied.</summary>
 /// <remarks>
 /// Made by <see cref="IStateMachine.Capture"/>. The engine calls <see cref="WriteAsync"/> at most once. Whatever the
 /// outcome, it then disposes a view that is <see cref="System.IDisposable"/> or <see cref="System.IAsyncDisposable"/>;
@@ -13,7 +13,8 @@ namespace CoreEngine;
 /// </remarks>
 public interface ISnapshot
 {
-    /// <summary>Writes the whole state. Runs on a worker, beside <see cref="IStateMachine.Apply"/>.</summary>
+    /// <summary>Writes the whole state on a worker thread, concurrently with
+    /// <see cref="IStateMachine.Apply"/>.</summary>
     /// <remarks>The snapshot counts only if the returned task succeeds, so do not swallow errors. An exception is
     /// logged, the partial snapshot is discarded and the log is kept; the engine tries again after a second, doubling
     /// the delay up to ten minutes. While this method blocks, the group keeps running, but takes and installs no other

@@ -2,31 +2,28 @@ using System;
 
 namespace CoreEngine;
 
-/// <summary>A machine that can show its state as it was at earlier indexes: for
-/// <see cref="Read.AsOf(ulong)"/>.</summary>
+/// <summary>A state machine that keeps earlier versions for historical reads.</summary>
 public interface IVersionedMachine : IStateMachine
 {
-    /// <summary>The oldest index whose state can still be shown; 0 for none but the present one. Never falls while the
-    /// machine lives.</summary>
+    /// <summary>The oldest available index, or 0 if only the current state is available. It never decreases.</summary>
     ulong OldestVersion { get; }
 
-    /// <summary>The state as it was after the entry at an index, all before it and none after it.</summary>
+    /// <summary>Returns the state just after the entry at an index.</summary>
     /// <remarks>Called on the machine's own thread, between batches, for an index that was applied; the query runs on
     /// the view before the next batch. An exception from this method or from <see cref="OldestVersion"/> goes to the
     /// caller of that read only.</remarks>
     /// <param name="index">At least <see cref="OldestVersion"/>.</param>
-    /// <returns>A machine of the type that queries ask for, only to be read; null when the version is gone.</returns>
+    /// <returns>A read-only state machine of the type that queries expect, or null if the version is gone.</returns>
     IStateMachine? ViewAsOf(ulong index);
 }
 
-/// <summary>A machine that can tell from a command which keys it may touch: for <see cref="Read.ForKey"/>.</summary>
+/// <summary>A state machine that can determine which keys a command affects, for <see cref="Read.ForKey"/>.</summary>
 public interface IKeyedMachine : IStateMachine
 {
     /// <summary>True when applying the command might change what a read of the key returns.</summary>
-    /// <remarks>Must not look at the machine's state: it is asked about entries that are not applied, from another
-    /// thread than Apply's. When in doubt: true. An exception counts as true. It runs on the shard's thread, so it
-    /// must not block.</remarks>
+    /// <remarks>It runs on the shard's thread, possibly during Apply, so it must not block or read the state. Return
+    /// true if unsure. An exception counts as true.</remarks>
     /// <param name="command">The command's bytes, as proposed; valid during the call only.</param>
-    /// <param name="key">The key, as <see cref="Read.ForKey"/> was given it.</param>
+    /// <param name="key">The key passed to <see cref="Read.ForKey"/>.</param>
     bool MayTouch(ReadOnlySpan<byte> command, ulong key);
 }

@@ -4,22 +4,18 @@ using CoreEngine.Model;
 
 namespace CoreEngine;
 
-/// <summary>
-/// A name that a host gives to one command: proposed again under it within its retention, the command takes effect
-/// once. Needs no session.
-/// </summary>
-/// <remarks>
-/// A group remembers at most <see cref="Limits.IdempotencyKeysMax"/> keys and refuses a new one while all are within
-/// their retention. Keys are forgotten by the leaders' timestamps in the log, never by a clock of a
-/// replica. An Unknown is retried by the host, under the same key and within the retention.
-/// </remarks>
+/// <summary>Identifies a command so that retries within a retention period take effect only once.</summary>
+/// <remarks>A group remembers up to <see cref="Limits.IdempotencyKeysMax"/> keys and refuses new ones while none has
+/// expired. Keys expire by the timestamps in the log. After Unknown, the application retries with the same
+/// key.</remarks>
 public readonly record struct IdempotencyKey
 {
-    /// <summary>A key with its retention.</summary>
+    /// <summary>Creates a 128-bit key.</summary>
     /// <param name="high">Upper half.</param>
     /// <param name="low">Lower half.</param>
-    /// <param name="retention">Recognised for at least so long; whole seconds, from 1 s to a week.</param>
-    /// <param name="entries">And for at least so many further entries of the group.</param>
+    /// <param name="retention">The minimum time to remember the key, in whole seconds from one second to a
+    /// week.</param>
+    /// <param name="entries">The minimum number of later log entries for which to remember it.</param>
     /// <exception cref="ArgumentOutOfRangeException">The retention is too short or too long.</exception>
     public IdempotencyKey(ulong high, ulong low, TimeSpan retention, uint entries = 0)
     {
@@ -38,14 +34,14 @@ public readonly record struct IdempotencyKey
     /// <summary>Lower half.</summary>
     public ulong Low { get; }
 
-    /// <summary>Recognised for at least so long.</summary>
+    /// <summary>The minimum time for which the key is remembered.</summary>
     public uint RetentionSeconds { get; }
 
-    /// <summary>And for at least so many entries.</summary>
+    /// <summary>The minimum number of later log entries for which the key is remembered.</summary>
     public uint RetentionEntries { get; }
 
-    /// <summary>The key of a text, by its SHA-256.</summary>
-    /// <param name="text">Any bytes, such as a request's own number in UTF-8.</param>
+    /// <summary>Creates a key from the SHA-256 hash of some bytes.</summary>
+    /// <param name="text">Bytes that identify the request, such as its ID in UTF-8.</param>
     /// <param name="retention">As for the constructor.</param>
     /// <param name="entries">As for the constructor.</param>
     /// <exception cref="ArgumentOutOfRangeException">The retention is too short or too long.</exception>
@@ -55,7 +51,7 @@ public readonly record struct IdempotencyKey
         return new IdempotencyKey(digest.First, digest.Second, retention, entries);
     }
 
-    /// <summary>The key of a GUID.</summary>
+    /// <summary>Creates a key from a GUID.</summary>
     /// <param name="name">Unique to the command.</param>
     /// <param name="retention">As for the constructor.</param>
     /// <param name="entries">As for the constructor.</param>

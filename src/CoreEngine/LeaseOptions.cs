@@ -3,18 +3,17 @@ using CoreEngine.Model;
 
 namespace CoreEngine;
 
-/// <summary>Leases of a group: what they cost, and what they trust.</summary>
+/// <summary>The settings for lease reads.</summary>
 /// <remarks>
-/// A leader answers <see cref="Read.Lease"/> from its own state for so long after it appended an entry that is
-/// committed by now. In return a new leader acknowledges nothing until the last entry before its own is surely that
-/// old; with a duration near the shortest election timeout most of that time has passed when it is elected. If clocks
-/// go wrong by more than the bound, a lease read may be stale; nothing else is at risk.
+/// A leader serves <see cref="Read.Lease"/> locally for <see cref="Duration"/> after appending an entry that has since
+/// committed. A new leader waits for that lease to expire before acknowledging writes, so keep the duration near the
+/// minimum election timeout. If clocks exceed their bound, only lease reads can be stale.
 /// </remarks>
 public sealed record LeaseOptions
 {
-    /// <summary>How long an entry serves. Default 300 ms; from 10 ms to 10 s.</summary>
+    /// <summary>The lease duration, from 10 ms to 10 seconds. The default is 300 ms.</summary>
     public TimeSpan Duration { get; init; } = TimeSpan.FromMilliseconds(300);
 
-    /// <summary>How far the replicas' monotonic clocks may be wrong about such a duration.</summary>
+    /// <summary>The maximum error of the replicas' monotonic clocks.</summary>
     public ClockBound Clock { get; init; } = ClockBound.Default;
 }

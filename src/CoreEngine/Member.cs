@@ -4,46 +4,46 @@ using CoreEngine.Model;
 
 namespace CoreEngine;
 
-/// <summary>A replica's part in a group.</summary>
+/// <summary>A member of a group.</summary>
 public sealed record Member
 {
-    /// <summary>Its number, unique in the cluster, from 1.</summary>
+    /// <summary>The replica ID.</summary>
     public required uint Replica { get; init; }
 
-    /// <summary>Voter, learner or witness. None: it leaves with the end of a joint configuration.</summary>
+    /// <summary>The member's role. None means that it leaves when the joint configuration ends.</summary>
     public MemberKind Kind { get; init; } = MemberKind.Voter;
 
-    /// <summary>The life of its data directory whose word counts. 0 in a change: the one that the leader has met
-    /// last.</summary>
+    /// <summary>The incarnation of its data directory. In a change, 0 selects the most recently connected
+    /// one.</summary>
     public ulong Incarnation { get; init; }
 
-    /// <summary>Higher ones campaign sooner. Default 100.</summary>
+    /// <summary>The election priority. Higher values start elections sooner. The default is 100.</summary>
     public byte Priority { get; init; } = 100;
 
-    /// <summary>How much its vote counts, up to a million; not looked at for a learner. Default 1.</summary>
+    /// <summary>The vote weight, up to one million. It is ignored for learners. The default is 1.</summary>
     public uint Weight { get; init; } = 1;
 
-    /// <summary>Its failure domain; 0, the default, is not declared. No quorum may lie inside one.</summary>
+    /// <summary>The failure domain, or 0 (the default) for none. No quorum may lie within one domain.</summary>
     public uint Domain { get; init; }
 
-    /// <summary>Where its engine listens for replicas; null leaves it as it is, or as the hosts were told.</summary>
+    /// <summary>The endpoint at which other replicas reach it. Null keeps the current or configured address.</summary>
     public IPEndPoint? Address { get; init; }
 
-    /// <summary>Learner: becomes a voter by itself once it has caught up.</summary>
+    /// <summary>Whether a learner becomes a voter automatically once it has caught up.</summary>
     public bool IsPromoted { get; init; }
 
-    /// <summary>Votes in the outgoing half of a joint configuration.</summary>
+    /// <summary>Whether the member votes in the old half of a joint configuration.</summary>
     public bool IsOutgoing { get; init; }
 }
 
-/// <summary>Who takes part in a group.</summary>
-/// <param name="Epoch">The configuration's id: index of its entry; 0 before this replica has heard of any.</param>
-/// <param name="IsJoint">Two halves decide together; a change is under way.</param>
-/// <param name="Members">Sorted by replica.</param>
-/// <param name="ElectionSize">Weight that elects; 0: more than half.</param>
-/// <param name="CommitSize">Weight that commits; 0: more than half.</param>
-/// <param name="ForcedEpoch">The configuration by which an operator began again with one survivor; 0: never.</param>
-/// <param name="IsRemoved">A member has told this replica that it is none any more.</param>
+/// <summary>A group's configuration.</summary>
+/// <param name="Epoch">The log index of the configuration, or 0 if this replica has none yet.</param>
+/// <param name="IsJoint">Whether a change is in joint consensus.</param>
+/// <param name="Members">The members, sorted by replica ID.</param>
+/// <param name="ElectionSize">The weight of an election quorum, or 0 for a majority.</param>
+/// <param name="CommitSize">The weight of a commit quorum, or 0 for a majority.</param>
+/// <param name="ForcedEpoch">The epoch of the last forced recovery, or 0.</param>
+/// <param name="IsRemoved">Whether this replica has learned that it was removed.</param>
 public sealed record Membership(
     ulong Epoch,
     bool IsJoint,
@@ -53,12 +53,10 @@ public sealed record Membership(
     ulong ForcedEpoch,
     bool IsRemoved);
 
-/// <summary>A change of members. Every quorum of the old and the new members meets: in one step where that is so by
-/// itself, else through a joint configuration.</summary>
+/// <summary>A membership change. It uses joint consensus unless all old and new quorums intersect.</summary>
 public sealed record MembershipChange
 {
-    /// <summary>The configuration that the caller has seen (<see cref="Membership.Epoch"/>); another one in effect
-    /// refuses the change. 0: whatever is in effect.</summary>
+    /// <summary>If nonzero, the change is refused unless <see cref="Membership.Epoch"/> has this value.</summary>
     public ulong ExpectedEpoch { get; init; }
 
     /// <summary>Members to add or to change.</summary>
@@ -67,24 +65,24 @@ public sealed record MembershipChange
     /// <summary>Replicas to remove.</summary>
     public IReadOnlyList<uint> Remove { get; init; } = [];
 
-    /// <summary>Weight that elects from then on; null leaves it, 0 means more than half.</summary>
+    /// <summary>The new weight of an election quorum. Null keeps it, and 0 means a majority.</summary>
     public uint? ElectionSize { get; init; }
 
-    /// <summary>Weight that commits from then on; null leaves it, 0 means more than half.</summary>
+    /// <summary>The new weight of a commit quorum. Null keeps it, and 0 means a majority.</summary>
     public uint? CommitSize { get; init; }
 
-    /// <summary>Stays joint until a change with <see cref="Leave"/>.</summary>
+    /// <summary>Whether to remain in joint consensus until a change sets <see cref="Leave"/>.</summary>
     public bool StaysJoint { get; init; }
 
-    /// <summary>Ends a joint configuration that stays; nothing else is looked at.</summary>
+    /// <summary>Whether to end joint consensus. The other settings are then ignored.</summary>
     public bool Leave { get; init; }
 
-    /// <summary>New voters need not have caught up as learners: the group may stand still until they have.</summary>
+    /// <summary>Whether to add voters that have not caught up. The group may stall until they have.</summary>
     public bool AllowLagging { get; init; }
 }
 
-/// <summary>What became of a change of members.</summary>
-/// <param name="Outcome">Committed; Refused: surely without effect; Unknown: not decided in time.</param>
-/// <param name="Epoch">Committed: the configuration in effect then.</param>
-/// <param name="Refusal">Why it was refused.</param>
+/// <summary>The result of a membership change.</summary>
+/// <param name="Outcome">Committed, Refused or Unknown.</param>
+/// <param name="Epoch">The resulting configuration, if committed.</param>
+/// <param name="Refusal">The reason, if refused.</param>
 public readonly record struct MembershipOutcome(Outcome Outcome, ulong Epoch, Refusal Refusal);

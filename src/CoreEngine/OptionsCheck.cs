@@ -33,11 +33,11 @@ internal static class OptionsCheck
             nameof(options.ElectionMin),
             $"is {options.ElectionMin.TotalMilliseconds} ms, must be at least three heartbeats "
             + $"({3 * options.Heartbeat.TotalMilliseconds} ms), "
-            + "or followers campaign against a healthy leader");
+            + "or followers start elections against a healthy leader");
         Require(
             options.ElectionMax > options.ElectionMin,
             nameof(options.ElectionMax),
-            "must be greater than ElectionMin, or all replicas campaign at once for ever");
+            "must be greater than ElectionMin, so that elections are randomized");
         Require(
             options.DiskStall is null || options.DiskStall >= options.ElectionMax,
             nameof(options.DiskStall),
@@ -49,19 +49,19 @@ internal static class OptionsCheck
         Require(
             options.SpinFor >= TimeSpan.Zero && options.SpinFor <= TimeSpan.FromMilliseconds(1),
             nameof(options.SpinFor),
-            "must be from zero to 1 ms: longer pauses are slept through");
+            "must be from zero to 1 ms");
         Require(
             options.GatherFor >= TimeSpan.Zero && options.GatherFor <= TimeSpan.FromMilliseconds(100),
             nameof(options.GatherFor),
-            "must be from zero to 100 ms: every proposal but the first waits so long");
+            "must be from zero to 100 ms");
         Require(
             options.ScrubBytesPerSecond >= 0,
             nameof(options.ScrubBytesPerSecond),
-            "must not be negative; 0 looks for no rot");
+            "must not be negative; 0 disables scrubbing");
         Require(
             options.UncompressedLogBytes >= 0,
             nameof(options.UncompressedLogBytes),
-            "must not be negative; long.MaxValue compresses never");
+            "must not be negative; long.MaxValue disables compression");
         Require(options.ScrubEvery > TimeSpan.Zero, nameof(options.ScrubEvery), "must be positive");
         VerifySegment(options.SegmentBytes);
         Require(
@@ -81,7 +81,7 @@ internal static class OptionsCheck
             return;
         }
 
-        const string Remedy = "must name a PEM file; 'coreengine certificates' makes a set for first steps";
+        const string Remedy = "must name a PEM file; 'coreengine certificates' creates test certificates";
         Require(
             !string.IsNullOrWhiteSpace(security.CertificateFile), nameof(security.CertificateFile), Remedy);
         Require(!string.IsNullOrWhiteSpace(security.KeyFile), nameof(security.KeyFile), Remedy);
@@ -125,7 +125,7 @@ internal static class OptionsCheck
         Require(
             bytes <= Limits.GroupNameBytesMax,
             nameof(name),
-            $"has {bytes} bytes, at most {Limits.GroupNameBytesMax} fit");
+            $"has {bytes} bytes, the limit is {Limits.GroupNameBytesMax}");
         Require(options.Group > 0, nameof(options.Group), "must be 1 or more");
         Require(
             options.QueueBytes >= 64 * 1024 && BitOperations.IsPow2(options.QueueBytes),
@@ -142,7 +142,7 @@ internal static class OptionsCheck
             "must be null, or from 1 ms to a day");
         Require(options.Snapshots is not null, nameof(options.Snapshots), "must not be null");
         Require(options.Snapshots.KeptLogBytes >= 0, nameof(SnapshotOptions.KeptLogBytes), "must not be negative");
-        Require(options.DigestEvery >= 0, nameof(options.DigestEvery), "must not be negative; 0 compares never");
+        Require(options.DigestEvery >= 0, nameof(options.DigestEvery), "must not be negative; 0 disables the check");
         if (options.Lease is { } lease)
         {
             Require(
@@ -152,17 +152,17 @@ internal static class OptionsCheck
             Require(
                 lease.Clock.IsSound && lease.Clock.GranularityNs < lease.Duration.Ticks * 100 / 2,
                 nameof(options.Lease),
-                $"trusts clocks within {lease.Clock}: the drift must be below {ClockBound.DriftMax} ppm, the constant "
+                $"has clock bound {lease.Clock}: the drift must be below {ClockBound.DriftMax} ppm, the granularity "
                 + "below half the duration");
             Require(
                 MonotonicClock.CountsSuspension,
                 nameof(options.Lease),
-                "needs a clock that goes on while the machine is suspended, which this platform does not have");
+                "needs a clock that keeps running while the system is suspended, which this platform does not have");
         }
     }
 
     internal static void Verify(Durability level) => Require(
-        level <= Durability.QuorumDurable, nameof(Durability), $"is {level}, which is no level");
+        level <= Durability.QuorumDurable, nameof(Durability), $"is {level}, which is not a defined level");
 
     internal static void Verify(SessionOptions options) => Require(
         options.Timeout.TotalMilliseconds is >= Limits.SessionTimeoutMsMin and <= Limits.SessionTimeoutMsMax,
@@ -189,13 +189,13 @@ internal static class OptionsCheck
         Require(
             cores.Count == shards,
             nameof(EngineOptions.ShardCores),
-            $"names {cores.Count} core(s) for {shards} shard(s): name one for each, or leave it out");
+            $"names {cores.Count} core(s) for {shards} shard(s): list one per shard, or omit it");
         foreach (int core in cores)
         {
             Require(
                 core is >= 0 and < NativeMethods.CoresMax,
                 nameof(EngineOptions.ShardCores),
-                $"names core {core}, must be from 0 to {NativeMethods.CoresMax - 1}; lscpu shows which there are");
+                $"names core {core}, must be from 0 to {NativeMethods.CoresMax - 1}; lscpu lists the cores");
         }
     }
 
@@ -207,11 +207,11 @@ internal static class OptionsCheck
         var addresses = new HashSet<IPEndPoint> { options.Listen };
         foreach (Peer peer in options.Peers)
         {
-            Require(peer.Replica > 0, nameof(options.Peers), "holds replica 0; replicas count from 1");
+            Require(peer.Replica > 0, nameof(options.Peers), "contains replica 0; replica IDs start at 1");
             Require(
                 seen.Add(peer.Replica),
                 nameof(options.Peers),
-                $"names replica {peer.Replica} twice (this replica must not stand among its peers)");
+                $"names replica {peer.Replica} twice (this replica must not be listed as its own peer)");
             Require(
                 peer.Address.Port == 0 || addresses.Add(peer.Address),
                 nameof(options.Peers),
@@ -219,7 +219,7 @@ internal static class OptionsCheck
             Require(
                 peer.Address.AddressFamily is AddressFamily.InterNetwork or AddressFamily.InterNetworkV6,
                 nameof(options.Peers),
-                $"holds {peer.Address}, which is no IP address");
+                $"contains {peer.Address}, which is not an IP address");
         }
 
         Require(

@@ -5,23 +5,20 @@ using CoreEngine.IO.Transport;
 
 namespace CoreEngine;
 
-/// <summary>How an engine carries its connections to other replicas. Replicas that differ in it understand each
-/// other.</summary>
+/// <summary>The network backend. Replicas can use different ones, except for <see cref="Fabric"/>.</summary>
 public enum PeerTransport
 {
-    /// <summary>The ring of the disk where that is io_uring and grants sockets too; else threads and pipes, and the log
-    /// says why.</summary>
+    /// <summary>Use io_uring if possible. Otherwise use <see cref="Pipelines"/> and log the reason.</summary>
     Auto = 0,
 
-    /// <summary>Threads that receive, and pipes between them and the shard. Needs nothing.</summary>
+    /// <summary>Use sockets with receiver threads and pipes. TLS always uses this backend.</summary>
     Pipelines = 1,
 
-    /// <summary>The io_uring of the disk (Linux 6.0; best from 6.1 on), or the engine does not open.</summary>
+    /// <summary>Require io_uring (Linux 6.0 or later). Opening fails if it is unavailable.</summary>
     IoUring = 2,
 
-    /// <summary>libfabric, with the provider of <see cref="EngineOptions.FabricProvider"/>, or the engine does not
-    /// open: one-sided writes into the memory of the receiver. All replicas of a cluster choose it, with the same
-    /// provider; loopback only, since its frames are not encrypted. What it needs: native/README.md.</summary>
+    /// <summary>Require libfabric, with the same <see cref="EngineOptions.FabricProvider"/> on all replicas. This
+    /// backend is experimental, unencrypted and restricted to loopback.</summary>
     Fabric = 3,
 }
 
@@ -61,7 +58,7 @@ internal static class PeerTransportChoice
                     + $"or {nameof(PeerTransport.Pipelines)}");
             }
 
-            options.Log($"network: threads and pipes serve shard {options.Shard}, io_uring is not used: {reason}");
+            options.Log($"network: using pipelines for shard {options.Shard}, io_uring is not used: {reason}");
         }
 
         var pipes = new PipeTransport(options, acceptor);

@@ -30,20 +30,8 @@ public enum ReadLevel : byte
 }
 
 /// <summary>How fresh a read must be. <c>default</c> is <see cref="Linearizable"/>.</summary>
-/// <remarks>
-/// What is granted is never weaker than what was asked for, and the <see cref="ReadResult"/> names what it is. What
-/// cannot be granted is refused with the evidence that is missing.
-/// <code>
-/// level         messages per read            served by            rests on
-/// Linearizable  one round for all that wait  every replica        a quorum
-/// Lease         none                         the leader           a quorum and clock rates
-/// Stale         none while it is fresh       every replica        a quorum, earlier
-/// StaleEntries  one round for all that wait  every replica        a quorum; does not wait for the last entries
-/// AtLeast       none                         every replica        the token's place is applied
-/// AsOf          none                         every replica        the machine keeps versions
-/// Local         none                         every replica        nothing
-/// </code>
-/// </remarks>
+/// <remarks>A read that cannot meet its level is refused, never downgraded. <see cref="Lease"/> works only on the
+/// leader; the other levels also work on followers.</remarks>
 public readonly record struct Read
 {
     private Read(ReadLevel level, ulong amount)
@@ -52,23 +40,19 @@ public readonly record struct Read
         Amount = amount;
     }
 
-    /// <summary>
-    /// Reflects everything acknowledged before the call, anywhere: a quorum confirms the leader first (ReadIndex).
-    /// </summary>
+    /// <summary>Includes everything committed before the call. Concurrent reads share one quorum round trip.</summary>
     public static Read Linearizable => default;
 
-    /// <summary>What this replica holds at the moment; no proof of freshness, labelled so.</summary>
+    /// <summary>Reads the local state, however stale. Just after opening, the log may not be replayed yet.</summary>
     /// <remarks>After a restart the state can be older than before it, even empty: the replica replays its log in the
     /// background, and only as far as it knows the log to be committed, which may require a leader. To never read
     /// backwards, keep the token of the last receipt and use <c>AtLeast</c>.</remarks>
     public static Read Local => new(ReadLevel.Local, 0);
 
-    /// <summary>
-    /// Linearizable without a message, at the leader, while the clocks keep the bound that
-    /// <see cref="GroupOptions.Lease"/> names; the result's guarantee says that it rests on them.
-    /// </summary>
-    /// <remarks>Refused where no lease is held, and when it ended before the answer: a machine that stood still is not
-    /// believed. A leader that holds none yet renews it by an empty entry and waits for that.</remarks>
+    /// <summary>A linearizable read on the leader without a round trip, provided that clocks stay within the bound in
+    /// <see cref="GroupOptions.Lease"/>.</summary>
+    /// <remarks>A leader without a lease first commits a no-op entry. The read is refused on a follower, or if the
+    /// lease expires before the query finishes.</remarks>
     public static Read Lease => new(ReadLevel.Lease, 0);
 
     /// <summary>The kind.</summary>
@@ -93,11 +77,8 @@ public readonly record struct Read
     internal bool HasKey { get; init; }
 
     /// <summary>A state that was current at most <paramref name="bound"/> ago, at any replica.</summary>
-    /// <remarks>
-    /// Served at once while the replica knows such a state: it asks the leader once a heartbeat as long as such reads
-    /// come. The age is measured on the replica's own monotonic clock from before it asked, so no two clocks are
-    /// compared. Without contact to a leader the state ages, and the read is refused when it is too old.
-    /// </remarks>
+    /// <remarks>While such reads arrive, the replica contacts the leader once per heartbeat. It measures the age on its
+    /// own monotonic clock, and refuses the read if the state is too old.</remarks>
     /// <exception cref="ArgumentOutOfRangeException">The bound is not positive, or longer than a year.</exception>
     public static Read Stale(TimeSpan bound)
     {
@@ -106,41 +87,37 @@ public readonly record struct Read
         return new(ReadLevel.Stale, (ulong)bound.Ticks * 100);
     }
 
-    /// <summary>A state that lacks at most so many of the entries that were committed when the call began, at any
-    /// replica.</summary>
-    /// <remarks>A quorum says how many there are; only those beyond the bound are waited for.</remarks>
-    /// <exception cref="ArgumentOutOfRangeException">More than an int holds, or negative.</exception>
+    /// <summary>Reads a state that lacks at most the given number of entries committed before the call.</summary>
+    /// <remarks>A quorum confirms the commit index first.</remarks>
+    /// <exception cref="ArgumentOutOfRangeException">The bound is negative.</exception>
     public static Read StaleEntries(int bound)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(bound);
         return new(ReadLevel.StaleEntries, (ulong)bound);
     }
 
-    /// <summary>Reflects what the token's session has written and seen, at any replica: waits until it does, or is
-    /// refused.</summary>
-    /// <exception cref="ArgumentException">The token was never given out.</exception>
+    /// <summary>Waits until this replica includes the write or read that produced the token.</summary>
+    /// <exception cref="ArgumentException">The token is <c>default</c>.</exception>
     public static Read AtLeast(in SessionToken token)
     {
         if (!token.IsValid)
         {
-            throw new ArgumentException("the token names no group: it was never given out", nameof(token));
+            throw new ArgumentException("the token is empty; use one from a successful write or read", nameof(token));
         }
 
         return new(ReadLevel.AtLeast, token.Index) { Group = token.Group, Term = token.LeaderEpoch };
     }
 
     /// <summary>The state exactly at an index: every entry up to it, none after it.</summary>
-    /// <remarks>Waits until the index is applied. An index that was passed needs a machine that keeps versions
-    /// (<see cref="IVersionedMachine"/>); without one, or when that version is gone, the read is refused.</remarks>
+    /// <remarks>It waits until the index is applied. A past index is refused unless an <see cref="IVersionedMachine"/>
+    /// still has that version.</remarks>
     public static Read AsOf(ulong index) => new(ReadLevel.AsOf, index);
 
-    /// <summary>As <see cref="AsOf(ulong)"/>, and only if the entry there is of the coordinate's leader
-    /// epoch.</summary>
+    /// <summary>Reads the state at the coordinate's index, if the entry there has the coordinate's term.</summary>
     public static Read AsOf(in LineCoordinate place) =>
         new(ReadLevel.AsOf, place.Index) { Group = place.Group, Term = place.LeaderEpoch };
 
-    /// <summary>The same, but it may wait only so long (AtLeast, AsOf, Stale); by default two election
-    /// timeouts.</summary>
+    /// <summary>Sets the timeout of an AtLeast, AsOf or Stale read. The default is two election timeouts.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The time is not positive, or longer than a day.</exception>
     public Read Within(TimeSpan patience)
     {
@@ -149,14 +126,12 @@ public readonly record struct Read
         return this with { PatienceNs = patience.Ticks * 100 };
     }
 
-    /// <summary>
-    /// The same (Linearizable, Lease), of one key: a new leader that cannot answer for all keys yet answers for those
-    /// that its predecessors' undecided entries do not touch. Needs an <see cref="IKeyedMachine"/>.
-    /// </summary>
-    /// <param name="key">The key as the machine names it, such as a hash of it.</param>
+    /// <summary>Restricts a Linearizable or Lease read to one key, so that a new leader can serve it if no undecided
+    /// entry touches that key. It requires an <see cref="IKeyedMachine"/>.</summary>
+    /// <param name="key">The state machine's identifier for the key, such as a hash.</param>
     public Read ForKey(ulong key) => this with { Key = key, HasKey = true };
 
-    /// <summary>Kind and bound, for people.</summary>
+    /// <summary>Formats the level and its bound.</summary>
     public override string ToString() => Level switch
     {
         ReadLevel.Stale => $"Stale({TimeSpan.FromTicks((long)(Amount / 100))})",

@@ -5,43 +5,42 @@ using CoreEngine.Model.Guarantees;
 
 namespace CoreEngine;
 
-/// <summary>What a read point proves.</summary>
+/// <summary>The position and freshness of a read.</summary>
 public readonly record struct ReadResult
 {
-    /// <summary>False when no read point could be proven: see <see cref="Refusal"/>.</summary>
+    /// <summary>Whether the read succeeded. If not, see <see cref="Refusal"/>.</summary>
     public bool IsGranted => Refusal.Code == RefusalCode.None;
 
-    /// <summary>The state that was read reflects everything up to here, and nothing beyond it.</summary>
+    /// <summary>The last log index included in the state that was read.</summary>
     public ulong Index { get; init; }
 
     /// <summary>Term of the entry at <see cref="Index"/>; 0 before the first one.</summary>
     public ulong Term { get; init; }
 
-    /// <summary>For later reads that must not go back behind this one, at any replica. Not valid when refused, nor
-    /// before the first entry.</summary>
+    /// <summary>A token for monotonic reads on any replica. Invalid if the read was refused or the log is
+    /// empty.</summary>
     public SessionToken Token => !IsGranted || Term == 0
         ? default
         : new SessionToken(Certificate.Group, Certificate.ConfigEpoch, Term, Index);
 
-    /// <summary>How fresh the state is, and how that is known; its proof is None for a local read. Its index may be
-    /// below <see cref="Index"/>: more was applied since.</summary>
+    /// <summary>The evidence of freshness. Its index is below <see cref="Index"/> if more entries were applied
+    /// since.</summary>
     public ReadCertificate Certificate { get; init; }
 
-    /// <summary>At most so much time lies between the moment at which the state was known to be current and the answer;
-    /// zero for fresh reads, <c>null</c> when nothing is known.</summary>
+    /// <summary>The maximum staleness: zero for a fresh read, or null if unknown.</summary>
     public TimeSpan? Age { get; init; }
 
-    /// <summary>What the read promises: what was asked for, or more.</summary>
+    /// <summary>The guarantee provided, which is at least the one requested.</summary>
     public Guarantee Guarantee { get; init; }
 
-    /// <summary>Why not.</summary>
+    /// <summary>The reason, if the read was refused.</summary>
     public Refusal Refusal { get; init; }
 
     internal static ReadResult Refused(in Refusal refusal) => new() { Refusal = refusal, Guarantee = Guarantee.Floor };
 }
 
-/// <summary>A query's answer with the proof of its freshness.</summary>
-/// <typeparam name="T">What the query returns.</typeparam>
+/// <summary>A query's value and its freshness.</summary>
+/// <typeparam name="T">The type of the value.</typeparam>
 /// <param name="Point">The read point; when not granted, <paramref name="Value"/> is default.</param>
 /// <param name="Value">The query's result.</param>
 public readonly record struct QueryResult<T>(ReadResult Point, T? Value);

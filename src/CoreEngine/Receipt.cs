@@ -5,9 +5,9 @@ using CoreEngine.Model.Guarantees;
 
 namespace CoreEngine;
 
-/// <summary>What became of a proposal, and the proof.</summary>
-/// <remarks>112 bytes, no references: every await copies it. A refusal and a certificate share their place, since
-/// nothing has both: the one that is set last stays.</remarks>
+/// <summary>The result of a proposal.</summary>
+/// <remarks><see cref="Refusal"/> and <see cref="Certificate"/> share storage, so setting one clears the
+/// other.</remarks>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct Receipt
 {
@@ -54,10 +54,10 @@ public readonly record struct Receipt
         Medium = medium;
     }
 
-    /// <summary>Committed, Refused or Unknown; Acknowledged when less than a quorum was asked for.</summary>
+    /// <summary>Committed, Refused or Unknown; or Acknowledged if weaker durability was requested.</summary>
     public Outcome Outcome { get; init; }
 
-    /// <summary>Where the entry stands; meaningful when committed.</summary>
+    /// <summary>The entry's position in the log, if committed.</summary>
     public LineCoordinate Coordinate
     {
         get => new(_group, _configEpoch, _leaderEpoch, _index);
@@ -70,14 +70,14 @@ public readonly record struct Receipt
         }
     }
 
-    /// <summary>The entry's hybrid clock, as its machines saw it; 0 when not committed, and for a repeat
-    /// whose entry has left memory.</summary>
+    /// <summary>The entry's hybrid logical clock timestamp. It is 0 if the entry is not committed, or for a duplicate
+    /// whose original is no longer in memory.</summary>
     public ulong Stamp { get; init; }
 
-    /// <summary>For reads that must see this proposal, at any replica. Not valid unless committed.</summary>
+    /// <summary>A token for reading this write on any replica. Valid only if committed.</summary>
     public SessionToken Token => Outcome == Outcome.Committed ? new SessionToken(Coordinate) : default;
 
-    /// <summary>Covers the coordinate when committed; default otherwise.</summary>
+    /// <summary>The evidence of the commit, or <c>default</c>.</summary>
     public CommitCertificate Certificate
     {
         get => _refusal != RefusalCode.None
@@ -101,8 +101,7 @@ public readonly record struct Receipt
         }
     }
 
-    /// <summary>By what repeats of the command are recognised, and for how long; None outside of sessions and
-    /// keys.</summary>
+    /// <summary>How retries are deduplicated. None without a session or key.</summary>
     public Idempotence Idempotence
     {
         get => Idempotence.Idem(_keys, _retentionSeconds);
@@ -113,7 +112,7 @@ public readonly record struct Receipt
         }
     }
 
-    /// <summary>What the reply promises.</summary>
+    /// <summary>The consistency guarantee of the result.</summary>
     public Guarantee Guarantee => (Outcome, _keys) switch
     {
         (Outcome.Committed, KeySpaces.None) => Guarantee.CommittedLine,
@@ -121,7 +120,7 @@ public readonly record struct Receipt
         _ => Guarantee.Floor,
     };
 
-    /// <summary>Why not, when refused.</summary>
+    /// <summary>The reason, if the proposal was refused.</summary>
     public Refusal Refusal
     {
         get => _refusal == RefusalCode.None ? default : new(_refusal, _termOrFirst, _indexOrSecond);
@@ -143,19 +142,19 @@ public readonly record struct Receipt
         }
     }
 
-    /// <summary>What held the entry when this receipt was made; meaningful when committed or acknowledged.</summary>
+    /// <summary>Where the entry was stored, if committed or acknowledged.</summary>
     public Durability Durability { get; init; }
 
-    /// <summary>What that medium survives.</summary>
+    /// <summary>The failures that this storage survives.</summary>
     public MediumClass Medium { get; init; }
 
     /// <summary>The sequence within its session; 0 outside of one.</summary>
     public ulong Sequence { get; init; }
 
-    /// <summary>The command had taken effect before: coordinate and reply are those of that one time.</summary>
+    /// <summary>Whether this was a duplicate. The coordinate and reply are then those of the first execution.</summary>
     public bool IsRepeat { get; init; }
 
-    /// <summary>The command took effect once, and its reply is no longer kept.</summary>
+    /// <summary>Whether the command took effect but its reply is no longer available.</summary>
     public bool IsReplyEvicted { get; init; }
 
     /// <summary>The command took effect, but its reply exceeded <see cref="Limits.ReplyBytesMax"/> and was discarded.
@@ -163,13 +162,13 @@ public readonly record struct Receipt
     /// query.</summary>
     public bool IsReplyTooLarge { get; init; }
 
-    /// <summary>Bytes of the machine's reply; the caller's buffer holds as many of them as it has room for.</summary>
+    /// <summary>The full length of the reply, which may exceed the caller's buffer.</summary>
     public int ReplyLength { get; init; }
 
     /// <summary>Such as quorum/power.</summary>
     private string Level => new Contract { Durability = Durability, Medium = Medium }.ToString();
 
-    /// <summary>Outcome and coordinate or reason, for people.</summary>
+    /// <summary>Formats the outcome with its coordinate or reason.</summary>
     public override string ToString() => Outcome switch
     {
         Outcome.Committed =>
@@ -181,14 +180,14 @@ public readonly record struct Receipt
     };
 }
 
-/// <summary>Names a proposal made by <see cref="Group.TryPropose"/>.</summary>
-/// <param name="Slot">Its place.</param>
-/// <param name="Generation">Which use of the place.</param>
+/// <summary>Identifies a proposal made by <see cref="Group.TryPropose"/>.</summary>
+/// <param name="Slot">The proposal's slot.</param>
+/// <param name="Generation">Distinguishes successive uses of the slot.</param>
 public readonly record struct ProposalTicket(int Slot, uint Generation);
 
-/// <summary>Why a group or the engine stopped. The host's process is left alone.</summary>
-/// <param name="Reason">What broke, where, and what to do.</param>
-/// <param name="Cause">The exception, when there was one.</param>
+/// <summary>The reason that a group or shard stopped.</summary>
+/// <param name="Reason">The cause and remedy.</param>
+/// <param name="Cause">The underlying exception, if any.</param>
 public sealed record EngineFault(string Reason, System.Exception? Cause);
 
 /// <summary>An engine or group could not be opened.</summary>

@@ -4,14 +4,14 @@ using CoreEngine.Model;
 
 namespace CoreEngine;
 
-/// <summary>Takes the machine's replies while a batch is applied.</summary>
+/// <summary>Collects the state machine's replies to a batch.</summary>
 public readonly ref struct ReplyWriter
 {
     private readonly ReplyBuffer? _buffer;
 
     internal ReplyWriter(ReplyBuffer? buffer) => _buffer = buffer;
 
-    /// <summary>False when nobody at this replica waits for replies: building one is wasted work.</summary>
+    /// <summary>Whether replies are needed on this replica. If false, you can skip building them.</summary>
     public bool IsWanted => _buffer is not null;
 
     /// <summary>

@@ -1,16 +1,12 @@
 namespace CoreEngine;
 
-/// <summary>On which thread a host goes on when its proposal is answered.</summary>
+/// <summary>The thread on which a caller continues after its proposal completes.</summary>
 public enum Resumption
 {
-    /// <summary>On the thread pool: what it does there, and for how long, is its own affair.</summary>
+    /// <summary>A thread pool thread.</summary>
     Pool,
 
-    /// <summary>
-    /// At once on the engine's own thread, unless many are answered together: spares the wake-ups of two threads, which
-    /// are a good part of what one proposal at a time takes. The host promises that its code up to its next await is
-    /// short and never blocks: until then nothing of the shard moves, and <see cref="Group.ExplainProgress"/> says
-    /// so.
-    /// </summary>
+    /// <summary>The shard's thread, unless many proposals complete together. This saves two thread wake-ups. The code
+    /// up to the next await must be short and must not block, because the whole shard waits for it.</summary>
     Inline,
 }

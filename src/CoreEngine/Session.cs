@@ -8,33 +8,24 @@ using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine;
 
-/// <summary>What a session is to be like.</summary>
+/// <summary>The settings of a client session.</summary>
 public sealed record SessionOptions
 {
-    /// <summary>
-    /// After so long without an entry of the session the leader may expire it, by an entry of the log. Default a
-    /// minute; from <see cref="Limits.SessionTimeoutMsMin"/> to <see cref="Limits.SessionTimeoutMsMax"/> milliseconds.
-    /// </summary>
+    /// <summary>The idle time after which the session may expire, from one second to a week. The default is one
+    /// minute.</summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>True keeps an idle session open while the handle lives, by an entry every third of the timeout. Default
-    /// true.</summary>
+    /// <summary>Whether an idle handle sends a keep-alive every third of the timeout. The default is true.</summary>
     public bool KeepAlive { get; init; } = true;
 
     internal ulong TimeoutMs => (ulong)Timeout.TotalMilliseconds;
 }
 
-/// <summary>
-/// A client's session with a group: what it proposes takes effect exactly once, through lost answers, changes of the
-/// leader and restarts of replicas.
-/// </summary>
+/// <summary>A client session whose commands take effect exactly once across leader changes and restarts.</summary>
 /// <remarks>
-/// <para>The session is replicated state (Raft thesis, 6.3): a number, given by the log, and the newest
-/// <see cref="Limits.SessionWindow"/> sequences with their replies. At most that many proposals may wait at a time. A
-/// client that restarts goes on under the same number: <see cref="Group.ResumeSessionAsync"/>.</para>
-/// <para>One handle per session at a time; its members may be called from any thread. If a handle is dropped
-/// without disposal, its session expires after the handle has been garbage collected. The rules for awaiting and
-/// cancelling are those of <see cref="Group"/>.</para>
+/// The group remembers the last <see cref="Limits.SessionWindow"/> sequences, which also limits the proposals in
+/// flight. Use one handle per session at a time. All members are thread-safe. If a handle is not disposed, its session
+/// expires after garbage collection. Awaiting and cancellation work as for <see cref="Group"/>.
 /// </remarks>
 public sealed class Session : IAsyncDisposable
 {
@@ -79,21 +70,21 @@ public sealed class Session : IAsyncDisposable
         Unknown,
     }
 
-    /// <summary>The session's number in its group: by it and <see cref="NextSequence"/> a client goes on after its
-    /// restart.</summary>
+    /// <summary>The session ID. Save it with <see cref="NextSequence"/> for
+    /// <see cref="Group.ResumeSessionAsync"/>.</summary>
     public ulong Number { get; }
 
-    /// <summary>How opening ended. When not Committed there is no session, and every proposal is refused.</summary>
+    /// <summary>The result of opening the session. Unless it is Committed, every proposal is refused.</summary>
     public Receipt Opening { get; }
 
-    /// <summary>The group held the session open when this handle heard of it last.</summary>
+    /// <summary>Whether the session is open, as far as this handle knows.</summary>
     public bool IsOpen => !Volatile.Read(ref _expired) && !Volatile.Read(ref _disposed);
 
     /// <summary>The sequence of the next proposal.</summary>
     public ulong NextSequence => Volatile.Read(ref _next);
 
-    /// <summary>Sequences whose outcome this handle does not know: the wait was cancelled, or ended as Unknown. They
-    /// can be settled by <see cref="ResolveAsync"/> until the window has passed over them.</summary>
+    /// <summary>The sequences whose wait was cancelled or ended as Unknown. Pass them to <see cref="ResolveAsync"/>
+    /// before they leave the session's window.</summary>
     public IReadOnlyList<ulong> Unresolved
     {
         get
@@ -115,15 +106,14 @@ public sealed class Session : IAsyncDisposable
         }
     }
 
-    /// <summary>Proposes a command under the next sequence, again and again until it is decided.</summary>
+    /// <summary>Proposes a command with the next sequence, and retries until it is decided.</summary>
     /// <param name="command">Copied before the call returns; at most <see cref="Limits.EntryBytesMax"/> bytes.</param>
-    /// <param name="reply">Receives the machine's reply before the await ends.</param>
-    /// <param name="cancellationToken">Stops the wait and the repeating; what was proposed may still take effect,
-    /// once.</param>
+    /// <param name="reply">Receives the state machine's reply.</param>
+    /// <param name="cancellationToken">Stops waiting and retrying. The command may still take effect once.</param>
     /// <returns>
-    /// Committed: it took effect once, and the reply is that of this one time. Refused: it never will. Unknown: the
-    /// group stopped, the session expired between two tries, or a retry was refused while an earlier try may still
-    /// commit. Pass <see cref="Receipt.Sequence"/> to <see cref="RepeatAsync"/> or <see cref="ResolveAsync"/> then.
+    /// The receipt. It is Unknown if the group stopped, the session expired, or a retry was refused while an earlier
+    /// attempt may still commit. Then pass <see cref="Receipt.Sequence"/> to <see cref="RepeatAsync"/> or
+    /// <see cref="ResolveAsync"/>.
     /// </returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<Receipt> ProposeAsync(
@@ -152,14 +142,13 @@ public sealed class Session : IAsyncDisposable
         ReadOnlySpan<byte> command, CancellationToken cancellationToken = default) =>
         ProposeAsync(command, default, cancellationToken);
 
-    /// <summary>Proposes a command under a sequence that was used before, as a client does that has restarted and does
-    /// not know what became of it.</summary>
+    /// <summary>Retries a command with its original sequence, for example after a client restart.</summary>
     /// <param name="sequence">Below <see cref="NextSequence"/>.</param>
-    /// <param name="command">The same command as before: another one is refused.</param>
-    /// <param name="reply">Receives the reply: that of the first time, when there was one.</param>
+    /// <param name="command">The original command. A different one is refused.</param>
+    /// <param name="reply">Receives the reply of the first execution.</param>
     /// <param name="cancellationToken">As for the first proposal.</param>
-    /// <returns>As for a first proposal; Unknown when the sequence lies below the window.</returns>
-    /// <exception cref="ArgumentOutOfRangeException">The sequence was not given out yet.</exception>
+    /// <returns>The receipt. It is Unknown if the sequence has left the window.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The sequence has not been used yet.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<Receipt> RepeatAsync(
         ulong sequence,
@@ -173,16 +162,13 @@ public sealed class Session : IAsyncDisposable
         return Settled(sequence, receipt);
     }
 
-    /// <summary>Settles a sequence without its command: whatever the answer, it is the last word.</summary>
-    /// <param name="sequence">One that this client has used.</param>
-    /// <param name="reply">Receives the machine's reply, when the command took effect and the reply is still
-    /// kept.</param>
+    /// <summary>Determines the final outcome of a sequence without resending its command.</summary>
+    /// <param name="sequence">A sequence that this client has used.</param>
+    /// <param name="reply">Receives the reply, if the command took effect and the reply is still cached.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
-    /// <returns>
-    /// Committed: it took effect, at the coordinate. Refused (SequenceSettled): it did not, and never will, even if a
-    /// copy of it still arrives. Unknown: the session no longer knows.
-    /// </returns>
-    /// <exception cref="ArgumentOutOfRangeException">The sequence was not given out yet.</exception>
+    /// <returns>Committed if the command took effect, Refused with SequenceSettled if it never will, or Unknown if the
+    /// session no longer remembers it.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The sequence has not been used yet.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<Receipt> ResolveAsync(
         ulong sequence, Memory<byte> reply = default, CancellationToken cancellationToken = default)
@@ -193,7 +179,7 @@ public sealed class Session : IAsyncDisposable
         return Settled(sequence, receipt);
     }
 
-    /// <summary>Shows the group that the client lives.</summary>
+    /// <summary>Resets the session's idle timeout.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<Receipt> KeepAliveAsync(CancellationToken cancellationToken = default)
     {
@@ -203,7 +189,7 @@ public sealed class Session : IAsyncDisposable
         return receipt;
     }
 
-    /// <summary>Closes the session in the group, when it can be reached; else it expires there.</summary>
+    /// <summary>Closes the session. If the group is unreachable, the session expires later.</summary>
     public async ValueTask DisposeAsync()
     {
         bool wasOpen = IsOpen;
@@ -220,9 +206,8 @@ public sealed class Session : IAsyncDisposable
         }
     }
 
-    /// <summary>Stops the handle without a word to the group: the client goes on elsewhere, under the same
-    /// number.</summary>
-    /// <returns>The first sequence that was not used here.</returns>
+    /// <summary>Releases this handle without closing the session, so that it can be resumed elsewhere.</summary>
+    /// <returns>The first unused sequence.</returns>
     public ulong Detach()
     {
         Volatile.Write(ref _disposed, true);

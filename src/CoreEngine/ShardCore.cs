@@ -49,8 +49,8 @@ internal static class ShardCore
         return errno == 0
             ? null
             : new IOException(
-                $"the thread of shard {shard} cannot stay on core {core} ({Errno.Text(errno)}): there is no such core, "
-                + $"or this process may not use it; name others in {nameof(EngineOptions.ShardCores)} (lscpu and "
-                + "Cpus_allowed_list in /proc/self/status show which), or leave it out");
+                $"the thread of shard {shard} cannot be pinned to core {core} ({Errno.Text(errno)}): no such core, "
+                + $"or this process may not use it; choose others in {nameof(EngineOptions.ShardCores)} (lscpu and "
+                + "Cpus_allowed_list in /proc/self/status list them), or omit it");
     }
 }

@@ -31,8 +31,8 @@ internal sealed class ShardPlacement(int shards)
             if (!_places.TryAdd(group, shard))
             {
                 throw new EngineOpenException(
-                    $"group {group} stands in the logs of shards {_places[group]} and {shard}: one of the shards' "
-                    + "directories was put there from elsewhere; restore the right one, or replace this replica");
+                    $"group {group} is in the logs of shards {_places[group]} and {shard}: one of the shards' "
+                    + "directories was copied from elsewhere; restore the right one, or replace this replica");
             }
         }
     }
@@ -56,8 +56,8 @@ internal sealed class ShardPlacement(int shards)
         if (wanted is < 0 || wanted >= shards)
         {
             throw new EngineOpenException(
-                $"group {group} is to be in shard {wanted}, and this engine has {shards} (counted from 0); "
-                + "name another, or none");
+                $"group {group} requests shard {wanted}, but this engine has {shards} (counted from 0); "
+                + "correct GroupOptions.Shard or omit it");
         }
 
         lock (_gate)
@@ -71,8 +71,8 @@ internal sealed class ShardPlacement(int shards)
             return wanted is null || wanted == place
                 ? place
                 : throw new EngineOpenException(
-                    $"group {group} is in shard {place}, and {wanted} is asked for: a group stays where it was opened "
-                    + "first; leave GroupOptions.Shard out, or name its shard");
+                    $"group {group} is in shard {place}, but {wanted} was requested: a group cannot change "
+                    + "shards; correct GroupOptions.Shard or omit it");
         }
     }
 }

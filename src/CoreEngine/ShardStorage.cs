@@ -94,7 +94,7 @@ internal sealed class ShardStorage : IDisposable
         {
             throw new EngineOpenException(
                 $"replica {options.Replica} cannot open {options.Directory}: the directory of shard {shard}, {home}, "
-                + "is missing. Restore it, or remove this replica from its groups and add it with an empty directory");
+                + "is missing. Mount it, or remove this replica from its groups and add it with an empty directory");
         }
 
         DataVolume volume = DataVolume.Prepare(home);

@@ -2,21 +2,21 @@ using CoreEngine.Model;
 
 namespace CoreEngine;
 
-/// <summary>What became of a snapshot that was asked for.</summary>
+/// <summary>The result of <see cref="Group.SnapshotAsync"/>.</summary>
 public readonly record struct SnapshotResult
 {
-    /// <summary>A snapshot is durable.</summary>
+    /// <summary>Whether the snapshot is on disk.</summary>
     public bool IsTaken => Refusal.Code == RefusalCode.None;
 
-    /// <summary>Last index that it covers.</summary>
+    /// <summary>The last log index in the snapshot.</summary>
     public ulong Index { get; init; }
 
-    /// <summary>The machine's digest there.</summary>
+    /// <summary>The state machine's digest at that index.</summary>
     public ulong StateDigest { get; init; }
 
-    /// <summary>Bytes of its file.</summary>
+    /// <summary>The size of the snapshot file.</summary>
     public long Bytes { get; init; }
 
-    /// <summary>Why there is none.</summary>
+    /// <summary>The reason, if no snapshot was taken.</summary>
     public Refusal Refusal { get; init; }
 }

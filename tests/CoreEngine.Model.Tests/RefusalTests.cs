@@ -37,7 +37,7 @@ public class RefusalTests
     [InlineData(RefusalCode.LeaseNotHeld, "leader: 41;")]
     [InlineData(RefusalCode.NotFresh, "41 ms old (0: not known), the read allows 97 ms")]
     [InlineData(RefusalCode.NotReached, "applied 41, the read needs 97;")]
-    [InlineData(RefusalCode.NoHistory, "at index 41 cannot be given")]
+    [InlineData(RefusalCode.NoHistory, "at index 41 is unavailable")]
     public void A_statement_holds_its_arguments(RefusalCode code, string part) =>
         Assert.Contains(part, new Refusal(code, 41, 97).Statement, StringComparison.Ordinal);
 

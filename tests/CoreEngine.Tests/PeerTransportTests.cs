@@ -53,7 +53,7 @@ public sealed class PeerTransportTests
             DiskRing = DiskRing.Portable,
             Log = lines.Enqueue,
         });
-        Assert.Contains(lines, static line => line.StartsWith("network: threads and pipes", StringComparison.Ordinal));
+        Assert.Contains(lines, static line => line.StartsWith("network: using pipelines", StringComparison.Ordinal));
         Assert.Contains("pipes over TCP", cluster.Engine(1).Backends, StringComparison.Ordinal);
         var parts = new ConcurrentDictionary<string, long>(StringComparer.Ordinal);
         using var listener = new MeterListener

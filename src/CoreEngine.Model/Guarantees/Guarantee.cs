@@ -31,7 +31,7 @@ public readonly record struct Guarantee
             (byte)visibility, (byte)Visibility.Serializable, nameof(visibility));
         if (!order.IsClosed())
         {
-            throw new ArgumentOutOfRangeException(nameof(order), order, "a fact is missing that the set implies");
+            throw new ArgumentOutOfRangeException(nameof(order), order, "the order lacks a flag that it implies");
         }
 
         _scope = scope;

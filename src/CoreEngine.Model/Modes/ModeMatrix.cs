@@ -76,7 +76,7 @@ public sealed class ModeMatrix
             Mode.Recovery,
             [
                 "no leader of the current term is known",
-                "an election timeout passed without word from a leader",
+                "an election timeout passed without a message from a leader",
                 "a leader lost its quorum for an election timeout and stepped down",
             ],
             [new ModeExit("a leader of the current term is known, and a quorum has confirmed it", Mode.Target)],
@@ -96,10 +96,10 @@ public sealed class ModeMatrix
             ],
             ModeOperations.LocalRead | ModeOperations.Elect | ModeOperations.LinearizableRead | ModeOperations.Propose,
             Guarantee.CommittedLine,
-            "slow: what is decided is decided as ever, calls may time out, no reads by lease"),
+            "slow: results stay correct, calls may time out, no lease reads"),
         new ModeRow(
             Mode.Target,
-            ["a leader of the current term is known, its anchor is committed, and a quorum confirms it (all three)"],
+            ["a leader of the current term is known, its no-op is committed, and a quorum confirms it (all three)"],
             [
                 new ModeExit("a heartbeat is missed, or the last quorum confirmation has aged", Mode.Degraded),
                 new ModeExit("a higher term is seen, or the leader is lost", Mode.Recovery),

@@ -64,9 +64,9 @@ internal sealed partial class EngineLoop
         if (!Peers.Meet(change))
         {
             Options.Log?.Invoke(
-                $"replica {change.Peer} is not heard: it is remembered under another incarnation. Where its directory "
-                + "was formatted anew, remove it from its groups and add it again; where no group has begun yet, "
-                + "format all directories anew");
+                $"ignoring replica {change.Peer}: it is known under another incarnation. If its data directory "
+                + "was reformatted, remove it from each group and add it again. If no group was ever bootstrapped, "
+                + "reformat all data directories");
             return;
         }
 

@@ -231,8 +231,7 @@ internal static class GroupOpening
         {
             throw new EngineOpenException(
                 $"group '{found.Name}' was opened under contract {found.Contract:x16}, now {wanted.Contract:x16} is "
-                + "asked for; "
-                + "promises made under one contract cannot be kept under another");
+                + "requested; use the GroupOptions.Lease value that the group was created with");
         }
 
         // Who joins, or has founded, knows the members better than the host's options; a local group never has others.

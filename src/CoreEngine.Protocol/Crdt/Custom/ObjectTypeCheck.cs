@@ -11,7 +11,7 @@ namespace CoreEngine.Protocol.Crdt.Custom;
 /// <param name="Argument">The operation's argument.</param>
 public readonly record struct ObjectOperation(byte Code, ReadOnlyMemory<byte> Argument);
 
-/// <summary>What a check has found to be wrong with a type.</summary>
+/// <summary>The kinds of defect in a custom type.</summary>
 public enum ObjectTypeFault
 {
     /// <summary>The same operation on equal entries has changed them differently, or equal entries read differently.
@@ -27,7 +27,7 @@ public enum ObjectTypeFault
 }
 
 /// <summary>A fault, with the shortest example that was found.</summary>
-/// <param name="Fault">What is wrong.</param>
+/// <param name="Fault">The kind of defect.</param>
 /// <param name="Seed">The seed that reproduces it.</param>
 /// <param name="Example">A description of the operations and their results.</param>
 public sealed record ObjectTypeFinding(ObjectTypeFault Fault, ulong Seed, string Example);
@@ -39,7 +39,7 @@ public static class ObjectTypeCheck
 {
     /// <summary>Looks for a fault.</summary>
     /// <param name="type">The type.</param>
-    /// <param name="generate">Makes a random operation. Few different arguments find more than many.</param>
+    /// <param name="generate">Generates a random operation. A small set of arguments produces more conflicts.</param>
     /// <param name="rounds">Histories to try, at least 1.</param>
     /// <param name="seed">The seed of the first history; each further history adds 1.</param>
     /// <returns>The first fault; null when there was none.</returns>
@@ -77,7 +77,7 @@ public static class ObjectTypeCheck
             {
                 int other = (int)random.Between(0, replicas.Length);
                 replicas[at].Pull(replicas[other]);
-                _ = done.Append(CultureInfo.InvariantCulture, $"replica {at + 1} takes in {other + 1}'s changes; ");
+                _ = done.Append(CultureInfo.InvariantCulture, $"replica {at + 1} merges {other + 1}'s changes; ");
                 continue;
             }
 
@@ -99,7 +99,7 @@ public static class ObjectTypeCheck
             : new ObjectTypeFinding(
                 ObjectTypeFault.NotConvergent,
                 seed,
-                $"{done}and when all know all they read {Describe(values[0])}, {Describe(values[1])}, "
+                $"{done}and after a full merge they read {Describe(values[0])}, {Describe(values[1])}, "
                 + $"{Describe(values[2])}.");
     }
 

@@ -20,6 +20,10 @@ internal sealed class SimulatedDisk(PageArena arena)
     /// <summary>Bytes that may still be added before the disk is full.</summary>
     internal long BytesFree { get; set; } = long.MaxValue;
 
+    /// <summary>Whether segment files can be recycled while the disk is full. If not, as with copy-on-write, deleting
+    /// old segments does not help and the log stays full.</summary>
+    internal bool RecyclesWhenFull { get; set; }
+
     /// <summary>Another segment may find no room.</summary>
     internal bool IsFull => BytesFree < long.MaxValue;
 

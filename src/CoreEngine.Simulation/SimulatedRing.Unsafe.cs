@@ -299,7 +299,7 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng chance, Func
     private int Zero(in IoOp op, SimulatedFile file)
     {
         long grown = long.Max(0, op.Offset + op.Length - file.Length);
-        if (grown > disk.BytesFree)
+        if ((disk.RecyclesWhenFull ? grown : op.Length) > disk.BytesFree)
         {
             return -Errno.NoSpace;
         }

@@ -74,9 +74,11 @@ public sealed class DiskUseTests
         using var script = Script.Started(new WorldOptions { Seed = 1, HasLocalGroups = true });
         SimulatedReplica old = script[1];
         _ = script.Commit(1);
+        script.EntriesOnlyTo();
+        script.Append(1, 20);
         script.Cut(1, 2);
         script.Cut(1, 3);
-        script.Append(1, 20);
+        script.EntriesToAll();
         ulong uncommitted = old.Core.LastIndex;
         for (ulong value = 1; old.Loop!.Log.SegmentsDropped == 0; value++)
         {
@@ -102,12 +104,12 @@ public sealed class DiskUseTests
         using var script = Script.Started(new WorldOptions { Seed = 1, Snapshots = new SnapshotOptions() });
         SimulatedReplica full = script[2];
         full.Disk.BytesFree = 0;
-        full.AreWorkersHeld = true;
         WriteUntil(script, () => script[1].Loop!.Log.Segments.Newest.Sequence > 4);
         Assert.False(full.Loop!.Log.IsExhausted);
+        Assert.True(full.Loop.Log.IsOnReserve);
 
-        full.AreWorkersHeld = false;
-        full.Wake();
+        // Space for one segment is enough to go on indefinitely.
+        (full.Disk.BytesFree, full.Disk.RecyclesWhenFull) = (script.World.Options.SegmentBytes, true);
         WriteUntil(script, () => full.Loop.Log.Segments.Newest.Sequence > 6);
         script.UntilEqual();
     }

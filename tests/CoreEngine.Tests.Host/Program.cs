@@ -24,6 +24,7 @@ internal static class Program
     {
         ["write-sample", string kind, string directory] => SampleDirectory.WriteAsync(directory, kind == "snapshot"),
         ["check-sample", string directory] => SampleDirectory.CheckAsync(directory),
+        ["format", string directory] => Task.Run(() => Engine.Format(directory, new(5, 5), 1, 1024 * 1024)),
         _ => ServeAsync(args),
     };
 

@@ -64,7 +64,7 @@ public sealed class DiskUseTests : IDisposable
             }
 
             await UntilAsync(() => engine.Host.Loop.Log.Segments.Count <= 8);
-            await UntilAsync(() => quiet.Frontiers.Trimmed > 0);
+            await UntilAsync(() => quiet.Runtime.Snapshots.Taken > 0);
             Assert.Equal(0UL, snapshotless.Frontiers.Trimmed);
             await VerifyAsync(await OpenAsync(engine, new() { Group = 2 }));
             await VerifyAsync(await OpenAsync(engine, new() { Group = 3 }));
@@ -146,6 +146,57 @@ public sealed class DiskUseTests : IDisposable
             Assert.Equal((MediumClass.Os, "quorum/os"), (receipt.Medium, group.Durability));
             Assert.Equal(Contract.Raft.Fingerprint(), receipt.Certificate.Contract);
             await UntilLoggedAsync($"is on {type}");
+        }
+    }
+
+    [NeedsFact(Need.Mount)]
+    public void A_volatile_overlay_is_recognized()
+    {
+        using var layers = new MountedVolume(_scratch.Sub("layers"), "tmpfs", "size=1m");
+        string Layer(string name) => $"{name}dir={Directory.CreateDirectory(Path.Combine(layers.Path, name)).FullName}";
+        string options = $"{Layer("lower")},{Layer("upper")},{Layer("work")}";
+        using (new MountedVolume(Data, "overlay", options))
+        {
+            Assert.Equal("tmpfs", DataVolume.Prepare(Data).VolatileKind);
+        }
+
+        using var overlay = new MountedVolume(Data, "overlay", options + ",volatile");
+        Assert.Equal("a volatile overlayfs", DataVolume.Prepare(Data).VolatileKind);
+    }
+
+    [NeedsFact(Need.Strace)]
+    public async Task Format_syncs_the_parents_of_a_new_directory()
+    {
+        string trace = _scratch.Sub("trace");
+        using Process strace = Process.Start(
+            "strace",
+            [
+                "-fy", "--seccomp-bpf", "-e", "trace=fsync", "-o", trace,
+                Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet",
+                Path.Combine(AppContext.BaseDirectory, "CoreEngine.Tests.Host.dll"), "format", Path.Combine(Data, "r1"),
+            ]);
+        await strace.WaitForExitAsync().WaitAsync(Cluster.Patience);
+        string calls = await File.ReadAllTextAsync(trace);
+        Assert.Contains("/data>", calls, StringComparison.Ordinal);
+        Assert.Contains($"{Path.GetFileName(_scratch.Path)}>", calls, StringComparison.Ordinal);
+    }
+
+    [NeedsFact(Need.Mount)]
+    public async Task A_snapshot_that_does_not_fit_leaves_no_file_and_is_given_a_spare_segment()
+    {
+        using var volume = new MountedVolume(Data, "tmpfs", "size=8m");
+        HostProcess.Format(Data);
+        await using Engine engine = await OpenAsync();
+        Group group = await OpenAsync(engine, NoSnapshots);
+        await WriteAsync(group, 1);
+        await UntilAsync(() => engine.Host.Loop.Log.SpareSegmentCount == 2);
+        volume.Fill(except: LogFormat.PageBytes);
+
+        Assert.Equal(RefusalCode.SnapshotFailed, (await group.SnapshotAsync()).Refusal.Code);
+        await UntilAsync(() => Directory.GetFiles(Data, "snap-*").Length == 0);
+        for (var watch = Stopwatch.StartNew(); !(await group.SnapshotAsync()).IsTaken;)
+        {
+            Assert.True(watch.Elapsed < Cluster.Patience);
         }
     }
 

@@ -44,7 +44,8 @@ public sealed class ProposalTests : IAsyncLifetime
 
         Assert.True(Group.Frontiers.Applied >= last.Index);
         Assert.True(Group.Frontiers.Durable >= last.Index);
-        Assert.Equal("quorum/power", Group.Durability);
+        bool isInMemory = new System.IO.DriveInfo(System.IO.Path.GetTempPath()).DriveFormat is "tmpfs" or "ramfs";
+        Assert.Equal(isInMemory ? "quorum/os" : "quorum/power", Group.Durability);
     }
 
     [Theory]

@@ -347,6 +347,7 @@ internal sealed class FaultEffects
                 break;
             case FaultKind.FullDisk:
                 replica.Disk.BytesFree = 0;
+                replica.Disk.RecyclesWhenFull = replica.Life % 3 == 0;
                 End(() => replica.Disk.BytesFree = long.MaxValue, fault.DurationNs);
                 break;
             default:

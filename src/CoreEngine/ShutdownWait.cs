@@ -1,8 +1,8 @@
 using System;
-using System.Diagnostics;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
+using CoreEngine.IO.Ring;
 
 namespace CoreEngine;
 
@@ -19,7 +19,7 @@ internal static class ShutdownWait
     /// <returns>Null once everything has stopped; otherwise what is still running.</returns>
     internal static async Task<string?> WaitAsync(Task stopped, EngineShard[] shards, TimeSpan closeTimeout)
     {
-        long start = Stopwatch.GetTimestamp();
+        long start = MonotonicClock.Now();
         int blockedPolls = 0;
         for (int latePolls = 0; latePolls <= EnginePollsMax;)
         {
@@ -30,7 +30,7 @@ internal static class ShutdownWait
                 return null;
             }
 
-            if (Stopwatch.GetElapsedTime(start) < closeTimeout)
+            if (TimeSpan.FromTicks((MonotonicClock.Now() - start) / 100) < closeTimeout)
             {
                 continue;
             }

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
+using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Diagnostics;
 
@@ -50,13 +51,13 @@ internal sealed class HostLog : IDisposable
     /// <summary>Waits until the queue is empty, for two seconds at most.</summary>
     internal void Flush()
     {
-        long start = System.Diagnostics.Stopwatch.GetTimestamp();
+        long start = MonotonicClock.Now();
         lock (_lines)
         {
             for (TimeSpan left = FlushTimeout; _lines.Count > 0 && left > TimeSpan.Zero;)
             {
                 _ = Monitor.Wait(_lines, left);
-                left = FlushTimeout - System.Diagnostics.Stopwatch.GetElapsedTime(start);
+                left = FlushTimeout - TimeSpan.FromTicks((MonotonicClock.Now() - start) / 100);
             }
         }
     }

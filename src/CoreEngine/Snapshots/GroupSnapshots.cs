@@ -1,7 +1,4 @@
 using System;
-using System.Collections.Concurrent;
-using System.Collections.Generic;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.IO.Snapshots;
@@ -21,9 +18,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     /// <summary>More callers at a time are refused: all are answered by one snapshot, operators ask for it.</summary>
     internal const int WaitersMax = 64;
 
-    private ConcurrentQueue<TaskCompletionSource<SnapshotResult>?>? _asked;
-    private int _waiters;
-    private List<(TaskCompletionSource<SnapshotResult> Waiter, ulong Applied)>? _waiting;
+    private readonly SnapshotRequests _requests = new();
     private LoopBell? _bell;
     private SnapshotTaking? _taking;
     private SnapshotRestoring? _restoring;
@@ -50,7 +45,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
     /// <summary>Something is under way, or waits to be: the group takes part in every turn.</summary>
     internal bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
-        || Volatile.Read(ref _asked) is { IsEmpty: false } || IsDue || _transfers is { IsBusy: true }
+        || _requests.HasNew || IsDue || _transfers is { IsBusy: true }
         || (ReclaimIndex > 0 && !_isAsked);
 
     /// <summary>The index of the oldest snapshot that some member is taking in.</summary>
@@ -84,21 +79,8 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     /// <summary>Any thread: a snapshot is wanted now. Null: nobody waits for it.</summary>
     internal void Ask(TaskCompletionSource<SnapshotResult>? waiter)
     {
-        if (RefuseIfStopped(waiter))
-        {
-            return;
-        }
-
-        if (waiter is not null && Interlocked.Increment(ref _waiters) > WaitersMax)
-        {
-            _ = Interlocked.Decrement(ref _waiters);
-            waiter.TrySetResult(new SnapshotResult { Refusal = new Refusal(RefusalCode.QueueFull, WaitersMax) });
-            return;
-        }
-
-        Asked().Enqueue(waiter);
+        _requests.Add(waiter);
         loop.RequestArrived(group);
-        _ = RefuseIfStopped(waiter);
     }
 
     /// <summary>Trims up to an index even if members lag, after a new snapshot if one is needed and allowed.</summary>
@@ -182,7 +164,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         _transfers?.Stop();
         _taking?.Cancel();
         _restoring?.Cancel();
-        _ = AcceptRequests();
+        _requests.Close();
         Refuse(new Refusal(RefusalCode.GroupFaulted));
     }
 
@@ -414,57 +396,23 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
     private void Refuse(Refusal refusal) => End(new SnapshotResult { Refusal = refusal });
 
-    private bool TryTakeAsked(out TaskCompletionSource<SnapshotResult>? waiter)
-    {
-        waiter = null;
-        return Volatile.Read(ref _asked) is { } asked && asked.TryDequeue(out waiter);
-    }
-
-    /// <summary>Made by the first caller: most groups of a large shard have none.</summary>
-    private ConcurrentQueue<TaskCompletionSource<SnapshotResult>?> Asked()
-    {
-        if (Volatile.Read(ref _asked) is { } made)
-        {
-            return made;
-        }
-
-        var queue = new ConcurrentQueue<TaskCompletionSource<SnapshotResult>?>();
-        return Interlocked.CompareExchange(ref _asked, queue, null) ?? queue;
-    }
-
-    /// <summary>Any thread, so it must not touch the other waiters.</summary>
-    private bool RefuseIfStopped(TaskCompletionSource<SnapshotResult>? waiter)
-    {
-        bool isStopped = group.Fault is not null;
-        if (isStopped)
-        {
-            _ = waiter?.TrySetResult(new SnapshotResult { Refusal = new Refusal(RefusalCode.GroupFaulted) });
-        }
-
-        return isStopped;
-    }
-
     private bool AcceptRequests()
     {
-        bool any = false;
-        while (TryTakeAsked(out TaskCompletionSource<SnapshotResult>? waiter))
+        if (!_requests.HasNew)
         {
-            any = true;
-            _isAsked = true;
-            if (waiter is not null)
-            {
-                _hasNone = false;
-                (_waiting ??= []).Add((waiter, group.Frontiers.Applied));
-            }
+            return false;
         }
 
-        return any;
+        _requests.Accept(group.Frontiers.Applied);
+        _isAsked = true;
+        _hasNone &= !_requests.HasWaiters;
+        return true;
     }
 
     /// <summary>Callers do not wait for a blocked state machine, or for a first leader that does not come.</summary>
     private void RefuseIfBlocked()
     {
-        if (_waiting is not { Count: > 0 })
+        if (!_requests.HasWaiters)
         {
             return;
         }
@@ -472,7 +420,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         long leaderless = group.View.Notes.LeaderlessSinceNs;
         if (group.Applier.IsStalled)
         {
-            Reply(new SnapshotResult { Refusal = group.Applier.BusyRefusal(loop) });
+            _requests.Reply(new SnapshotResult { Refusal = group.Applier.BusyRefusal(loop) });
         }
         else if (group.Frontiers.Applied == 0 && _restoring is null
             && leaderless != 0 && loop.Now - leaderless >= loop.LeaderlessPatienceNs)
@@ -483,21 +431,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
     private void End(in SnapshotResult result)
     {
-        Reply(result);
-        _isAsked = _waiting is { Count: > 0 };
-    }
-
-    /// <summary>A caller that came after the capture waits for the next snapshot, which covers its writes.</summary>
-    private void Reply(in SnapshotResult result)
-    {
-        for (int i = (_waiting?.Count ?? 0) - 1; i >= 0; i--)
-        {
-            if (!result.IsTaken || _waiting![i].Applied <= result.Index)
-            {
-                _ = Interlocked.Decrement(ref _waiters);
-                _ = _waiting![i].Waiter.TrySetResult(result);
-                _waiting.RemoveAt(i);
-            }
-        }
+        _requests.Reply(result);
+        _isAsked = _requests.HasWaiters;
     }
 }

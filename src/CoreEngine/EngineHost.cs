@@ -118,6 +118,7 @@ internal sealed class EngineHost
         ShardStorage.Format(directory, cluster, replica, segmentBytes, shards);
     }
 
+    [SuppressMessage("Reliability", "CA2000", Justification = "the undo stack owns the log, and then the engine")]
     internal static EngineHost Open(EngineOptions given)
     {
         using var undo = new UndoStack();

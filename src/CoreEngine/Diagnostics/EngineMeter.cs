@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using System.Globalization;
 using System.Threading;
@@ -18,6 +19,7 @@ namespace CoreEngine.Diagnostics;
 /// </summary>
 internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
 {
+    [SuppressMessage("Usage", "CA2213", Justification = "disposed by the work item that Dispose queues")]
     private readonly Meter _meter;
     private readonly EngineLoop _loop;
     private GroupRuntime[] _groups = [];

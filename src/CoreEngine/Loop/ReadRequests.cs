@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Concurrent;
 using System.Threading;
-using System.Threading.Tasks;
 using System.Threading.Tasks.Sources;
 using CoreEngine.Model;
 

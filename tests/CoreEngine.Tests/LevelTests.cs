@@ -34,7 +34,7 @@ public sealed class LevelTests
             EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(
                 async () => await old.OpenGroupAsync("test", new RecordingMachine(), GroupOptions.Raft()));
             Assert.Contains($"feature level {FeatureLevels.Newest}", error.Message, StringComparison.Ordinal);
-            Assert.Contains("speaks up to 1", error.Message, StringComparison.Ordinal);
+            Assert.Contains("supports up to 1", error.Message, StringComparison.Ordinal);
         }
 
         cluster.Options = static options => options;

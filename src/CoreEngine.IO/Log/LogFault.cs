@@ -15,5 +15,5 @@ internal sealed record LogFault(int Errno, string File, long Offset, string Oper
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"{Operation} of {File} at byte {Offset} failed ({Ring.Errno.Text(Errno)}). ")
-        + "The log stopped; restart the replica to read what the medium holds.";
+        + "The log stopped; restart the replica to recover from the disk.";
 }

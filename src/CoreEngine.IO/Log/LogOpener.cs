@@ -11,7 +11,7 @@ namespace CoreEngine.IO.Log;
 internal sealed class LogOpener : IDisposable
 {
     private const string NothingLeft = "No segment of the log is left whose header can be read: this replica has "
-        + "nothing to go on from. Remove it from its group and add it again with an empty directory.";
+        + "nothing to recover from. Remove it from its group and add it again with an empty directory.";
 
     /// <summary>Of a segment that is gone: no page of it is ever read.</summary>
     private static readonly SegmentLife NoLife = new(1);
@@ -67,7 +67,7 @@ internal sealed class LogOpener : IDisposable
         {
             return Refuse(
                 LogOpenStatus.IoFailed,
-                $"A sync before reading failed ({Errno.Text(-synced)}): the medium is not to be trusted.");
+                $"A sync before reading failed ({Errno.Text(-synced)}): check the disk.");
         }
 
         _scanner.Report.Notes.AddRange(_superblock.Notes);
@@ -245,8 +245,8 @@ internal sealed class LogOpener : IDisposable
 
     private string OpenedText() => _scanner.Damages.Count == 0
         ? "Opened."
-        : $"Opened with damage: {string.Join("; ", _scanner.Damages)}. What was acknowledged there keeps its place and "
-            + "is asked of the other replicas.";
+        : $"Opened with damage: {string.Join("; ", _scanner.Damages)}. The affected entries "
+            + "will be fetched from the other replicas.";
 
     /// <summary>Segments that are gone keep their numbers: nobody may take them for unused ones.</summary>
     private static void AddLost(SegmentTable segments, ulong next, ulong baseLsn)

@@ -84,7 +84,7 @@ internal static class UringNetworkProbe
         const uint Wanted = UringEntry.HasMore | UringEntry.HasBuffer;
         return received == 1 && (first & Wanted) == Wanted && ended == 0
             ? string.Empty
-            : $"the kernel's io_uring does not receive on and on into buffers (Linux 6.0): results {received}, {ended}";
+            : $"the kernel's io_uring lacks multishot receive (Linux 6.0): results {received}, {ended}";
     }
 
     private static int Await(UringQueues queues, out uint flags)

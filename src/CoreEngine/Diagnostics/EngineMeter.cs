@@ -84,7 +84,7 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
         Gauge(
             "coreengine.lag.apply",
             "{entry}",
-            "Committed entries that the machine has not taken in.",
+            "Entries committed but not yet applied.",
             () => MaxOf(static group => (long)(group.View.Read().Frontiers.Committed
                 - group.View.Read().Frontiers.Applied)));
         Gauge(
@@ -118,22 +118,22 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
     {
         LoopCounters counters = _loop.Counters;
         Count("coreengine.proposals", "Proposals taken into the log here.", () => counters.Proposals);
-        Count("coreengine.applied", "Entries that machines have taken in.", () => counters.Applied);
+        Count("coreengine.applied", "Entries applied to state machines.", () => counters.Applied);
         Count("coreengine.conflicts", "Proposals overwritten by another leader's entries.", () => counters.Superseded);
         Count("coreengine.frames.sent", "Frames sent to other replicas.", () => counters.FramesSent);
         Count("coreengine.frames.dropped", "Frames that a full link did not take.", () => counters.FramesDropped);
         Count("coreengine.handshakes.refused", "Connections refused before they carried a frame; the log says why.",
             () => _loop.Transport.HandshakesRefused);
         Count("coreengine.messages.stale", "Messages of an older term or round.", () => counters.MessagesStale);
-        Count("coreengine.messages.malformed", "Messages that make no sense.", () => counters.MessagesMalformed);
+        Count("coreengine.messages.malformed", "Malformed messages.", () => counters.MessagesMalformed);
         Count("coreengine.snapshot.bytes.captured", "Bytes of the snapshots taken here, before compression.",
             () => counters.SnapshotBytesCaptured);
-        Count("coreengine.snapshot.bytes.written", "Bytes of their files: equal and more when stored uncompressed.",
+        Count("coreengine.snapshot.bytes.written", "Bytes of snapshot files written.",
             () => counters.SnapshotBytesWritten);
-        Count("coreengine.scrub.bytes", "Bytes read in search of rot.", () => counters.ScrubbedBytes);
-        Count("coreengine.scrub.passes", "Whole looks at log and snapshots.", () => counters.ScrubPasses);
-        Count("coreengine.damage.found", "Damaged places that the scrubber found.", () => counters.DamageFound);
-        Count("coreengine.damage.repaired", "Of them, those that were made good.", () => counters.DamageRepaired);
+        Count("coreengine.scrub.bytes", "Bytes checked for corruption.", () => counters.ScrubbedBytes);
+        Count("coreengine.scrub.passes", "Completed scrub passes.", () => counters.ScrubPasses);
+        Count("coreengine.damage.found", "Corrupt ranges that the scrubber found.", () => counters.DamageFound);
+        Count("coreengine.damage.repaired", "Corrupt ranges repaired.", () => counters.DamageRepaired);
         Count(
             "coreengine.digest.divergences",
             "Indexes after which replicas held different states.",
@@ -144,17 +144,17 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
             () => counters.DigestTies);
         Gauge("coreengine.retries", "{proposal}", "Proposals of sessions that are tried again.",
             () => _loop.Retrying.Count);
-        Gauge("coreengine.undecided", "{proposal}", "Proposals that wait for their fate.",
+        Gauge("coreengine.undecided", "{proposal}", "Proposals that await an outcome.",
             () => _loop.Undecided.Count + _loop.Undecided.InLog);
-        Gauge("coreengine.queue.bytes", "By", "Bytes of proposals that wait to be taken in.",
+        Gauge("coreengine.queue.bytes", "By", "Bytes of queued proposals.",
             () => MaxOf(static group => group.Queue.Bytes));
         Count("coreengine.log.segments.compressed", "Files of old segments that were replaced by compressed ones.",
             () => (long)_loop.Log.Compression.Segments);
-        Count("coreengine.log.bytes.saved", "Bytes of the disk that this gave back.",
+        Count("coreengine.log.bytes.saved", "Disk space saved by segment compression.",
             () => _loop.Log.Compression.BytesSaved);
         Count("coreengine.log.writes", "Durable writes that have completed.", () => (long)_loop.Log.BatchesDurable);
-        Gauge("coreengine.log.in_flight", "{write}", "Writes under way.", () => _loop.Log.InFlight);
-        Gauge("coreengine.log.full", "1", "1 when the medium has no room for another segment.",
+        Gauge("coreengine.log.in_flight", "{write}", "Writes in flight.", () => _loop.Log.InFlight);
+        Gauge("coreengine.log.full", "1", "1 if the disk has no space for another segment.",
             () => _loop.IsLogFull ? 1 : 0);
     }
 

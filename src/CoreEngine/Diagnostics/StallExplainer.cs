@@ -112,17 +112,17 @@ internal static class StallExplainer
         return failing switch
         {
             ProgressCondition.Authority =>
-                $"no replica leads (term {status.Term}) though a quorum is heard; look for equal timeouts, slow disks",
+                $"no replica leads (term {status.Term}) though a quorum is reachable; check timeouts and disks",
             ProgressCondition.Quorum =>
                 "no quorum of voters is heard from here; start replicas or mend the network",
             ProgressCondition.Medium =>
-                $"this replica's disk completes nothing ({at.Durable} of {at.Appended} entries durable); look at it",
+                $"this replica's disk is stalled ({at.Durable} of {at.Appended} entries durable); check the disk",
             ProgressCondition.Apply =>
-                $"the state machine takes nothing in ({at.Applied} of {at.Committed} committed entries applied); "
-                + "look at the host's Apply",
+                $"the state machine is stalled ({at.Applied} of {at.Committed} committed entries applied); "
+                + "check whether Apply is blocked",
             ProgressCondition.Room => notes.IsLogFull
                 ? "the disk has no room for another log segment; free space on it"
-                : $"proposals find no credit ({at.Appended - at.Committed} entries uncommitted); look for who is slow",
+                : $"the group is at capacity ({at.Appended - at.Committed} entries uncommitted); check for slow peers",
             _ => string.Empty,
         };
     }

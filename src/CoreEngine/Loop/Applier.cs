@@ -407,6 +407,6 @@ internal sealed partial class Applier(GroupRuntime group) : IThreadPoolWorkItem
     }
 
     private void Fail(EngineLoop loop, Exception error) => loop.Fail(group, new EngineFault(
-        $"the machine of group '{group.Name}' threw at index {_progress.Index}: {error.Message}; "
-        + "the group has stopped here, since replicas that go on differently would diverge", error));
+        $"the state machine of group '{group.Name}' threw at index {_progress.Index}: {error.Message}; "
+        + "the group has stopped here to prevent divergence; fix Apply and restart", error));
 }

@@ -91,7 +91,7 @@ internal sealed class RestoredCommands
     {
         if (!PackedHead.TryRead(payload, out PackedHead head))
         {
-            throw new InvalidDataException("a compressed command makes no sense");
+            throw new InvalidDataException("a compressed command is malformed");
         }
 
         if (_bytes.Length - _used < head.Length)

@@ -34,7 +34,7 @@ internal sealed class FrontierWaiters
             if (_waiters.Count >= WaitersMax)
             {
                 throw new InvalidOperationException(
-                    $"{WaitersMax} calls wait for boundaries already; let some of them end first");
+                    $"{WaitersMax} WaitAsync calls are already pending; retry when some have completed");
             }
 
             var waiter = new Waiter(frontier, index);

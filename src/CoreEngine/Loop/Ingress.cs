@@ -181,7 +181,7 @@ internal static class Ingress
         {
             loop.Fail(group, new EngineFault(
                 $"replica {header.From} leads group '{group.Name}' at a feature level above "
-                + $"{loop.Options.MaxFeatureLevel}, the newest that this replica speaks: go on with the newer build "
+                + $"{loop.Options.MaxFeatureLevel}, the newest that this replica supports: install the newer build "
                 + "here, nothing is lost",
                 null));
         }

@@ -194,7 +194,7 @@ internal sealed class Scrubber
 
     private void Note(LogDamage damage)
     {
-        _loop.Options.Log?.Invoke($"rot was found, and is repaired: {damage}");
+        _loop.Options.Log?.Invoke($"repairing corruption: {damage}");
         _loop.Log.NoteDamage(damage);
         int before = _tasks.Count;
         if (damage.Lost is null)

@@ -132,9 +132,9 @@ internal sealed class StateDigests(GroupRuntime group)
 
         string outcome = finding.Verdict switch
         {
-            DigestVerdict.Agreed => "this replica is of the majority and goes on",
+            DigestVerdict.Agreed => "this replica agrees with the majority and continues",
             DigestVerdict.Tie => "no majority holds one state, so nobody stops: compare the replicas' states by hand",
-            _ => "too few have spoken to tell who is right",
+            _ => "too few replicas have reported to determine a majority",
         };
         loop.Options.Log?.Invoke(
             $"group {group.Number} '{group.Name}': states differ after index {point.Index}: {what}; {outcome}");

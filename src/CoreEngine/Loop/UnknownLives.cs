@@ -164,8 +164,8 @@ internal sealed class UnknownLives(EngineLoop loop)
         Openings++;
         loop.Peers.Readmit(body.Replica, body.Incarnation);
         loop.Options.Log?.Invoke(
-            $"replica {body.Replica} is heard under incarnation {body.Incarnation:x16}: replica {header.From} says "
-            + $"that group '{group.Name}' has taken it in at entry {header.Sequence}");
+            $"replica {body.Replica} is accepted with incarnation {body.Incarnation:x16}: replica {header.From} says "
+            + $"that group '{group.Name}' added it at entry {header.Sequence}");
         if (loop.Peers.IsLinked(body.Replica))
         {
             // The groups were not told of a link to somebody who was not heard.

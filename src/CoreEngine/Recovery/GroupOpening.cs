@@ -189,8 +189,8 @@ internal static class GroupOpening
         if (latest.Epoch != 0 && latest.Level > spoken)
         {
             throw new EngineOpenException(
-                $"group '{wanted.Name}' uses feature level {latest.Level}, this replica speaks up to {spoken}; all "
-                + "members spoke it once, and the group does not go back: start the newer build");
+                $"group '{wanted.Name}' uses feature level {latest.Level}, this replica supports up to {spoken}; "
+                + "a group cannot be downgraded: start the newer build");
         }
     }
 
@@ -224,7 +224,7 @@ internal static class GroupOpening
         {
             throw new EngineOpenException(
                 $"group {options.Group} of this directory is '{found.Name}', not '{wanted.Name}'; "
-                + "give the group another number or its own name");
+                + "give the group another ID or its original name");
         }
 
         if (found.Contract != wanted.Contract)
@@ -240,8 +240,8 @@ internal static class GroupOpening
         {
             throw new EngineOpenException(
                 $"group '{found.Name}' has the members [{string.Join(", ", found.Members)}], the options name "
-                + $"[{string.Join(", ", wanted.Members)}]; name exactly the members until all of them have met "
-                + "once, and change them then");
+                + $"[{string.Join(", ", wanted.Members)}]; list exactly the initial members until bootstrap "
+                + "completes");
         }
     }
 
@@ -261,7 +261,7 @@ internal static class GroupOpening
         if (recovered.LostBase > 0 && wanted.Members.Length == 1)
         {
             throw new EngineOpenException(
-                $"the log of group '{wanted.Name}' begins behind entry {recovered.LostBase}, the snapshot that holds "
+                $"the log of group '{wanted.Name}' begins after entry {recovered.LostBase}, the snapshot that holds "
                 + "what came before is missing or damaged, and there is no other replica to ask for one; restore the "
                 + "directory from a copy")
             {

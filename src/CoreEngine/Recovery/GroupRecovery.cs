@@ -270,7 +270,7 @@ internal sealed class GroupRecovery(
                 break;
             case RecordType.Configuration:
                 group.Descriptor = GroupDescriptor.Read(header, record);
-                group.Complaint ??= group.Descriptor is null ? "its descriptor makes no sense" : null;
+                group.Complaint ??= group.Descriptor is null ? "its descriptor is malformed" : null;
                 break;
             default:
                 break;
@@ -368,7 +368,7 @@ internal sealed class GroupRecovery(
         ReadOnlySpan<byte> body = record.Slice(RecordHeader.Bytes, header.BodyLength);
         if (!ConfigurationBody.TryRead(body, Configuration.FirstEpoch, out Configuration first))
         {
-            group.Complaint ??= "its first configuration makes no sense";
+            group.Complaint ??= "its first configuration is malformed";
             return;
         }
 

@@ -23,7 +23,7 @@ internal static class SnapshotJoin
         SnapshotManifest manifest = group.Snapshot.Manifest;
         if (!SnapshotRule.TryReadConfiguration(group.Snapshot.Configuration.Span, out Configuration? configuration))
         {
-            group.Complaint ??= $"the snapshot {group.Snapshot.Name} carries a configuration that makes no sense";
+            group.Complaint ??= $"the snapshot {group.Snapshot.Name} has a malformed configuration";
             return;
         }
 

@@ -370,8 +370,8 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         if (!isSound)
         {
             loop.Fail(group, new EngineFault(
-                $"the snapshot {ended.File.Name} of group '{group.Name}' carries a configuration or sessions that make "
-                + $"no sense to a replica that speaks feature level {loop.Options.FeatureLevel}; go on with a newer "
+                $"the snapshot {ended.File.Name} of group '{group.Name}' carries a configuration or sessions that are "
+                + $"unreadable at feature level {loop.Options.FeatureLevel}; use a newer "
                 + "build, or restore this replica from its peers",
                 null));
             return true;

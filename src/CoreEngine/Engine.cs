@@ -1,4 +1,5 @@
 using System;
+using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -8,6 +9,7 @@ namespace CoreEngine;
 /// <summary>One replica: a data directory and the groups and documents stored in it.</summary>
 /// <remarks>All members are thread-safe. A fault stops a group or shard, not the process; see
 /// <see cref="Fault"/>.</remarks>
+[SuppressMessage("Naming", "CA1724", Justification = "a released name; the clash is with a namespace inside K4os LZ4")]
 public sealed class Engine : IAsyncDisposable
 {
     /// <summary>The name of the engine's meter. Metrics are tagged with <c>replica</c> and <c>shard</c>.</summary>

@@ -63,7 +63,8 @@ public sealed class DiskUseTests : IDisposable
                 await WriteAsync(busy, 8);
             }
 
-            await UntilAsync(() => engine.Host.Loop.Log.Segments.Count <= 8);
+            // Four segments of slack, twice the live state (below 1 MiB), the oldest and the newest segment.
+            await UntilAsync(() => engine.Host.Loop.Log.HeldBytes <= 8 * MiB);
             await UntilAsync(() => quiet.Runtime.Snapshots.Taken > 0);
             Assert.Equal(0UL, snapshotless.Frontiers.Trimmed);
             await VerifyAsync(await OpenAsync(engine, new() { Group = 2 }));
@@ -71,6 +72,21 @@ public sealed class DiskUseTests : IDisposable
         }
 
         await VerifyAllAsync();
+    }
+
+    [Fact]
+    public async Task Groups_whose_snapshots_fail_are_not_copied_endlessly()
+    {
+        HostProcess.Format(Data);
+        await using Engine engine = await OpenAsync();
+        Group[] groups = await Task.WhenAll(Enumerable.Range(1, 6).Select(number =>
+            engine.OpenGroupAsync($"g{number}", new FailingSnapshots(), new() { Group = (uint)number }).AsTask()));
+        for (int i = 0; i < 16 * MiB / CommandBytes; i++)
+        {
+            await WriteAsync(groups[i % groups.Length], 1);
+        }
+
+        Assert.InRange(engine.Host.Loop.Log.Relocation.BytesCopied, 0, 8 * MiB);
     }
 
     [Fact]
@@ -334,5 +350,19 @@ public sealed class DiskUseTests : IDisposable
         }
 
         Assert.All(expected, write => Assert.Equal(write.Value, heads[write.Key.Index]));
+    }
+
+    private sealed class FailingSnapshots : IStateMachine
+    {
+        public bool InlineSafe => true;
+
+        public ulong StateDigest => 0;
+
+        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
+        {
+            // Only the log matters here.
+        }
+
+        public ISnapshot Capture() => throw new IOException("the application's store is unavailable");
     }
 }

@@ -58,6 +58,9 @@ internal sealed partial class LogIndex
         /// <summary>Entries up to this index are not needed.</summary>
         internal ulong Trimmed { get; private set; }
 
+        /// <summary>Some untrimmed entries are read from copies.</summary>
+        internal bool HasCopies => !CopiesFrom(Trimmed + 1).IsEmpty;
+
         /// <summary>Changes whenever entries are removed at either end.</summary>
         internal long Version { get; private set; }
 

@@ -106,7 +106,9 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     {
         GroupRuntime? group = loop.Find(line.Group);
         IO.Snapshots.SnapshotManifest snapshot = loop.Snapshots.Newest(line.Group)?.Manifest ?? default;
-        return MaySnapshot(group)
+
+        // Entries that were copied because snapshots failed count as live, or they would be copied endlessly.
+        return MaySnapshot(group) && !line.HasCopies
             ? long.Max(SnapshotBytesMin, snapshot.FileBytes)
             : line.BytesAfter(group is null ? ulong.Max(line.Trimmed, snapshot.Index) : line.Trimmed);
     }

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Linq;
 using System.Threading;
@@ -150,19 +151,8 @@ public sealed class DiskUseTests : IDisposable
     [NeedsFact(Need.Mount)]
     public async Task Volatile_file_systems_work_and_are_labelled_os()
     {
-        foreach (string type in new[] { "tmpfs", "ramfs" })
-        {
-            using var volume = new MountedVolume(Data, type, "size=16m");
-            _acknowledged.Clear();
-            HostProcess.Format(Data);
-            await using Engine engine = await OpenAsync();
-            Group group = await OpenAsync(engine, Busy);
-            await WriteAsync(group, 1);
-            Receipt receipt = await group.ProposeAsync(RecordingMachine.Command(1));
-            Assert.Equal((MediumClass.Os, "quorum/os"), (receipt.Medium, group.Durability));
-            Assert.Equal(Contract.Raft.Fingerprint(), receipt.Certificate.Contract);
-            await UntilLoggedAsync($"is on {type}");
-        }
+        await ExpectOsLabelAsync("tmpfs");
+        await ExpectOsLabelAsync("ramfs");
     }
 
     [NeedsFact(Need.Mount)]
@@ -239,6 +229,7 @@ public sealed class DiskUseTests : IDisposable
     }
 
     [Fact]
+    [SuppressMessage("Reliability", "CA2000", Justification = "the outer ring disposes the inner ones")]
     public void An_overwrite_on_a_full_copy_on_write_volume_waits_for_space()
     {
         using var page = new AlignedSlab(LogFormat.PageBytes);
@@ -287,6 +278,20 @@ public sealed class DiskUseTests : IDisposable
         {
             Assert.InRange(_acknowledged.Count, 1, 200);
         }
+    }
+
+    private async Task ExpectOsLabelAsync(string type)
+    {
+        using var volume = new MountedVolume(Data, type, "size=16m");
+        _acknowledged.Clear();
+        HostProcess.Format(Data);
+        await using Engine engine = await OpenAsync();
+        Group group = await OpenAsync(engine, Busy);
+        await WriteAsync(group, 1);
+        Receipt receipt = await group.ProposeAsync(RecordingMachine.Command(1));
+        Assert.Equal((MediumClass.Os, "quorum/os"), (receipt.Medium, group.Durability));
+        Assert.Equal(Contract.Raft.Fingerprint(), receipt.Certificate.Contract);
+        await UntilLoggedAsync($"is on {type}");
     }
 
     private async Task ExpectRecoveryAsync()

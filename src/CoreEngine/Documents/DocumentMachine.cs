@@ -96,7 +96,9 @@ internal sealed class DocumentMachine : IStateMachine
     public ISnapshot Capture()
     {
         CloseEnded();
-        return new Image(this, new DocumentSnapshot(State));
+        return Moved is null && ReplayGuard.HasUnverifiedFailures
+            ? throw new InvalidOperationException("A custom type threw during replay; snapshots resume after recovery.")
+            : new Image(this, new DocumentSnapshot(State));
     }
 
     /// <inheritdoc/>

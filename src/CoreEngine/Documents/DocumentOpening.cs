@@ -109,7 +109,19 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
 
     private async Task<Document> RunAsync()
     {
-        Group log = _log = await OpenLogAsync().ConfigureAwait(false);
+        Group? log = null;
+        while (log is null)
+        {
+            try
+            {
+                log = _log = await OpenLogAsync().ConfigureAwait(false);
+            }
+            catch (EngineOpenException) when (host.Loop.Log.IsExhausted && control.Fault is null)
+            {
+                // The caller's timeout reports the full disk.
+                await Task.Delay(host.Options.Heartbeat).ConfigureAwait(false);
+            }
+        }
 
         // Other replicas must not see a state that is still being recovered.
         while (!(await log.ReadAsync(Read.Linearizable).ConfigureAwait(false)).IsGranted)

@@ -29,8 +29,8 @@ internal sealed class DocumentReplication : ISyncPort
     private bool _hasMoved = true;
     private int _members = 1;
     private ulong _controlSeen;
+    private (ControlState? State, ControlDocument? Document) _idle;
     private ulong _membersEpoch;
-    private long _wallOffsetNs;
     private (RejectReason Reason, long UntilNs) _warned;
 
     internal DocumentReplication(EngineLoop loop, GroupRuntime log, SyncOptions options)
@@ -87,11 +87,7 @@ internal sealed class DocumentReplication : ISyncPort
     internal DocumentStatus Status => DocumentStatus.Of(_machine.State, _sync);
 
     /// <summary>When it wants to turn next. Monotonic nanoseconds.</summary>
-    internal long DeadlineNs =>
-        _log.Fault is not null ? long.MaxValue
-        : long.Min(
-            long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
-            long.Min(Rights.DeadlineNs, Keeper?.DeadlineNs ?? long.MaxValue));
+    internal long DeadlineNs { get; private set; }
 
     /// <summary>The document was stopped with its state intact, so local reads are still served.</summary>
     internal bool IsReadOnly { get; set; }
@@ -103,7 +99,7 @@ internal sealed class DocumentReplication : ISyncPort
         ulong limit = default(HybridClock).Next(_loop.WallNs + HybridClock.DriftNsDefault);
         return _machine.LatestStamp <= limit
             ? 0
-            : default(HybridClock).Next(_loop.FreshNow() + Volatile.Read(ref _wallOffsetNs));
+            : default(HybridClock).Next(_loop.FreshNow() + _loop.Documents.WallOffsetNs);
     }
 
     /// <summary>Its part of a turn.</summary>
@@ -114,14 +110,14 @@ internal sealed class DocumentReplication : ISyncPort
         {
             _waits.EndAll();
             Watches.EndAll();
+            DeadlineNs = long.MaxValue;
             _ = Begun.TrySetResult(_log.Fault.Reason);
             return false;
         }
 
-        Volatile.Write(ref _wallOffsetNs, _loop.WallNs - _loop.Now);
-        _machine.ReplayGuard.Record(this);
-        FollowMembers();
-        if (!_hasMoved && _loop.Now < DeadlineNs && !IsControlNew())
+        ControlState? control = ((ControlMachine?)Control?.Machine)?.State;
+        FollowMembers(control);
+        if (!_hasMoved && _loop.Now < DeadlineNs && !IsControlNew(control))
         {
             return false;
         }
@@ -136,6 +132,8 @@ internal sealed class DocumentReplication : ISyncPort
         _waits.Look(_loop.Now);
         Keeper?.Turn();
         Rights.Turn();
+        _machine.ReplayGuard.Record(this);
+        Schedule(control);
         if (Keeper is { } keeper && (keeper.MayWrite || keeper.Refusal is not null))
         {
             _ = Begun.TrySetResult(keeper.Refusal);
@@ -144,13 +142,20 @@ internal sealed class DocumentReplication : ISyncPort
         return true;
     }
 
-    /// <summary>The control group has taken in something since the last turn.</summary>
-    private bool IsControlNew()
+    /// <summary>Makes the next turn a full one.</summary>
+    internal void Wake() => DeadlineNs = 0;
+
+    /// <summary>Whether the control group has applied something for this document since its last full turn.</summary>
+    private bool IsControlNew(ControlState? control) => control is not null && control.Index != _controlSeen
+        && (control != _idle.State || _idle.Document is null || _idle.Document.ChangedAt > _controlSeen);
+
+    private void Schedule(ControlState? control)
     {
-        ulong index = ((ControlMachine?)Control?.Machine)?.State.Index ?? 0;
-        bool isNew = index != _controlSeen;
-        _controlSeen = index;
-        return isNew;
+        _controlSeen = control?.Index ?? 0;
+        _idle = Keeper is { IsIdle: true } ? (control, control?.Find(Number)) : default;
+        DeadlineNs = long.Min(
+            long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
+            long.Min(Rights.DeadlineNs, Keeper?.DeadlineNs ?? long.MaxValue));
     }
 
     /// <summary>A replica takes part.</summary>
@@ -164,9 +169,9 @@ internal sealed class DocumentReplication : ISyncPort
 
     /// <summary>Who has the document the control group's members decide; before it has named any, the engine's
     /// options.</summary>
-    private void FollowMembers()
+    private void FollowMembers(ControlState? control)
     {
-        if (((ControlMachine?)Control?.Machine)?.State is not { } control || control.Epoch == _membersEpoch)
+        if (control is null || control.Epoch == _membersEpoch)
         {
             return;
         }

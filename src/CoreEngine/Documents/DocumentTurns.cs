@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Threading;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 
@@ -11,6 +12,11 @@ internal sealed class DocumentTurns
 {
     private readonly List<DocumentReplication> _all = [];
     private ControlMembers? _members;
+    private long _wallOffsetNs;
+    private bool _isClosing;
+
+    /// <summary>Any thread: the wall clock minus the monotonic clock, as of the last turn.</summary>
+    internal long WallOffsetNs => Volatile.Read(ref _wallOffsetNs);
 
     /// <summary>When some document wants to turn. Monotonic nanoseconds.</summary>
     internal long NextDeadline { get; private set; } = long.MaxValue;
@@ -28,6 +34,16 @@ internal sealed class DocumentTurns
     internal bool Turn()
     {
         bool any = false;
+        if (_all is [var first, ..])
+        {
+            Volatile.Write(ref _wallOffsetNs, first.Loop.WallNs - first.Loop.Now);
+            if (first.Log.IsClosing && !_isClosing)
+            {
+                _isClosing = true;
+                _all.ForEach(static document => document.Wake());
+            }
+        }
+
         _members?.Turn();
         long next = _members?.DeadlineNs ?? long.MaxValue;
         foreach (DocumentReplication document in _all)

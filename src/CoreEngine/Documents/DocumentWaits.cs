@@ -145,7 +145,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         _waits.Add(wait);
 
         // It may be satisfied already: check in this turn.
-        DeadlineNs = 0;
+        document.Wake();
     }
 
     private void End(Wait wait, Refusal refusal)

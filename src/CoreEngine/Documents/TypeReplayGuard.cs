@@ -27,6 +27,9 @@ internal sealed class TypeReplayGuard
     /// <summary>When the next record is due. Monotonic nanoseconds.</summary>
     internal long DeadlineNs => _first == 0 ? long.MaxValue : _nextNs;
 
+    /// <summary>A type has thrown during replay, and a later record may still contradict that.</summary>
+    internal bool HasUnverifiedFailures => _replayFailures.Count > 0;
+
     /// <summary>Call after each applied entry.</summary>
     /// <returns>Whether a custom type threw.</returns>
     internal bool Observe(ObjectTypes types, ulong index, bool isReplay)

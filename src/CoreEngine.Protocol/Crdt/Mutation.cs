@@ -32,7 +32,7 @@ internal sealed class Mutation(DocumentState state)
     internal ulong Stamp { get; private set; }
 
     /// <summary>The timestamp of last-writer-wins entries: <see cref="Stamp"/>, or the wall clock while a clock jump
-    /// has left that in the future. It only orders concurrent writes, since a write removes those it has seen.</summary>
+    /// has left that in the future. It only orders concurrent writes: a write removes those it has seen.</summary>
     internal ulong WriteStamp { get; private set; }
 
     /// <summary>The highest timestamp that a rule has written into a value; 0 if none has.</summary>

@@ -53,6 +53,11 @@ internal static class DocumentRefusalText
             "nothing: the type has checked it",
             "the type's invariants",
             "the custom type refused the operation or threw (see DocumentStatus.TypeFault); nothing was changed"),
+        _ => OfCoordination(code),
+    };
+
+    private static RefusalText OfCoordination(RefusalCode code) => code switch
+    {
         RefusalCode.Behind => new(
             "changes made at other replicas",
             "what they changed",

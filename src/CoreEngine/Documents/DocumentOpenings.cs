@@ -33,6 +33,7 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
         cancellationToken.ThrowIfCancellationRequested();
         ControlGroup control = await host.ControlAsync(cancellationToken).ConfigureAwait(false);
         DocumentOpening opening = Claim(new DocumentOpening(host, control.Group, name, options));
+        bool isOpen = false;
         try
         {
             if (!placement.Contains(options.Number))
@@ -44,20 +45,15 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
 
             Task<Document> started = opening.StartAsync();
             await WaitAsync(opening, started.WaitAsync, options, cancellationToken).ConfigureAwait(false);
+            isOpen = true;
             return await started.ConfigureAwait(false);
         }
-        catch
+        finally
         {
-            lock (_gate)
+            if (!isOpen)
             {
-                _ = _claimed.Remove(options.Number);
-                if (opening.OwnsLog)
-                {
-                    _abandoned[options.Number] = opening;
-                }
+                Release(opening);
             }
-
-            throw;
         }
     }
 
@@ -95,6 +91,18 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
             return _claimed.Add(number) ? opening : throw new ArgumentException(
                 $"Document {number} is open already, or is being opened. Open it once and share the Document, which "
                 + "is thread-safe.");
+        }
+    }
+
+    private void Release(DocumentOpening opening)
+    {
+        lock (_gate)
+        {
+            _ = _claimed.Remove(opening.Identity.Number);
+            if (opening.OwnsLog)
+            {
+                _abandoned[opening.Identity.Number] = opening;
+            }
         }
     }
 

@@ -258,21 +258,11 @@ internal sealed class DocumentReplication : ISyncPort
     /// works after the document has stopped.</summary>
     internal Task<T> InspectAsync<T>(Func<T> inspect, CancellationToken cancellationToken)
     {
-        var done = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var task = new Task<T>(inspect, CancellationToken.None, TaskCreationOptions.RunContinuationsAsynchronously);
         _loop.Post(Run, Run);
-        return done.Task.WaitAsync(cancellationToken);
+        return task.WaitAsync(cancellationToken);
 
-        void Run()
-        {
-            try
-            {
-                done.SetResult(inspect());
-            }
-            catch (Exception error) when (!done.Task.IsCompleted)
-            {
-                done.SetException(error);
-            }
-        }
+        void Run() => task.RunSynchronously(TaskScheduler.Default);
     }
 
     /// <summary>Sends a message to another replica of the document.</summary>

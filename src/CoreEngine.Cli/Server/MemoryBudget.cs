@@ -29,6 +29,7 @@ internal sealed class MemoryBudget
 
     /// <summary>Heap use above which the document may not grow.</summary>
     private readonly long _documentLimit;
+    private readonly long _heapBytes;
 
     /// <summary>False if the store's own replicated limit is reached first.</summary>
     private readonly bool _isBinding;
@@ -37,15 +38,19 @@ internal sealed class MemoryBudget
     private long _reserved;
     private long _nextCollectionMs;
 
+    /// <summary>The store may grow to this size before the heap is measured again.</summary>
+    private long _measuredUpTo;
+
     /// <param name="heapBytes">The most that the managed heap can hold.</param>
     /// <param name="dataBytesMax">The operator's limit on keys and values; null derives it from the heap.</param>
     /// <param name="links">Peers times shards.</param>
     internal MemoryBudget(KeyValueStore store, long heapBytes, long? dataBytesMax, int links = 0)
     {
         _store = store;
+        _heapBytes = heapBytes;
         long free = heapBytes - EngineBytes - (links * LinkBytes);
         DataBytesMax = long.Clamp(dataBytesMax ?? free / HeapPerDataByte, MiB, store.BytesMax);
-        _documentLimit = heapBytes - long.Max(free / 2, heapBytes / 4);
+        _documentLimit = heapBytes - long.Max(free / 2, heapBytes / 8 * 3);
         _isBinding = DataBytesMax < store.BytesMax;
         ConnectionsMax = int.CreateSaturating(heapBytes / HeapPerConnection);
         LargeTransfers = new SemaphoreSlim(int.Max(2, int.CreateSaturating(heapBytes / HeapPerLargeTransfer)));
@@ -53,6 +58,9 @@ internal sealed class MemoryBudget
 
     /// <summary>The limit on keys and values, counted as in <see cref="KeyValueStore.ChargedBytes"/>.</summary>
     internal long DataBytesMax { get; }
+
+    /// <summary>Measures the heap in use. Tests replace it, because they share their heap with other tests.</summary>
+    internal Func<long> HeapInUse { get; init; } = static () => GC.GetTotalMemory(false);
 
     /// <summary>How many connections' buffers fit.</summary>
     internal int ConnectionsMax { get; }
@@ -71,7 +79,7 @@ internal sealed class MemoryBudget
         }
 
         int charge = KeyValueStore.ChargeOf(bytes);
-        if (Interlocked.Add(ref _reserved, charge) + _store.ChargedBytes > DataBytesMax)
+        if (Interlocked.Add(ref _reserved, charge) + _store.ChargedBytes > DataBytesMax || !CanGrowStore())
         {
             Interlocked.Add(ref _reserved, -charge);
             return false;
@@ -93,21 +101,46 @@ internal sealed class MemoryBudget
 
     /// <summary>Whether the document may grow. Its tables double and its snapshots copy it, so it may
     /// fill only half of the heap that the engine leaves.</summary>
-    internal bool CanGrowDocument()
+    internal bool CanGrowDocument() => IsHeapBelow(_documentLimit);
+
+    /// <summary>The document shares the heap, so the store's own size is not enough to go by.</summary>
+    private bool CanGrowStore()
     {
-        if (GC.GetTotalMemory(forceFullCollection: false) <= _documentLimit)
+        long size = _store.ChargedBytes;
+        long measured = Volatile.Read(ref _measuredUpTo);
+        if (size > measured && !IsHeapBelow(_heapBytes / 4 * 3))
+        {
+            return false;
+        }
+
+        if (size > measured || size + (2 * MiB) < measured)
+        {
+            Volatile.Write(ref _measuredUpTo, size + MiB);
+        }
+
+        return true;
+    }
+
+    private bool IsHeapBelow(long limit)
+    {
+        if (HeapInUse() <= limit)
         {
             return true;
         }
 
-        // The figure includes garbage, and refusing writes does not cause a collection.
-        long due = Volatile.Read(ref _nextCollectionMs);
-        long now = Environment.TickCount64;
-        if (now >= due && Interlocked.CompareExchange(ref _nextCollectionMs, now + CollectionIntervalMs, due) == due)
+        if (Environment.TickCount64 < Volatile.Read(ref _nextCollectionMs))
         {
-            GC.Collect();
+            return false;
         }
 
-        return GC.GetTotalMemory(forceFullCollection: false) <= _documentLimit;
+        // The figure includes garbage. If collecting leaves little room, do not repeat it for every write.
+        GC.Collect();
+        long room = limit - HeapInUse();
+        if (room < _heapBytes / 32)
+        {
+            Volatile.Write(ref _nextCollectionMs, Environment.TickCount64 + CollectionIntervalMs);
+        }
+
+        return room >= 0;
     }
 }

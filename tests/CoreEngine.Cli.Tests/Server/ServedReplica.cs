@@ -36,7 +36,7 @@ internal sealed class ServedReplica : IAsyncDisposable
     internal ColdPool<SessionParts> Parts => _server.Parts;
 
     internal static async Task<ServedReplica> StartAsync(
-        int connectionsMax = 64, long heapBytes = long.MaxValue, Action<string>? log = null)
+        int connectionsMax = 64, long heapBytes = long.MaxValue, Action<string>? log = null, long heapInUse = 0)
     {
         const long SegmentBytes = 4 * 1024 * 1024;
         var directory = new TemporaryDirectory();
@@ -56,7 +56,7 @@ internal sealed class ServedReplica : IAsyncDisposable
         await group.WaitAsync(Frontier.Committed, 1);
         ServedDocument document = ServedDocument.Begin(engine, static _ => { });
         await document.Opening;
-        var memory = new MemoryBudget(machine.Store, heapBytes, dataBytesMax: null);
+        var memory = new MemoryBudget(machine.Store, heapBytes, dataBytesMax: null) { HeapInUse = () => heapInUse };
         log ??= static _ => { };
         var state = new ServerState(new ServedEngine(engine, options), group, memory, connectionsMax, log)
         {

@@ -39,6 +39,17 @@ public sealed class ServerRobustnessTests
     }
 
     [Fact]
+    public async Task On_a_full_heap_neither_the_document_nor_the_store_grows()
+    {
+        const long Heap = 4 * SmallHeap;
+        await using ServedReplica replica = await ServedReplica.StartAsync(heapBytes: Heap, heapInUse: Heap);
+        using RespWire wire = replica.Connect();
+        Assert.StartsWith("-OOM ", wire.Call("C.SADD", "s", "x"), StringComparison.Ordinal);
+        Assert.StartsWith("-OOM ", Fill(wire), StringComparison.Ordinal);
+        Assert.Equal(":1", wire.Call("DEL", "key0"));
+    }
+
+    [Fact]
     public async Task Clients_that_stall_in_a_large_command_do_not_block_others_for_good()
     {
         await using ServedReplica replica = await ServedReplica.StartAsync(heapBytes: SmallHeap);

@@ -43,7 +43,7 @@ internal static class Egress
             header.To,
             header.Term,
             header.Sequence,
-            GroupIdentity.IsCarriedBy(header.Type) ? group.Identity.Hash : header.Correlation);
+            GroupIdentity.IsCarriedBy(header.Type) ? group.IdentityHash : header.Correlation);
         ReadOnlySpan<byte> body = message.Body;
         Lane lane = entries.IsEmpty ? Lane.Control : Lane.Bulk;
         if (loop.Transport.TrySend(header.To, lane, frame, body[..message.BodyLength], entries))

@@ -44,7 +44,7 @@ internal sealed class FaultedGroups(EngineLoop loop)
             }
 
             var header = new FrameHeader(
-                (byte)MessageType.Quiesce, 0, group.Number, loop.Replica, member.Replica, term, 0, group.Identity.Hash);
+                (byte)MessageType.Quiesce, 0, group.Number, loop.Replica, member.Replica, term, 0, group.IdentityHash);
             loop.FlushNeeded |= loop.Transport.TrySend(member.Replica, Lane.Control, header, body, default);
         }
     }

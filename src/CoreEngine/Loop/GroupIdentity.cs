@@ -17,7 +17,7 @@ internal sealed class GroupIdentity(string name, ulong contract, bool isDocument
     internal bool IsDocument => isDocument;
 
     /// <summary>Never 0, which is what older builds send.</summary>
-    internal ulong Hash => field != 0 ? field : field = Digest.Of(ToBytes()).First | 1;
+    internal ulong Hash => Digest.Of(ToBytes()).First | 1;
 
     /// <summary>Whether frames of this type carry <see cref="Hash"/> in their otherwise unused correlation field.
     /// </summary>

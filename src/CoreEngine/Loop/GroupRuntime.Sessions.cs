@@ -53,7 +53,10 @@ internal sealed partial class GroupRuntime
     internal bool IsDeaf => Fault is not null || Options.IsLocal;
 
     /// <summary>What every replica must mean by this group's ID.</summary>
-    internal GroupIdentity Identity => field ??= new GroupIdentity(Name, Contract.Fingerprint(), Options.IsLocal);
+    internal GroupIdentity Identity => new(Name, Contract.Fingerprint(), Options.IsLocal);
+
+    /// <summary>The hash of <see cref="Identity"/>, cached for the hot path.</summary>
+    internal ulong IdentityHash => field != 0 ? field : field = Identity.Hash;
 
     /// <inheritdoc cref="IdentityCheck.Explain"/>
     internal ProgressReport WithConflicts(ProgressReport report) => _loop.Identities.Explain(Number, report);

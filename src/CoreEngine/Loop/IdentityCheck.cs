@@ -25,10 +25,10 @@ internal sealed class IdentityCheck(EngineLoop loop)
 
     internal void Add(GroupRuntime group)
     {
-        if (!group.Options.IsLocal && !_byHash.TryAdd(group.Identity.Hash, group))
+        if (!group.Options.IsLocal && !_byHash.TryAdd(group.IdentityHash, group))
         {
             loop.Options.Log?.Invoke(
-                $"{group.Identity} is open under the IDs {_byHash[group.Identity.Hash].Number} and {group.Number}. "
+                $"{group.Identity} is open under the IDs {_byHash[group.IdentityHash].Number} and {group.Number}. "
                 + "These are separate groups; give each its own name so that swapped IDs can be detected");
         }
     }
@@ -50,7 +50,7 @@ internal sealed class IdentityCheck(EngineLoop loop)
             return false;
         }
 
-        if (!GroupIdentity.IsCarriedBy(type) || header.Correlation == 0 || header.Correlation == group.Identity.Hash)
+        if (!GroupIdentity.IsCarriedBy(type) || header.Correlation == 0 || header.Correlation == group.IdentityHash)
         {
             if (_hadConflict)
             {

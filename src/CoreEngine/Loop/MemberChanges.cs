@@ -24,7 +24,7 @@ internal sealed class MemberChanges
     private const long PeriodNs = 20_000_000;
 
     private readonly List<Waiting> _waiting = [];
-    private readonly Dictionary<uint, ulong> _taken = [];
+    private Dictionary<uint, ulong>? _taken;
     private uint _asked;
 
     /// <summary>Somebody waits: the group wants turns.</summary>
@@ -165,6 +165,7 @@ internal sealed class MemberChanges
     /// told so.</summary>
     private bool IsNewRequest(in FrameHeader header)
     {
+        _taken ??= [];
         ulong last = _taken.GetValueOrDefault(header.From);
         bool isSameLife = last >> 32 == header.Correlation >> 32;
         if (isSameLife && unchecked((int)(header.Correlation - last)) <= 0)

@@ -157,7 +157,7 @@ internal sealed class StateDigests(GroupRuntime group)
         Span<byte> body = stackalloc byte[DigestBody.Bytes];
         told.Write(body);
         var frame = new FrameHeader(
-            (byte)MessageType.DigestNotice, 0, group.Number, loop.Replica, to, 1, told.Index, group.Identity.Hash);
+            (byte)MessageType.DigestNotice, 0, group.Number, loop.Replica, to, 1, told.Index, group.IdentityHash);
         if (loop.Transport.TrySend(to, Lane.Control, frame, body, default))
         {
             loop.FlushNeeded = true;

@@ -182,7 +182,7 @@ internal sealed class SnapshotSending
             Replica,
             _group.Core.Status.Term,
             0,
-            _group.Identity.Hash);
+            _group.IdentityHash);
         if (!_loop.Transport.TrySend(Replica, Lane.Bulk, frame, body, piece))
         {
             // The link is full or down: replication goes first, and a retry comes.

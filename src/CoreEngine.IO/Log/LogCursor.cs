@@ -114,6 +114,10 @@ internal sealed class LogCursor : IDisposable
     /// <summary>Index of the entry that comes next.</summary>
     internal ulong NextIndex => _wanted;
 
+    /// <summary>The next entry's newest copy is still being written. Readers must wait, or they would spin.</summary>
+    private bool IsCopyInFlight =>
+        _piece.CopiesFrom > 0 && _piece.BatchLsn >= _log.DurableEnd && _wanted <= _log.Index.LastOf(_group);
+
     /// <summary>Turns to an entry of a group. May be called at any time, also while a read is under way.</summary>
     /// <returns>False when the log does not hold it (any more): the cursor is then idle.</returns>
     internal bool Seek(uint group, ulong index)
@@ -165,7 +169,7 @@ internal sealed class LogCursor : IDisposable
 
             if (_wanted > _log.Index.LastOf(_group) || _batchLsn >= _log.DurableEnd)
             {
-                State = CursorState.AtEnd;
+                State = IsCopyInFlight ? CursorState.Pending : CursorState.AtEnd;
                 return false;
             }
 

@@ -42,7 +42,7 @@ public sealed class RemoteBenchTests
         NemesisReplica first = cluster.Replicas[0];
         await first.StopAsync();
         Assert.Contains(
-            string.Create(CultureInfo.InvariantCulture, $"other machines are served at {first.Client} in plaintext"),
+            string.Create(CultureInfo.InvariantCulture, $"serving remote clients at {first.Client} in plaintext"),
             await File.ReadAllTextAsync(first.LogFile),
             StringComparison.Ordinal);
     }

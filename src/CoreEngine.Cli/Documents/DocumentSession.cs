@@ -83,14 +83,19 @@ internal sealed class DocumentSession
     }
 
     /// <summary>Answers a command that changes nothing.</summary>
-    internal async ValueTask ReadAsync(CommandCode code, RespReader reader, Document document, RespWriter output)
+    internal ValueTask ReadAsync(CommandCode code, RespReader reader, Document document, RespWriter output)
     {
         if (FindInvalidField(code, reader) is { } problem)
         {
             output.Error(Encoding.UTF8.GetBytes(problem));
-            return;
+            return default;
         }
 
+        return ExecuteReadAsync(code, reader, document, output);
+    }
+
+    private async ValueTask ExecuteReadAsync(CommandCode code, RespReader reader, Document document, RespWriter output)
+    {
         string key = reader.Count > 1 ? Encoding.UTF8.GetString(reader.Argument(1)) : string.Empty;
         byte[] element = reader.Count > 2 ? reader.Argument(2).ToArray() : [];
         switch (code)

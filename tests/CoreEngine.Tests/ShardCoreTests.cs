@@ -58,7 +58,7 @@ public sealed class ShardCoreTests
             () => Engine.OpenAsync(options with { ShardCores = [1023] }).AsTask());
 
         Assert.Contains("shard 0 cannot be pinned to core 1023 (errno 22,", error.Message, StringComparison.Ordinal);
-        Assert.Contains("name others in ShardCores", error.Message, StringComparison.Ordinal);
+        Assert.Contains("choose others in ShardCores", error.Message, StringComparison.Ordinal);
         await using Engine engine = await Engine.OpenAsync(options);
         Assert.DoesNotContain("on core", engine.Backends, StringComparison.Ordinal);
     }

@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Model;
 
 namespace CoreEngine.Fuzz.Targets;
 

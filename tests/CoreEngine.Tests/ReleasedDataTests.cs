@@ -6,6 +6,7 @@ using System.Formats.Tar;
 using System.IO;
 using System.IO.Compression;
 using System.Threading.Tasks;
+using CoreEngine.IO.Log;
 using CoreEngine.Tests.Support;
 using Xunit;
 
@@ -43,5 +44,10 @@ public sealed class ReleasedDataTests
         await process.WaitForExitAsync();
         Assert.True(process.ExitCode == 0, log);
         Assert.Equal("intact\n", await process.StandardOutput.ReadToEndAsync());
+
+        // The release must refuse the directory from now on, because it would replay the new changes wrongly.
+        byte[] bytes = await File.ReadAllBytesAsync(scratch.Sub(LogFormat.SuperblockFile));
+        Assert.True(Superblock.TryChoose(bytes, out Superblock superblock, out _, out _));
+        Assert.Equal(LogFormat.TimedDocuments, superblock.Features & LogFormat.TimedDocuments);
     }
 }

@@ -62,7 +62,7 @@ internal readonly record struct FilePrefix(
                 $"its format version is {version}, this program reads version {LogFormat.Version}");
         }
 
-        uint unknown = incompatible & ~(LogFormat.IncompatibleKnown | LogFormat.ReclaimedSpace);
+        uint unknown = incompatible & ~(LogFormat.IncompatibleKnown | LogFormat.IncompatibleOnUse);
         if (unknown != 0)
         {
             return FormattableString.Invariant(

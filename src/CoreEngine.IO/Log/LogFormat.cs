@@ -67,6 +67,13 @@ internal static class LogFormat
     /// </summary>
     internal const uint ReclaimedSpace = 8;
 
+    /// <summary>The log may hold document commands that older builds would replay wrongly. Set in the superblock
+    /// when a document opens.</summary>
+    internal const uint TimedDocuments = 16;
+
+    /// <summary>The features that are marked only once they are used.</summary>
+    internal const uint IncompatibleOnUse = ReclaimedSpace | TimedDocuments;
+
     private const string SegmentPrefix = "seg-";
 
     /// <summary>Marks the tag of a header page, so that it can never pass for a page of the stream.</summary>

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 
 namespace CoreEngine.Recovery;
@@ -67,6 +68,11 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
             throw new ArgumentException(
                 $"group {number} is open already, as '{open.Name}'; reuse its handle, or give '{opening.Request.Name}' "
                 + "an ID of its own with GroupOptions.Group (DocumentOptions.Number for a document)");
+        }
+
+        if (opening.Request.Options.IsLocal)
+        {
+            loop.Log.RequireFeature(LogFormat.TimedDocuments);
         }
 
         RecoveredGroup recovered = opening.Recovered ??= recovery.Find(number);

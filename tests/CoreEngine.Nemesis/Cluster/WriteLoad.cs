@@ -31,6 +31,9 @@ internal sealed class WriteLoad : IDisposable
     {
         _cluster = cluster;
         History = history;
+
+        // The rounds of a soak leave most of the processor time to its overwrites.
+        int slowdown = round == 0 ? 1 : 10;
         Func<System.Net.Sockets.Socket>? open = cluster.Shape.Network is null ? null : cluster.Shape.Network.OpenSocket;
         var options = new WorkloadOptions
         {
@@ -38,7 +41,7 @@ internal sealed class WriteLoad : IDisposable
             Clients = 5,
             Keys = 24,
             ReadPercent = 45,
-            Think = TimeSpan.FromMilliseconds(3),
+            Think = TimeSpan.FromMilliseconds(3 * slowdown),
             History = history,
             Prefix = round == 0 ? "checked:" : $"checked:{round}:",
             Patience = ClientPatience,
@@ -48,7 +51,7 @@ internal sealed class WriteLoad : IDisposable
             string.Create(CultureInfo.InvariantCulture, $"unique:{(round * Writers) + number}:"),
             pipeline,
             valueBytes,
-            Pace,
+            Pace * slowdown,
             new ReplicaDialer(cluster.Endpoints, number, ClientPatience, open),
             Book).RunAsync(_stop.Token)));
         _work = Task.WhenAll([WorkloadRun.RunAsync(options, TextWriter.Null, _stop.Token), .. writers]);

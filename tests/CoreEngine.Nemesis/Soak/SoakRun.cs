@@ -92,14 +92,12 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         double volumes = (_overwrites.Bytes >> 20) / (double)VolumeMiB;
         string summary = $"{_faults} faults in {_clock.Elapsed.TotalMinutes:0.0} minutes, "
             + $"{volumes:0.0} times the volume size written, no acknowledged write lost";
-        string? failure = growing > 0 ? "resource use grows"
-            : stop.IsCancellationRequested ? "interrupted"
-            : _overwrites.Bytes < BytesPerSecond * length.TotalSeconds ? "too little was written"
-            : null;
+        string? failure = growing > 0 ? "resource use grows" : stop.IsCancellationRequested ? "interrupted" : null;
         return failure is null ? summary : throw new NemesisException($"{failure}; {summary}");
     }
 
-    /// <summary>Runs at least one round. Every fault comes once before any comes twice.</summary>
+    /// <summary>Runs rounds until the time has passed and its share of bytes is written, which takes longer on a slow
+    /// disk. Every fault comes once before any comes twice.</summary>
     private async Task PhaseAsync(Fault[] faults, TimeSpan end)
     {
         while (true)
@@ -107,7 +105,8 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
             foreach (Fault[] round in faults.OrderBy(_ => prng.Between(0, int.MaxValue)).Chunk(FaultsPerRound))
             {
                 await RoundAsync(round);
-                if (_clock.Elapsed >= end || stop.IsCancellationRequested)
+                bool isWritten = _overwrites.Bytes >= BytesPerSecond * end.TotalSeconds;
+                if ((_clock.Elapsed >= end && isWritten) || stop.IsCancellationRequested)
                 {
                     return;
                 }
@@ -117,6 +116,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
 
     private async Task RoundAsync(Fault[] faults)
     {
+        long before = _overwrites.Bytes;
         await stage.StartRoundAsync(++_rounds);
         await _overwrites.DuringAsync(() => BytesDue() * 11 / 10, async () =>
         {
@@ -126,6 +126,11 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
             }
         });
         await stage.Load.StopAsync();
+        if (_overwrites.Bytes == before)
+        {
+            throw new NemesisException($"no large write was acknowledged in round {_rounds}");
+        }
+
         string verdict = await Judgement.VerifyAsync(Cluster, stage.Load, stage.Scratch, Cluster.Replicas);
         await _overwrites.VerifyAsync();
         say($"round {_rounds}: {_overwrites.Bytes >> 20} MiB written so far; {verdict}");

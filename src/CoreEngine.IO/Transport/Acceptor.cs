@@ -213,6 +213,7 @@ internal sealed class Acceptor : IDisposable
 
         if (refusal == HelloRefusal.None)
         {
+            port.SetLane(hello.Lane);
             return true;
         }
 

@@ -61,7 +61,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 #pragma warning restore CA2000
             if (state.TryAdd(port))
             {
-                port.Connect(link.Peer.Address);
+                port.Connect(link.Peer.Address, lane);
                 isTaken = TryGreet(port, standing.Identity.Session, Hello.Succeeds, out Hello answer)
                     && (answer.Features & Hello.Succeeds) != 0
                     && answer.Incarnation == standing.Identity.Incarnation
@@ -102,7 +102,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
                     return false;
                 }
 
-                port.Connect(link.Peer.Address);
+                port.Connect(link.Peer.Address, lane);
                 return Carry(port);
             }
             finally

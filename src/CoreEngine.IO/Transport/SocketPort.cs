@@ -29,6 +29,12 @@ internal sealed class SocketPort : IDisposable
     /// </summary>
     private const int AcknowledgeTimeoutSeconds = 5;
 
+    /// <summary>
+    /// The kernel also applies the timeout while the receive window is closed, which on the bulk lane is ordinary
+    /// back-pressure. A partition still ends that connection early, together with the control connection.
+    /// </summary>
+    private const int BulkTimeoutSeconds = 30;
+
     /// <summary>Bounds the backoff between SYNs in the same way.</summary>
     private const int ConnectTimeoutSeconds = 3;
 
@@ -55,12 +61,18 @@ internal sealed class SocketPort : IDisposable
 
     /// <summary>Connects, and tunes what is connected.</summary>
     /// <exception cref="SocketException">Nobody answers there.</exception>
-    internal void Connect(IPEndPoint address)
+    internal void Connect(IPEndPoint address, Lane lane)
     {
         SetUserTimeout(ConnectTimeoutSeconds);
         _socket.Connect(address);
         Tune();
+        SetLane(lane);
     }
+
+    /// <summary>Applies the timeout of the lane that this connection carries.</summary>
+    /// <exception cref="SocketException">The socket is broken already.</exception>
+    internal void SetLane(Lane lane) =>
+        SetUserTimeout(lane == Lane.Bulk ? BulkTimeoutSeconds : AcknowledgeTimeoutSeconds);
 
     /// <summary>
     /// Frames leave at once, and a silent end is noticed in the end. Called once the socket is connected.

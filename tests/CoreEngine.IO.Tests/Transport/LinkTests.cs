@@ -35,9 +35,18 @@ public abstract class LinkTests
     }
 
     [Fact]
-    public void Io_Transport_LinkWithUnacknowledgedDataEndsInASilentPartition()
+    public void Io_Transport_LinkWithUnacknowledgedDataEndsInASilentPartition_AndAStalledBulkLaneOutlastsIt()
     {
-        using TransportRig rig = New(5, 505, null, TransportRig.Silent(1));
+        using TransportRig rig = New(5, 505, null, TransportRig.Silent(1), TransportRig.Silent(2));
+        using RawPeer slowControl = new(rig.Endpoint);
+        slowControl.Greet(RawPeer.GoodHello(2, 5, Lane.Control));
+        using RawPeer slowBulk = new(rig.Endpoint);
+        slowBulk.Greet(RawPeer.GoodHello(2, 5, Lane.Bulk));
+        rig.UntilUp(2);
+        slowBulk.DropAllPackets();
+        Assert.True(rig.TrySend(2, Lane.Bulk, 1, [1]));
+        rig.Transport.Flush();
+
         using RawPeer control = new(rig.Endpoint);
         control.Greet(RawPeer.GoodHello(1, 5, Lane.Control));
         using RawPeer bulk = new(rig.Endpoint);
@@ -49,6 +58,7 @@ public abstract class LinkTests
         Assert.True(rig.TrySend(1, Lane.Control, 1, [1]));
         rig.Transport.Flush();
         rig.UntilDown(1);
+        Assert.True(rig.TrySend(2, Lane.Control, 1, [1]), "the link with the stalled bulk lane is down");
     }
 
     [Fact]

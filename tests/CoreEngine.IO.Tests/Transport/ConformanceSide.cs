@@ -2,6 +2,7 @@ using System;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Diagnostics;
+using System.Linq;
 using System.Net;
 using System.Threading;
 using CoreEngine.IO.Transport;
@@ -68,6 +69,7 @@ internal sealed class ConformanceSide : IDisposable
         Stopwatch waited = Stopwatch.StartNew();
         while (true)
         {
+            long pauses = ReceivePauses(others);
             TakeEvents();
             Array.ForEach(others, static other => other.TakeEvents());
             if (condition())
@@ -76,7 +78,13 @@ internal sealed class ConformanceSide : IDisposable
             }
 
             Assert.True(waited.Elapsed < Patience, $"{what}: not reached; {string.Join(" / ", Lines)}");
-            _woken.Wait(TimeSpan.FromMilliseconds(others.Length == 0 ? 5 : 1));
+
+            // A receive that ran out of buffers has more to read. Sleeping once per buffer would make the time that a
+            // large frame takes depend on the scheduler.
+            if (ReceivePauses(others) == pauses)
+            {
+                _woken.Wait(TimeSpan.FromMilliseconds(others.Length == 0 ? 5 : 1));
+            }
         }
     }
 
@@ -118,4 +126,7 @@ internal sealed class ConformanceSide : IDisposable
         Transport.Dispose();
         _woken.Dispose();
     }
+
+    private long ReceivePauses(ConformanceSide[] others) =>
+        Counters.ReceivesPaused + others.Sum(static other => other.Counters.ReceivesPaused);
 }

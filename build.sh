@@ -159,6 +159,8 @@ if [ -z "$DOTNET_ROOT" ]; then
         export DOTNET_ROOT="$home"
     fi
 fi
+# Keeps the JIT's background thread alive. The runtime aborts if it must restart that thread with no descriptor free.
+export DOTNET_TC_BackgroundWorkerTimeoutMs="${DOTNET_TC_BackgroundWorkerTimeoutMs:-FFFFFFFF}"
 exec "$here/cli/CoreEngine.Cli" "$@"
 WRAPPER
     chmod +x "$out/coreengine.new"

@@ -20,6 +20,9 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
     private const int VolumeMiB = 2048;
     private const int FaultsPerRound = 7;
 
+    /// <summary>What the launcher, out/coreengine, sets for every replica.</summary>
+    private const string LauncherSetting = "DOTNET_TC_BackgroundWorkerTimeoutMs=FFFFFFFF";
+
     /// <summary>Ten times the volume in 30 minutes.</summary>
     private const double BytesPerSecond = 10.0 * VolumeMiB * 1024 * 1024 / 1800;
 
@@ -51,7 +54,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         {
             Network = network,
             DataPlace = id => disks[id].Path,
-            Environment = id => ["COREENGINE_TEST_COUNTERS_NEAR_WRAP=1", .. clocks.Prepare(id)],
+            Environment = id => ["COREENGINE_TEST_COUNTERS_NEAR_WRAP=1", LauncherSetting, .. clocks.Prepare(id)],
         });
         say((await stage.Cluster.ViewAsync(stage.Cluster.Replica(1))).Backends);
         var prng = new Prng(seed);

@@ -73,7 +73,14 @@ internal static class RunCommand
             config.ToEngineOptions(console.Log) with { Taps = trace?.Taps, Join = config.Join || joins };
         try
         {
-            return await RunAsync(config, options, console, stop.Token);
+            if (await RunAsync(config, options, console, stop.Token) is not { } fault)
+            {
+                return ExitCode.Ok;
+            }
+
+            // After the shutdown, so that the cause is the last line and is not buried under closing connections.
+            console.Error($"fault: {fault}");
+            return ExitCode.Fault;
         }
         catch (OperationCanceledException) when (stop.Token.IsCancellationRequested)
         {
@@ -83,7 +90,7 @@ internal static class RunCommand
     }
 
     /// <summary>Opens the replica, which may take long where others are not up, and serves.</summary>
-    private static async Task<int> RunAsync(
+    private static async Task<string?> RunAsync(
         ReplicaConfig config, EngineOptions options, ReplicaConsole console, CancellationToken stop)
     {
         await RuntimeWarmup.RunAsync();
@@ -119,7 +126,8 @@ internal static class RunCommand
     }
 
     /// <summary>Serves until a signal or a fault of the engine.</summary>
-    private static async Task<int> ServeAsync(
+    /// <returns>The reason for the fault, or null after a signal.</returns>
+    private static async Task<string?> ServeAsync(
         Engine engine, Group group, ReplicaConsole console, CancellationToken stop)
     {
         // No log ever reaches the last index: this wait ends with the group.
@@ -129,12 +137,10 @@ internal static class RunCommand
         {
             console.Print(string.Create(
                 CultureInfo.InvariantCulture, $"stopping: replica {engine.Replica} is finishing its requests"));
-            return ExitCode.Ok;
+            return null;
         }
 
         EngineFault? fault = group.Fault ?? engine.Fault;
-        string reason = fault?.Reason ?? stopped.Exception?.InnerException?.ToString() ?? "the group stopped";
-        console.Error($"fault: {reason}");
-        return ExitCode.Fault;
+        return fault?.Reason ?? stopped.Exception?.InnerException?.ToString() ?? "the group stopped";
     }
 }

@@ -19,6 +19,9 @@ namespace CoreEngine.IO.Transport;
 /// </remarks>
 internal sealed class PipeTransport : ITransport
 {
+    /// <summary>After this many control frames a bulk frame goes first, so that a flood cannot starve it.</summary>
+    private const int ControlStreakMax = 16;
+
     private readonly TransportState _state;
     private readonly LinkTable _links;
     private readonly LinkRenewal _renewal;
@@ -30,6 +33,7 @@ internal sealed class PipeTransport : ITransport
     private readonly Acceptor? _shared;
     private Acceptor? _acceptor;
     private bool _disposed;
+    private int _controlStreak;
 
     /// <summary>Checks the options; opens nothing.</summary>
     /// <param name="options">What it is to do.</param>
@@ -211,8 +215,10 @@ internal sealed class PipeTransport : ITransport
     {
         LetGoOfPast();
         PeerLink[] links = _links.All;
-        for (Lane lane = Lane.Control; lane <= Lane.Bulk; lane++)
+        int firstLane = _controlStreak < ControlStreakMax ? 0 : 1;
+        for (int i = 0; i < _cursors.Length; i++)
         {
+            var lane = (Lane)(i ^ firstLane);
             ref int cursor = ref _cursors[(int)lane];
             cursor = cursor < links.Length ? cursor : 0;
             for (int step = 0; step < links.Length; step++)
@@ -225,6 +231,7 @@ internal sealed class PipeTransport : ITransport
                     && TryTake(connection, out header, out body))
                 {
                     cursor = at + 1 == links.Length ? 0 : at + 1;
+                    _controlStreak = lane == Lane.Control && firstLane == 0 ? _controlStreak + 1 : 0;
                     return true;
                 }
             }

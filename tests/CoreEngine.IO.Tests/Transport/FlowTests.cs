@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using System.Threading;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
@@ -84,6 +85,21 @@ public sealed class FlowTests
         Assert.Equal(100ul, rig.Receive().Header.Sequence);
         Assert.Equal(2ul, rig.Receive().Header.Sequence);
         Assert.Equal(3ul, rig.Receive().Header.Sequence);
+    }
+
+    [Fact]
+    public void Bft_T21_AFloodOfControlFramesDoesNotStarveTheBulkLane()
+    {
+        using TransportRig rig = new(5, 505, null, TransportRig.Silent(1));
+        using RawPeer control = new(rig.Endpoint);
+        using RawPeer bulk = new(rig.Endpoint);
+        LinkTests.Link(rig, control, bulk, session: 1);
+        bulk.Send(RawPeer.Frame(1, 5, 1, [1]));
+        rig.Until(() => rig.Transport.HasArrived(1, Lane.Bulk), "bulk frame arrived");
+        control.Send([.. Enumerable.Repeat(RawPeer.Frame(1, 5, 100, [1]), 40).SelectMany(frame => frame)]);
+        rig.Until(() => rig.Transport.HasArrived(1, Lane.Control), "control frames arrived");
+
+        Assert.Contains(1ul, Enumerable.Range(0, 20).Select(_ => rig.Receive().Header.Sequence));
     }
 
     [Fact]

@@ -9,6 +9,9 @@ public enum FaultModel : byte
 {
     /// <summary>Replicas may crash and restart from their disks, but are not malicious.</summary>
     CrashRecovery = 1,
+
+    /// <summary>Fewer than a third of the replicas may behave arbitrarily.</summary>
+    Byzantine = 2,
 }
 
 /// <summary>The assumptions about storage.</summary>
@@ -41,6 +44,9 @@ public enum QuorumRule : byte
 {
     /// <summary>More than half of the voters.</summary>
     Majority = 1,
+
+    /// <summary>More than two thirds of the voters.</summary>
+    Supermajority = 2,
 }
 
 /// <summary>How a replica gains the right to append.</summary>
@@ -48,6 +54,9 @@ public enum AuthorityRegime : byte
 {
     /// <summary>The one leader that a quorum elected for the term; older terms are refused everywhere.</summary>
     ElectedTerm = 1,
+
+    /// <summary>The term determines the leader, and each block needs the signatures of a quorum.</summary>
+    CertifiedView = 2,
 }
 
 /// <summary>A group's assumptions about faults, storage, network and clocks.</summary>
@@ -101,6 +110,14 @@ public sealed record Contract
     /// <summary>The contract of a Raft group as the engine opens it: quorum/power.</summary>
     public static Contract Raft { get; } = new();
 
+    /// <summary>The contract of a HotStuff group.</summary>
+    public static Contract HotStuff { get; } = new()
+    {
+        Faults = FaultModel.Byzantine,
+        Quorum = QuorumRule.Supermajority,
+        Authority = AuthorityRegime.CertifiedView,
+    };
+
     /// <summary>The same contract with leases.</summary>
     public Contract WithLease(long durationNs, ClockBound clock)
     {
@@ -114,8 +131,8 @@ public sealed record Contract
     public int QuorumSize(int voters)
     {
         Invariant.Holds(voters > 0);
-        Invariant.Holds(Quorum == QuorumRule.Majority);
-        return (voters / 2) + 1;
+        Invariant.Holds(Quorum is QuorumRule.Majority or QuorumRule.Supermajority);
+        return Quorum == QuorumRule.Majority ? (voters / 2) + 1 : voters - ((voters - 1) / 3);
     }
 
     /// <summary>

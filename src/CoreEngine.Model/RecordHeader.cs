@@ -58,6 +58,12 @@ public enum RecordType : byte
     /// there is.
     /// </summary>
     Doubt = 12,
+
+    /// <summary>What this replica has signed in a HotStuff group. The newest record counts.</summary>
+    Safety = 13,
+
+    /// <summary>An uncommitted HotStuff block. It replaces the previous one with the same index field.</summary>
+    Block = 14,
 }
 
 /// <summary>The 32 bytes before each record's body, alike on the disk and on the wire.</summary>

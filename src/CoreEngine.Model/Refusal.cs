@@ -216,6 +216,21 @@ public enum RefusalCode : byte
     /// <summary>A change is durable here, but too few replicas confirmed a copy in time. Arguments: confirmed,
     /// requested.</summary>
     TooFewCopies = 112,
+
+    /// <summary>The group's protocol does not offer this operation.</summary>
+    NotSupportedByProtocol = 140,
+
+    /// <summary>This replica is not a member of the HotStuff group, or cannot sign with its member key.</summary>
+    NotSigningMember = 141,
+
+    /// <summary>A reconfiguration keeps too few current members. Arguments: kept, required.</summary>
+    TooFewMembersKept = 142,
+
+    /// <summary>The session is pinned to another replica. Argument: the session ID.</summary>
+    SessionPinned = 143,
+
+    /// <summary>The application's validator rejected the command.</summary>
+    InvalidCommand = 144,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

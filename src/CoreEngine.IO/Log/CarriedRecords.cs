@@ -33,7 +33,7 @@ internal sealed class CarriedRecords
             return;
         }
 
-        ulong key = header.Type == RecordType.Peer ? header.Index : 0;
+        ulong key = header.Type is RecordType.Peer or RecordType.Block ? header.Index : 0;
         if (!_records.TryGetValue((header.Group, header.Type, key), out Carried? carried))
         {
             carried = new Carried();
@@ -41,13 +41,7 @@ internal sealed class CarriedRecords
         }
 
         carried.Lsn = lsn;
-        int size = RecordHeader.SizeOf(header.BodyLength);
-        if (carried.Bytes.Length != size)
-        {
-            carried.Bytes = new byte[size];
-        }
-
-        record[..size].CopyTo(carried.Bytes);
+        carried.Set(record[..RecordHeader.SizeOf(header.BodyLength)]);
         if (header.Type == RecordType.HardState)
         {
             EndVoteDoubt(header.Group);
@@ -74,7 +68,7 @@ internal sealed class CarriedRecords
             // A newer hard state of any group may have stood there. Without one its vote is in doubt, which is safe.
             foreach ((uint Group, RecordType Type, ulong Key) key in _records.Keys)
             {
-                _ = key.Type == RecordType.HardState && _records.Remove(key);
+                _ = key.Type is RecordType.HardState or RecordType.Safety && _records.Remove(key);
             }
 
             return;
@@ -83,6 +77,8 @@ internal sealed class CarriedRecords
         Span<byte> record = stackalloc byte[RecordHeader.SizeOf(SmallBodyBytes)];
         foreach (Run run in damage.Lost)
         {
+            // A safety record cannot be rebuilt, and an older one would let the replica vote twice.
+            _ = run.Type == RecordType.Safety && _records.Remove((run.Group, run.Type, 0));
             if (run.Type is RecordType.HardState or RecordType.Peer or RecordType.Trim or RecordType.Doubt)
             {
                 int length = run.Type is RecordType.HardState or RecordType.Peer ? SmallBodyBytes : 0;
@@ -130,8 +126,22 @@ internal sealed class CarriedRecords
     /// <summary>A record and where it stands now; both change when a newer one comes.</summary>
     internal sealed class Carried
     {
-        internal byte[] Bytes { get; set; } = [];
+        private byte[] _buffer = [];
+        private int _length;
+
+        internal Span<byte> Bytes => _buffer.AsSpan(0, _length);
 
         internal ulong Lsn { get; set; }
+
+        internal void Set(ReadOnlySpan<byte> record)
+        {
+            if (_buffer.Length < record.Length)
+            {
+                _buffer = new byte[int.Max(record.Length, 2 * _buffer.Length)];
+            }
+
+            record.CopyTo(_buffer);
+            _length = record.Length;
+        }
     }
 }

@@ -71,8 +71,11 @@ internal static class LogFormat
     /// when a document opens.</summary>
     internal const uint TimedDocuments = 16;
 
+    /// <summary>The log holds a HotStuff group. Set in the superblock when the first one opens.</summary>
+    internal const uint HotStuffGroups = 32;
+
     /// <summary>The features that are marked only once they are used.</summary>
-    internal const uint IncompatibleOnUse = ReclaimedSpace | TimedDocuments;
+    internal const uint IncompatibleOnUse = ReclaimedSpace | TimedDocuments | HotStuffGroups;
 
     private const string SegmentPrefix = "seg-";
 

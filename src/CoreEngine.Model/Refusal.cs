@@ -231,6 +231,21 @@ public enum RefusalCode : byte
 
     /// <summary>The application's validator rejected the command.</summary>
     InvalidCommand = 144,
+
+    /// <summary>A proof was requested from a group without keys.</summary>
+    NoKeys = 150,
+
+    /// <summary>This replica has applied no command at the coordinate. Argument: the index.</summary>
+    NoSuchCommand = 151,
+
+    /// <summary>This replica no longer has the log entries for the proof. Argument: the index.</summary>
+    ProofUnavailable = 152,
+
+    /// <summary>Too few members signed a checkpoint or a change of signers in time. Argument: the index.</summary>
+    NoCheckpointQuorum = 153,
+
+    /// <summary>No quorum wrote the same snapshot bytes as this replica. Argument: the index.</summary>
+    SnapshotsDiffer = 154,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

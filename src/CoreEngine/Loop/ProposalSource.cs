@@ -38,7 +38,11 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     /// <summary>What the continuation goes on with: mostly the host's async method.</summary>
     private object? _waiter;
     private int _settled;
-    private ReceiptClaim _claim;
+
+    /// <summary>A struct field would be padded, and the object would outgrow <see cref="Bytes"/>.</summary>
+    private int _claim;
+
+    private ReceiptClaim Claim => new(ref _claim);
 
     internal int Slot { get; } = slot;
 
@@ -193,7 +197,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     public void Resume()
     {
         ProposalSlots? unawaited = _waiter is null ? Owner : null;
-        _claim.Offer();
+        Claim.Offer();
         unawaited?.MarkUncollected();
         _core.SetResult(true);
     }
@@ -201,7 +205,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     /// <summary>Any thread: frees the slot if its receipt is ready and has not been collected.</summary>
     internal void Reclaim(bool isUrgent)
     {
-        if (!_claim.TryBeginDetach(isUrgent))
+        if (!Claim.TryBeginDetach(isUrgent))
         {
             return;
         }
@@ -219,13 +223,13 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         catch (OutOfMemoryException)
         {
             // The receipt stays in its slot, for the caller or the next sweep.
-            _claim.Offer();
+            Claim.Offer();
             return;
         }
 
         _ = _registration.Unregister();
         Vacate(successor);
-        _claim.EndDetach();
+        Claim.EndDetach();
     }
 
     /// <summary>The host's side: from now on it waits for a ticket's receipt, and will have it with <see
@@ -281,7 +285,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
 
         // Throws if cancelled. The loop frees the slot in that case.
         _ = _core.GetResult(token);
-        if (!_claim.TryTake(out bool isDetached))
+        if (!Claim.TryTake(out bool isDetached))
         {
             AwaitMisuse.ThrowConsumed();
         }

@@ -4,7 +4,7 @@ namespace CoreEngine.Loop;
 
 /// <summary>Decides who frees the slot of a completed proposal: its caller, or a sweep that has moved the receipt to
 /// the heap because the caller has not collected it and perhaps never will.</summary>
-internal struct ReceiptClaim
+internal readonly ref struct ReceiptClaim(ref int state)
 {
     private const int None = 0;
     private const int Ready = 1;
@@ -12,7 +12,7 @@ internal struct ReceiptClaim
     private const int Detaching = 3;
     private const int Detached = 4;
 
-    private int _state;
+    private readonly ref int _state = ref state;
 
     /// <summary>The receipt is in the slot.</summary>
     internal void Offer() => Volatile.Write(ref _state, Ready);

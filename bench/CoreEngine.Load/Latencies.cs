@@ -1,91 +1,71 @@
-using System;
 using System.Diagnostics;
-using System.Numerics;
+using System.Linq;
 using System.Threading;
+using HdrHistogram;
 
 namespace CoreEngine.Load;
 
-/// <summary>
-/// Latencies in buckets of at most 1.6 % width, from 1 ns on. Recording allocates nothing and may be done by any
-/// thread.
-/// </summary>
+/// <summary>A thread-safe latency histogram with an error below 1%. Recording allocates nothing.</summary>
 internal sealed class Latencies
 {
-    private const int StepBits = 6;
-    private const int Steps = 1 << StepBits;
+    /// <summary>About 73 minutes. Longer durations are recorded as this value.</summary>
+    internal const long NanosecondsMax = (1L << 42) - 1;
 
-    private readonly long[] _counts = new long[60 * Steps];
-    private long _sum;
+    // LongConcurrentHistogram does not allow queries while another thread records.
+    private readonly Lock _lock = new();
+    private readonly LongHistogram _histogram = new(NanosecondsMax, numberOfSignificantValueDigits: 2);
 
-    /// <summary>How many were recorded.</summary>
-    internal long Count
+    internal long Count => _histogram.TotalCount;
+
+    /// <summary>The mean in microseconds, or 0 if empty.</summary>
+    internal double MeanUs =>
+        Buckets().Sum(bucket => (double)_histogram.MedianEquivalentValue(bucket.Nanoseconds) * bucket.Count)
+        / long.Max(1, Count) / 1000;
+
+    /// <summary>Records the time since a <see cref="Stopwatch"/> timestamp.</summary>
+    internal void RecordSince(long started) => Record((long)Stopwatch.GetElapsedTime(started).TotalNanoseconds);
+
+    internal void Record(long nanoseconds, long count = 1)
     {
-        get
+        lock (_lock)
         {
-            long count = 0;
-            foreach (long inBucket in _counts)
-            {
-                count += inBucket;
-            }
-
-            return count;
+            _histogram.RecordValueWithCount(long.Clamp(nanoseconds, 0, NanosecondsMax), count);
         }
     }
 
-    /// <summary>Mean in microseconds; 0 without any.</summary>
-    internal double MeanUs => Count is var count && count > 0 ? _sum / 1000.0 / count : 0;
-
-    /// <summary>Records the time since <paramref name="started"/>, a stamp of <see cref="Stopwatch"/>.</summary>
-    internal void RecordSince(long started) =>
-        Record((long)Stopwatch.GetElapsedTime(started).TotalNanoseconds);
-
-    /// <param name="nanoseconds">Negative counts as 0.</param>
-    internal void Record(long nanoseconds)
+    /// <summary>The quantile for a fraction from 0 to 1, in microseconds, or 0 if empty.</summary>
+    internal double PercentileUs(double fraction)
     {
-        long value = long.Max(0, nanoseconds);
-        Interlocked.Increment(ref _counts[BucketOf(value)]);
-        Interlocked.Add(ref _sum, value);
-    }
-
-    /// <summary>The value below which the given share of all lies, in microseconds; 0 without any.</summary>
-    /// <param name="share">Between 0 and 1.</param>
-    internal double PercentileUs(double share)
-    {
-        long wanted = (long)Math.Ceiling(Count * share);
-        long seen = 0;
-        for (int bucket = 0; bucket < _counts.Length; bucket++)
+        lock (_lock)
         {
-            seen += _counts[bucket];
-            if (seen >= wanted && seen > 0)
-            {
-                return MiddleOf(bucket) / 1000.0;
-            }
+            return Count == 0 ? 0 : _histogram.GetValueAtPercentile(fraction * 100) / 1000.0;
         }
-
-        return 0;
     }
 
-    /// <summary>Takes in what another one has recorded.</summary>
-    internal void Add(Latencies other)
+    /// <summary>The upper bound and count of each non-empty bucket, in ascending order.</summary>
+    internal (long Nanoseconds, long Count)[] Buckets()
     {
-        for (int bucket = 0; bucket < _counts.Length; bucket++)
+        lock (_lock)
         {
-            _counts[bucket] += other._counts[bucket];
+            return [.. _histogram.RecordedValues().Select(
+                static value => (value.ValueIteratedTo, value.CountAtValueIteratedTo))];
         }
-
-        _sum += other._sum;
     }
 
-    private static int BucketOf(long value)
+    /// <summary>Adds another histogram's counts. A factor of -1 subtracts an earlier copy of this one.</summary>
+    internal void Add(Latencies other, int factor = 1)
     {
-        int shift = int.Max(0, BitOperations.Log2((ulong)value | 1) - StepBits);
-        return (shift << StepBits) + (int)(value >> shift);
+        foreach ((long nanoseconds, long count) in other.Buckets())
+        {
+            Record(nanoseconds, count * factor);
+        }
     }
 
-    private static double MiddleOf(int bucket)
+    internal void Clear()
     {
-        int shift = int.Max(0, (bucket >> StepBits) - 1);
-        long low = (long)(bucket - (shift << StepBits)) << shift;
-        return low + ((1L << shift) / 2.0);
+        lock (_lock)
+        {
+            _histogram.Reset();
+        }
     }
 }

@@ -1,9 +1,9 @@
 using System;
 using System.IO;
 using System.Net;
-using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Threading;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Load.Resp;
 
 namespace CoreEngine.Load.Open;
@@ -13,7 +13,7 @@ internal sealed class RespOpenLink : IDisposable
 {
     private const int PlacesMax = 4096;
 
-    private readonly RespLink _link;
+    private readonly RespConnection _link;
     private readonly SetLoad _load;
     private readonly Thread _receiver;
     private readonly Action<long, bool> _ended;
@@ -34,7 +34,7 @@ internal sealed class RespOpenLink : IDisposable
     internal RespOpenLink(
         IPEndPoint address, int payload, IPAddress? local, Action? atStart, Action<long, bool> ended)
     {
-        _link = new RespLink(address, local);
+        _link = RespConnection.Connect(address, local);
         _load = new SetLoad(payload);
         _ended = ended;
         _receiver = new Thread(() => Receive(atStart)) { IsBackground = true, Name = "resp-open" };
@@ -66,8 +66,7 @@ internal sealed class RespOpenLink : IDisposable
     /// <exception cref="IOException">The connection broke.</exception>
     internal void Finish()
     {
-        _link.Add("PING");
-        _link.Flush();
+        _link.Send("PING");
         _receiver.Join();
         _failure?.Throw();
     }
@@ -102,7 +101,7 @@ internal sealed class RespOpenLink : IDisposable
                 // Until the answer to the PING that stands behind all others.
             }
         }
-        catch (Exception error) when (error is IOException or SocketException)
+        catch (IOException error)
         {
             _failure = ExceptionDispatchInfo.Capture(error);
         }
@@ -116,8 +115,8 @@ internal sealed class RespOpenLink : IDisposable
 
     private bool TakeReply()
     {
-        ReadOnlySpan<byte> reply = _link.ReadLine();
-        if (reply.SequenceEqual("+PONG"u8))
+        RespReply reply = _link.Read();
+        if (reply.Text.Span.SequenceEqual("PONG"u8))
         {
             return false;
         }

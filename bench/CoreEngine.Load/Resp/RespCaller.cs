@@ -2,16 +2,16 @@ using System;
 using System.Diagnostics;
 using System.IO;
 using System.Net;
-using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Threading;
+using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Load.Resp;
 
 /// <summary>One connection with a fixed number of SETs under way, on a thread of its own.</summary>
 internal sealed class RespCaller : IDisposable
 {
-    private readonly RespLink _link;
+    private readonly RespConnection _link;
     private readonly SetLoad _load;
     private readonly long[] _started;
     private readonly Thread _thread;
@@ -29,7 +29,7 @@ internal sealed class RespCaller : IDisposable
     internal RespCaller(
         IPEndPoint address, int payload, int pipeline, IPAddress? local = null, Action? atStart = null)
     {
-        _link = new RespLink(address, local);
+        _link = RespConnection.Connect(address, local);
         _load = new SetLoad(payload);
         _started = new long[pipeline];
         _atStart = atStart;
@@ -80,7 +80,7 @@ internal sealed class RespCaller : IDisposable
                 }
             }
         }
-        catch (Exception error) when (error is IOException or SocketException)
+        catch (IOException error)
         {
             _failure = ExceptionDispatchInfo.Capture(error);
         }
@@ -90,14 +90,15 @@ internal sealed class RespCaller : IDisposable
     private int TakeReplies()
     {
         int count = 0;
+        RespReply reply = _link.Read();
         do
         {
             long started = _started[_load.Done % _started.Length];
-            _ = _load.Account(_link.ReadLine());
+            _ = _load.Account(reply);
             Volatile.Read(ref _latencies)?.RecordSince(started);
             count++;
         }
-        while (_link.HasLine);
+        while (_link.TryRead(out reply));
 
         return count;
     }

@@ -10,6 +10,7 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Model;
 
@@ -171,10 +172,9 @@ internal sealed class RespCluster : IAsyncDisposable
     {
         try
         {
-            using var link = new RespLink(client);
-            link.Add("INFO");
-            link.Flush();
-            string[] lines = link.ReadBulk().Split('\n', StringSplitOptions.TrimEntries);
+            using var link = RespConnection.Connect(client);
+            link.Send("INFO");
+            string[] lines = (link.Read().String ?? "").Split('\n', StringSplitOptions.TrimEntries);
             _durability = lines.FirstOrDefault(IsAcknowledgement, ":").Split(':', 2)[1].Trim();
             return lines.Any(static line => line is "role:leader" or "role:Leader" or "role:master");
         }

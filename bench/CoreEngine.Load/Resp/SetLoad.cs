@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Text;
 using System.Threading;
+using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Load.Resp;
 
@@ -43,20 +44,20 @@ internal sealed class SetLoad
     internal string LastError { get; private set; } = "";
 
     /// <summary>Queues the next one.</summary>
-    internal void AddTo(RespLink link)
+    internal void AddTo(RespConnection link)
     {
         Number(_sequence % KeysMax, _command.AsSpan(_keyAt, Digits));
         Number(_sequence, _command.AsSpan(_valueAt, Digits));
         _sequence++;
-        link.Add(_command);
+        link.AddEncoded(_command);
     }
 
     /// <summary>Takes in a reply.</summary>
     /// <returns>True when it says that the write was committed.</returns>
     /// <exception cref="IOException">It is no reply to a SET.</exception>
-    internal bool Account(ReadOnlySpan<byte> reply)
+    internal bool Account(RespReply reply)
     {
-        bool isDone = reply.SequenceEqual("+OK"u8);
+        bool isDone = reply.Type == RespReplyType.Simple && reply.Text.Span.SequenceEqual("OK"u8);
         if (!isDone)
         {
             Note(reply);
@@ -66,15 +67,15 @@ internal sealed class SetLoad
         return isDone;
     }
 
-    private void Note(ReadOnlySpan<byte> reply)
+    private void Note(RespReply reply)
     {
-        if (!reply.StartsWith("-"u8))
+        if (reply.Type != RespReplyType.Error)
         {
-            throw new IOException($"the server answered a SET with {Encoding.UTF8.GetString(reply)}");
+            throw new IOException($"the server answered a SET with {reply.Type} {reply.String}");
         }
 
-        LastError = Encoding.UTF8.GetString(reply);
-        ref long count = ref reply.StartsWith("-UNKNOWN"u8) ? ref _unknown : ref _refused;
+        LastError = $"-{reply.String}";
+        ref long count = ref reply.IsError("UNKNOWN"u8) ? ref _unknown : ref _refused;
         Volatile.Write(ref count, count + 1);
     }
 

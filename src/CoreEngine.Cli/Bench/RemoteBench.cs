@@ -5,6 +5,7 @@ using System.Globalization;
 using System.Linq;
 using System.Net;
 using System.Threading;
+using CoreEngine.Cli.Workload;
 using CoreEngine.Load;
 using CoreEngine.Load.Open;
 using CoreEngine.Load.Resp;
@@ -83,7 +84,7 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
     /// <summary>The network and the server's front, without the engine.</summary>
     private Measurement Ping(IPEndPoint leader, CancellationToken cancellationToken)
     {
-        using var link = new RespLink(leader, settings.Local);
+        using var link = RespConnection.Connect(leader, settings.Local);
         var latencies = new Latencies();
         long started = Stopwatch.GetTimestamp();
         double elapsed = 0;
@@ -91,9 +92,8 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
         {
             cancellationToken.ThrowIfCancellationRequested();
             long at = Stopwatch.GetTimestamp();
-            link.Add("PING");
-            link.Flush();
-            _ = link.ReadLine();
+            link.Send("PING");
+            _ = link.Read();
             latencies.RecordSince(at);
             elapsed = Stopwatch.GetElapsedTime(started).TotalSeconds;
         }

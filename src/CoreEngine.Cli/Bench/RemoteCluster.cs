@@ -6,7 +6,7 @@ using System.Linq;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading;
-using CoreEngine.Load.Resp;
+using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Bench;
 
@@ -25,11 +25,10 @@ internal sealed record RemoteReplica(IPEndPoint Address, IReadOnlyDictionary<str
     {
         try
         {
-            using var link = new RespLink(address, local);
-            link.Add("INFO");
-            link.Flush();
+            using var link = RespConnection.Connect(address, local);
+            link.Send("INFO");
             var lines = new Dictionary<string, string>(StringComparer.Ordinal);
-            foreach (string line in link.ReadBulk().Split('\n', StringSplitOptions.TrimEntries))
+            foreach (string line in (link.Read().String ?? "").Split('\n', StringSplitOptions.TrimEntries))
             {
                 int colon = line.IndexOf(':', StringComparison.Ordinal);
                 if (colon > 0)

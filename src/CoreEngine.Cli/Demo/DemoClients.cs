@@ -6,6 +6,7 @@ using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Workload;
+using CoreEngine.Load;
 
 namespace CoreEngine.Cli.Demo;
 
@@ -142,9 +143,9 @@ internal sealed class ClientTotals
 
     internal TallyCounts Counts => _counts;
 
-    internal LatencyHistogram Single { get; } = new();
+    internal Latencies Single { get; } = new();
 
-    internal LatencyHistogram Loaded { get; } = new();
+    internal Latencies Loaded { get; } = new();
 
     /// <summary>All operations answered.</summary>
     internal long Answered => _counts.Ok + _counts.Load;
@@ -169,8 +170,8 @@ internal sealed class ClientTotals
     {
         var delta = Copy();
         delta._counts.Subtract(earlier._counts);
-        delta.Single.Subtract(earlier.Single);
-        delta.Loaded.Subtract(earlier.Loaded);
+        delta.Single.Add(earlier.Single, factor: -1);
+        delta.Loaded.Add(earlier.Loaded, factor: -1);
         return delta;
     }
 }

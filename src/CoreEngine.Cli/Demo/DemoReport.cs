@@ -4,7 +4,7 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using CoreEngine.Cli.Commands;
-using CoreEngine.Cli.Workload;
+using CoreEngine.Load;
 using CoreEngine.Simulation.Checkers;
 
 namespace CoreEngine.Cli.Demo;
@@ -51,10 +51,10 @@ internal static class DemoReport
         Line(output, string.Empty, $"pipelined, a whole batch:                 {Quantiles(steady.Loaded)}");
     }
 
-    private static string Quantiles(LatencyHistogram histogram) => string.Create(
+    private static string Quantiles(Latencies histogram) => string.Create(
         CultureInfo.InvariantCulture,
-        $"p50 {histogram.Quantile(0.5) / 1e6:0.00} ms, p99 {histogram.Quantile(0.99) / 1e6:0.00} ms, p99.9 "
-            + $"{histogram.Quantile(0.999) / 1e6:0.00} ms");
+        $"p50 {histogram.PercentileUs(0.5) / 1e3:0.00} ms, p99 {histogram.PercentileUs(0.99) / 1e3:0.00} ms, p99.9 "
+            + $"{histogram.PercentileUs(0.999) / 1e3:0.00} ms");
 
     private static void WriteFailovers(TextWriter output, DemoResults results)
     {

@@ -97,8 +97,9 @@ internal sealed class DemoScreen
         before = now;
         _rates = string.Create(
             CultureInfo.InvariantCulture,
-            $"{delta.Answered / period.TotalSeconds,9:N0} ops/s, single p50 {delta.Single.Quantile(0.5) / 1e6:0.00} ms "
-            + $"p99 {delta.Single.Quantile(0.99) / 1e6:0.00} ms; checked so far: {now.Counts.Ok:N0} ok, "
+            $"{delta.Answered / period.TotalSeconds,9:N0} ops/s, "
+            + $"single p50 {delta.Single.PercentileUs(0.5) / 1e3:0.00} ms "
+            + $"p99 {delta.Single.PercentileUs(0.99) / 1e3:0.00} ms; checked so far: {now.Counts.Ok:N0} ok, "
                 + $"{now.Counts.Fail:N0} failed, "
             + $"{now.Counts.Unknown:N0} unknown");
     }

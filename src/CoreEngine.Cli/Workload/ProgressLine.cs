@@ -1,7 +1,9 @@
 using System;
 using System.Buffers;
+using System.Linq;
 using System.Text;
 using System.Text.Json;
+using CoreEngine.Load;
 
 namespace CoreEngine.Cli.Workload;
 
@@ -15,10 +17,10 @@ internal sealed class ProgressLine
     internal TallyCounts Counts { get; set; }
 
     /// <summary>Latencies of single operations.</summary>
-    internal LatencyHistogram Single { get; } = new();
+    internal Latencies Single { get; } = new();
 
     /// <summary>Latencies of pipelined operations.</summary>
-    internal LatencyHistogram Loaded { get; } = new();
+    internal Latencies Loaded { get; } = new();
 
     /// <summary>The line, without its line feed.</summary>
     internal string Format()
@@ -99,34 +101,45 @@ internal sealed class ProgressLine
     }
 
     /// <summary>Pairs of bucket and count, flat; empty buckets are left out.</summary>
-    private static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> name, LatencyHistogram histogram)
+    private static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> name, Latencies histogram)
     {
         json.WriteStartArray(name);
-        for (int bucket = 0; bucket < LatencyHistogram.Buckets; bucket++)
+        foreach (IGrouping<int, long> bucket in histogram.Buckets()
+            .GroupBy(static value => BucketOf(value.Nanoseconds), static value => value.Count))
         {
-            if (histogram[bucket] > 0)
-            {
-                json.WriteNumberValue(bucket);
-                json.WriteNumberValue(histogram[bucket]);
-            }
+            json.WriteNumberValue(bucket.Key);
+            json.WriteNumberValue(bucket.Sum());
         }
 
         json.WriteEndArray();
     }
 
-    private static void Read(ref Utf8JsonReader json, LatencyHistogram histogram)
+    private static void Read(ref Utf8JsonReader json, Latencies histogram)
     {
         while (json.Read() && json.TokenType == JsonTokenType.Number)
         {
             int bucket = json.GetInt32();
             json.Read();
             long count = json.GetInt64();
-            if (bucket is < 0 or >= LatencyHistogram.Buckets || count < 0)
+            if (bucket < 0 || bucket > BucketOf(Latencies.NanosecondsMax) || count < 0)
             {
                 throw new FormatException("no such bucket");
             }
 
-            histogram.AddBucket(bucket, count);
+            histogram.Record(UpperBoundOf(bucket), count);
         }
+    }
+
+    /// <summary>The output format numbers its buckets with 64 to each power of two.</summary>
+    private static int BucketOf(long nanoseconds)
+    {
+        int shift = int.Max(0, (int)long.Log2(nanoseconds) - 6);
+        return (shift * 64) + (int)(nanoseconds >> shift);
+    }
+
+    private static long UpperBoundOf(int bucket)
+    {
+        int shift = int.Max(0, (bucket / 64) - 1);
+        return ((bucket - (shift * 64) + 1L) << shift) - 1;
     }
 }

@@ -14,14 +14,16 @@ namespace CoreEngine.Cli.Workload;
 /// A client's end of a RESP2 connection: commands are gathered, sent in one write, replies read in order.
 /// </summary>
 /// <remarks>
-/// For one task at a time. A broken, closed or silent connection throws <see cref="IOException"/>; it is of no use
-/// afterwards.
-/// Buffers grow to the largest reply and stay.
+/// Use either the asynchronous methods, from one task at a time, or the blocking ones, with which one thread may send
+/// while another reads. A failure or timeout throws <see cref="IOException"/> and leaves the connection unusable.
 /// </remarks>
 internal sealed class RespConnection : IDisposable
 {
     /// <summary>A reply larger than this is not from our server.</summary>
     private const int ReplyBytesMax = 64 * 1024 * 1024;
+
+    private const int BatchBytesMax = 64 * 1024;
+    private const int BlockingTimeoutMs = 30_000;
 
     private readonly Socket _socket;
     private readonly TimeSpan _patience;
@@ -63,6 +65,77 @@ internal sealed class RespConnection : IDisposable
             throw new IOException($"no connection to {endpoint}: {error.Message}", error);
         }
     }
+
+    /// <summary>Connects for blocking use, optionally from a given local address.</summary>
+    /// <exception cref="SocketException">The server is unreachable or the local address is invalid.</exception>
+    internal static RespConnection Connect(IPEndPoint endpoint, IPAddress? local = null)
+    {
+        var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            socket.NoDelay = true;
+            socket.ReceiveTimeout = BlockingTimeoutMs;
+            if (local is not null)
+            {
+                socket.Bind(new IPEndPoint(local, 0));
+            }
+
+            socket.Connect(endpoint);
+            return new RespConnection(socket, TimeSpan.FromMilliseconds(BlockingTimeoutMs));
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Queues encoded commands, and blocks to send the queue if it is full.</summary>
+    internal void AddEncoded(ReadOnlySpan<byte> commands)
+    {
+        _output.Write(commands);
+        if (_output.WrittenCount >= BatchBytesMax)
+        {
+            Flush();
+        }
+    }
+
+    /// <summary>Sends a command without arguments, after everything queued.</summary>
+    internal void Send(string command)
+    {
+        Begin(1);
+        Add(command);
+        Flush();
+    }
+
+    internal void Flush()
+    {
+        for (ReadOnlySpan<byte> rest = _output.WrittenSpan; !rest.IsEmpty;)
+        {
+            rest = rest[_socket.Send(rest, SocketFlags.None, out SocketError error)..];
+            ThrowIfFailed(error);
+        }
+
+        _output.ResetWrittenCount();
+    }
+
+    /// <exception cref="EndOfStreamException">The server closed the connection.</exception>
+    internal RespReply Read()
+    {
+        RespReply reply;
+        while (!TryRead(out reply))
+        {
+            MakeRoom();
+            int received = _socket.Receive(_input.AsSpan(_end), SocketFlags.None, out SocketError error);
+            ThrowIfFailed(error);
+            _end += received > 0 ? received : throw new EndOfStreamException("the server closed the connection");
+        }
+
+        return reply;
+    }
+
+    /// <summary>Closes the sending direction. Replies can still be read.</summary>
+    internal void Shutdown() => _socket.Shutdown(SocketShutdown.Send);
 
     /// <summary>Begins a command of so many parts.</summary>
     internal void Begin(int parts) => WriteHeader((byte)'*', parts);
@@ -123,7 +196,7 @@ internal sealed class RespConnection : IDisposable
     {
         while (true)
         {
-            if (TryParse(out RespReply reply))
+            if (TryRead(out RespReply reply))
             {
                 return reply;
             }
@@ -137,6 +210,14 @@ internal sealed class RespConnection : IDisposable
     {
         _socket.Dispose();
         _timer.Dispose();
+    }
+
+    private static void ThrowIfFailed(SocketError error)
+    {
+        if (error != SocketError.Success)
+        {
+            throw new IOException($"the connection failed: {error}");
+        }
     }
 
     private void WriteHeader(byte type, int number)
@@ -194,7 +275,8 @@ internal sealed class RespConnection : IDisposable
         }
     }
 
-    private bool TryParse(out RespReply reply)
+    /// <summary>Reads the next reply if it has already been received.</summary>
+    internal bool TryRead(out RespReply reply)
     {
         reply = default;
         ReadOnlySpan<byte> bytes = _input.AsSpan(_start, _end - _start);

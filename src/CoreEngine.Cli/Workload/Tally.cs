@@ -1,4 +1,5 @@
 using System.Threading;
+using CoreEngine.Load;
 
 namespace CoreEngine.Cli.Workload;
 
@@ -9,10 +10,10 @@ internal sealed class Tally
     private TallyCounts _counts;
 
     /// <summary>How long single operations took.</summary>
-    private readonly LatencyHistogram _single = new();
+    private readonly Latencies _single = new();
 
     /// <summary>How long pipelined operations took, from sending the batch to its last reply.</summary>
-    private readonly LatencyHistogram _loaded = new();
+    private readonly Latencies _loaded = new();
 
     /// <summary>Counts a checked operation that was answered.</summary>
     internal void AddOk(bool isRead, long nanoseconds)
@@ -21,7 +22,7 @@ internal sealed class Tally
         {
             _counts.Ok++;
             _counts.Reads += isRead ? 1 : 0;
-            _single.Add(nanoseconds);
+            _single.Record(nanoseconds);
         }
     }
 
@@ -50,7 +51,7 @@ internal sealed class Tally
         {
             _counts.Load += ok;
             _counts.LoadErrors += errors;
-            _loaded.Add(nanoseconds, ok);
+            _loaded.Record(nanoseconds, ok);
         }
     }
 

@@ -1,12 +1,13 @@
 using System;
 using System.IO;
+using System.Linq;
 using System.Net;
-using System.Net.Sockets;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Server;
+using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Pools;
 using CoreEngine.Model;
 
@@ -81,24 +82,14 @@ internal sealed class ServedReplica : IAsyncDisposable
 }
 
 /// <summary>A connection that sends bytes and reads replies in the text form of RESP.</summary>
-internal sealed class RespWire : IDisposable
+internal sealed class RespWire(IPEndPoint endpoint) : IDisposable
 {
-    private readonly Socket _socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-    private readonly BufferedStream _stream;
-
-    internal RespWire(IPEndPoint endpoint)
-    {
-        _socket.ReceiveTimeout = 30_000;
-        _socket.Connect(endpoint);
-        _stream = new BufferedStream(new NetworkStream(_socket), 64 * 1024);
-    }
+    private readonly RespConnection _connection = RespConnection.Connect(endpoint);
 
     internal void SendBytes(ReadOnlySpan<byte> bytes)
     {
-        while (!bytes.IsEmpty)
-        {
-            bytes = bytes[_socket.Send(bytes)..];
-        }
+        _connection.AddEncoded(bytes);
+        _connection.Flush();
     }
 
     internal void Send(params string[] parts) => SendBytes(Encode(parts));
@@ -111,46 +102,34 @@ internal sealed class RespWire : IDisposable
     }
 
     /// <summary>No more is sent; replies may still come.</summary>
-    internal void Shutdown() => _socket.Shutdown(SocketShutdown.Send);
+    internal void Shutdown() => _connection.Shutdown();
 
     /// <summary>
     /// The next reply: its type and text; of an array its elements in brackets; "closed" at the end. Bytes are Latin-1.
     /// </summary>
     internal string Read()
     {
-        string? line = ReadLine();
-        if (line is null)
+        try
+        {
+            RespReply reply = _connection.Read();
+            string text = Encoding.Latin1.GetString(reply.Text.Span);
+            return reply.Type switch
+            {
+                RespReplyType.Simple => "+" + text,
+                RespReplyType.Error => "-" + text,
+                RespReplyType.Integer => $":{reply.Integer}",
+                RespReplyType.Bulk => text,
+                RespReplyType.Nil => "nil",
+                _ => $"[{string.Join(' ', Enumerable.Range(0, (int)reply.Integer).Select(_ => Read()))}]",
+            };
+        }
+        catch (EndOfStreamException)
         {
             return "closed";
         }
-
-        int number = line[0] is '$' or '*' ? int.Parse(line.AsSpan(1), provider: null) : 0;
-        if (line[0] == '*')
-        {
-            string[] elements = new string[number];
-            for (int i = 0; i < number; i++)
-            {
-                elements[i] = Read();
-            }
-
-            return $"[{string.Join(' ', elements)}]";
-        }
-
-        if (line[0] != '$' || number < 0)
-        {
-            return number < 0 ? "nil" : line;
-        }
-
-        byte[] body = new byte[number + 2];
-        _stream.ReadExactly(body);
-        return Encoding.Latin1.GetString(body, 0, number);
     }
 
-    public void Dispose()
-    {
-        _stream.Dispose();
-        _socket.Dispose();
-    }
+    public void Dispose() => _connection.Dispose();
 
     internal static byte[] Encode(params string[] parts)
     {
@@ -162,18 +141,5 @@ internal sealed class RespWire : IDisposable
         }
 
         return Encoding.Latin1.GetBytes(text.ToString());
-    }
-
-    private string? ReadLine()
-    {
-        var line = new StringBuilder();
-        int value = _stream.ReadByte();
-        while (value >= 0 && value != '\n')
-        {
-            line.Append((char)value);
-            value = _stream.ReadByte();
-        }
-
-        return value < 0 ? null : line.ToString().TrimEnd('\r');
     }
 }

@@ -1,9 +1,9 @@
 // Goal: the histogram counts everything, and its percentiles err by less than one bucket, upward only.
-// Method: exact percentiles of sorted random durations beside the histogram's; every bucket's borders by its own
-// arithmetic.
+// Method: exact percentiles of sorted random durations beside the histogram's.
 using System;
 using System.Linq;
 using CoreEngine.Cli.Workload;
+using CoreEngine.Load;
 using CoreEngine.Model;
 using Xunit;
 
@@ -12,14 +12,15 @@ namespace CoreEngine.Cli.Tests.Workload;
 public sealed class LatencyHistogramTests
 {
     [Fact]
-    public void Every_bucket_ends_where_the_next_begins()
+    public void Progress_lines_keep_their_bucket_numbers()
     {
-        for (int bucket = 0; bucket < LatencyHistogram.Buckets; bucket++)
-        {
-            long upper = LatencyHistogram.Upper(bucket);
-            Assert.Equal(bucket, LatencyHistogram.BucketOf(upper));
-            Assert.Equal(int.Min(bucket + 1, LatencyHistogram.Buckets - 1), LatencyHistogram.BucketOf(upper + 1));
-        }
+        var line = new ProgressLine();
+        Array.ForEach([0, 63, 128, 129, 1_000_000, long.MaxValue], (long value) => line.Single.Record(value));
+        string text = line.Format();
+
+        Assert.Contains("[0,1,63,1,128,2,954,1,2367,1]", text, StringComparison.Ordinal);
+        Assert.True(line.TryRead(text));
+        Assert.Equal(text, line.Format());
     }
 
     [Theory]
@@ -32,46 +33,46 @@ public sealed class LatencyHistogramTests
         var prng = new Prng(7);
         long[] durations =
             [.. Enumerable.Range(0, 20_000).Select(_ => prng.Between(1, 1L << (int)prng.Between(2, 40)))];
-        var histogram = new LatencyHistogram();
+        var histogram = new Latencies();
         foreach (long duration in durations)
         {
-            histogram.Add(duration);
+            histogram.Record(duration);
         }
 
         Array.Sort(durations);
         long exact = durations[(int)Math.Ceiling(fraction * durations.Length) - 1];
-        long found = histogram.Quantile(fraction);
+        long found = (long)Math.Round(histogram.PercentileUs(fraction) * 1000);
 
         Assert.InRange(found, exact, exact + (exact / 64) + 1);
     }
 
     [Fact]
-    public void An_empty_histogram_has_no_percentile() => Assert.Equal(0, new LatencyHistogram().Quantile(0.99));
+    public void An_empty_histogram_has_no_percentile() => Assert.Equal(0, new Latencies().PercentileUs(0.99));
 
     [Fact]
     public void A_duration_beyond_the_range_counts_as_the_longest()
     {
-        var histogram = new LatencyHistogram();
-        histogram.Add(long.MaxValue);
-        histogram.Add(-5);
+        var histogram = new Latencies();
+        histogram.Record(long.MaxValue);
+        histogram.Record(-5);
 
         Assert.Equal(2, histogram.Count);
-        Assert.Equal(1, histogram[LatencyHistogram.Buckets - 1]);
-        Assert.Equal(1, histogram[0]);
+        Assert.Equal([(0, 1), (Latencies.NanosecondsMax, 1)], histogram.Buckets());
     }
 
     [Fact]
     public void Counts_that_are_added_and_taken_away_leave_the_rest()
     {
-        var first = new LatencyHistogram();
-        first.Add(100, 3);
-        var sum = new LatencyHistogram();
+        var first = new Latencies();
+        first.Record(100, 3);
+        var sum = new Latencies();
         sum.Add(first);
-        sum.Add(5_000_000);
-        sum.Subtract(first);
+        sum.Record(5_000_000);
+        sum.Add(first, factor: -1);
 
         Assert.Equal(1, sum.Count);
-        Assert.Equal(LatencyHistogram.Upper(LatencyHistogram.BucketOf(5_000_000)), sum.Quantile(0.5));
+        Assert.InRange(sum.PercentileUs(0.5), 5_000, 5_050);
+        Assert.InRange(sum.MeanUs, 4_975, 5_025);
     }
 
     [Fact]
@@ -92,7 +93,7 @@ public sealed class LatencyHistogramTests
         Assert.Equal(written.Counts, read.Counts);
         Assert.Equal(2, read.Single.Count);
         Assert.Equal(16, read.Loaded.Count);
-        Assert.Equal(written.Single.Quantile(1), read.Single.Quantile(1));
+        Assert.InRange(read.Single.PercentileUs(1), 2_000, 2_032);
         tally.MoveTo(written);
         Assert.Equal(default, written.Counts);
     }

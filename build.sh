@@ -5,13 +5,13 @@
 #   ./build.sh test [args]      builds, then runs all tests; args go to "dotnet test" (such as --filter Raft_S1)
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh bench [args]     builds, then runs the load tool
-#   ./build.sh types [args]     builds, then measures single types of the hot path; such as --filter '*Page*'
+#   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
 #   ./build.sh nemesis [--minutes M] [--seed S]
-#                               builds, then breaks real replicas by all means of this machine, and judges them
+#                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
-#   ./build.sh mutants [args]   builds, then plants one bug after another: each must be found; --search, --only Name
+#   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
 #   ./build.sh fuzz [targets]   builds, then gives hostile bytes to 25 decoders; --seconds S, --seed N
 #   ./build.sh lint             checks the C# formatting and the shell scripts; the analyzers run in the build
 #   ./build.sh check            lint, then build
@@ -95,7 +95,7 @@ want() {
     # shellcheck disable=SC2086
     install $packages || true
     packages=$(missing "$@" | xargs)
-    [ -z "$packages" ] || say "build.sh: install $packages (apt-get install $packages); without: $consequence"
+    [ -z "$packages" ] || say "build.sh: install $packages (apt-get install $packages); otherwise: $consequence"
 }
 
 want_compiler() {
@@ -112,7 +112,7 @@ want_test_tools() {
 }
 
 want_nemesis_tools() {
-    want "the faults that need them are left out: cut networks, power cuts, failing disk calls" \
+    want "the faults that need them are skipped: partitions, power loss, failing disk calls" \
         ip:iproute2 nft:nftables nsenter:util-linux mkfs.ext4:e2fsprogs fallocate:util-linux strace:strace \
         faketime:faketime
 }
@@ -131,7 +131,7 @@ compile() {
         | tee "$log" | sed -un 's/^ *\([A-Za-z.]*\) -> .*/  built \1/p' >&2 || status=1
     base=$(cd "$root" && dotnet --info | sed -n 's/^ *Base Path: *//p')
     timeout 30 dotnet "$base/Roslyn/bincore/VBCSCompiler.dll" "-pipename:$id" -shutdown >/dev/null 2>&1 \
-        || say "build.sh: the build's compiler did not end; it goes by itself after ten idle minutes"
+        || say "build.sh: the compiler server did not stop; it exits after ten idle minutes"
     if [ "$status" = 0 ]; then
         rm -f "$log"
         return 0
@@ -262,7 +262,7 @@ run_project() {
         | grep -v -e '^Test run for' -e '^A total of' -e '^$' -e '^Additionally, path' -e "^Data collector 'Blame'"
     local status=${PIPESTATUS[0]}
     set -e
-    [ ! -f "$totals" ] || printf '  %s\n' "a commit's run: $(cat "$totals")"
+    [ ! -f "$totals" ] || printf '  %s\n' "simulation: $(cat "$totals")"
     return "$status"
 }
 
@@ -279,7 +279,7 @@ await_debug_tool() {
     if wait "$debug_build"; then
         export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
     else
-        say "build.sh: the Debug build of the tool failed; without: the test that compares it is skipped"
+        say "build.sh: the Debug build of the tool failed, so the test that compares it is skipped"
     fi
 }
 
@@ -330,7 +330,7 @@ run_tests() {
         run_lane "$place/patient" "$patient" "$@") >"$place/said" 2>&1 &
     lane=$!
     run_lane "$place/timed" "$timed" "$@"
-    wait "$lane" || say "build.sh: tests broke off"
+    wait "$lane" || say "build.sh: the tests were aborted"
     cat "$place/said"
     read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$place"/timed "$place"/patient)
     [ "$(cat "$place/timed" "$place/patient" | wc -l)" = "$(test_projects | wc -l)" ] || failed=$((failed + 1))

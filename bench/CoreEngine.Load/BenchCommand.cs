@@ -20,7 +20,7 @@ internal static class BenchCommand
 
     private static readonly Option<double> Seconds = new("--seconds")
     {
-        Description = "measured seconds of a cluster row's repetition; "
+        Description = "seconds per repetition of a cluster row; "
             + "raw and log rows take a sixth, served rows two thirds",
         DefaultValueFactory = static _ => 3,
     };
@@ -31,45 +31,45 @@ internal static class BenchCommand
         DefaultValueFactory = static _ => 3,
     };
 
-    private static readonly Option<string[]> Layers = List<string>("--layers", "which layers", LoadSettings.AllLayers);
+    private static readonly Option<string[]> Layers = List<string>("--layers", "layers to run", LoadSettings.AllLayers);
 
     private static readonly Option<int[]> Payloads = List("--payloads", "bytes per proposal", [16, 256, 1024]);
 
     private static readonly Option<int[]> Outstanding = List(
-        "--outstanding", "proposals under way at a time (16384 is the stretch)", [1, 64, 1024]);
+        "--outstanding", "proposals in flight", [1, 64, 1024]);
 
     private static readonly Option<string[]> Only = List<string>("--only", "rows by name, such as cluster/16/1024", []);
 
     private static readonly Option<DiskRing> Ring = new("--ring")
     {
-        Description = "how logs reach the disk: auto, portable or iouring; both in turn show what io_uring buys",
+        Description = "disk backend: auto, portable or iouring",
         DefaultValueFactory = static _ => DiskRing.Auto,
     };
 
     private static readonly Option<bool> Twins = new("--twins")
     {
-        Description = "beside each layer its twin in memory, which does the same and waits for no medium",
+        Description = "also measure each layer in memory, without disk writes",
     };
 
     private static readonly Option<PeerTransport> Transport = new("--transport")
     {
-        Description = "what carries the connections between replicas: auto, pipelines, iouring or fabric",
+        Description = "peer transport: auto, pipelines, iouring or fabric",
         DefaultValueFactory = static _ => PeerTransport.Auto,
     };
 
     private static readonly Option<int> Spin = new("--spin")
     {
-        Description = "microseconds that a shard with nothing to do looks for work before it sleeps (SpinFor)",
+        Description = "microseconds that an idle shard polls before it sleeps (SpinFor)",
     };
 
     private static readonly Option<int> Gather = new("--gather")
     {
-        Description = "microseconds for which small proposals gather behind the last ones (GatherFor)",
+        Description = "batch delay for small proposals, in microseconds (GatherFor)",
     };
 
     private static readonly Option<bool> Tls = new("--tls")
     {
-        Description = "beside the cluster in plaintext the same with TLS 1.3 on its links (cluster-tls)",
+        Description = "also measure the cluster with TLS 1.3 (cluster-tls)",
     };
 
     private static readonly Option<string> Provider = new("--provider")
@@ -174,7 +174,7 @@ internal static class BenchCommand
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or EngineOpenException)
         {
-            await System.Console.Error.WriteLineAsync($"broken off: {error.Message}");
+            await System.Console.Error.WriteLineAsync($"aborted: {error.Message}");
             return 1;
         }
 
@@ -196,7 +196,7 @@ internal static class BenchCommand
             FailoverTimeline timeline =
                 await FailoverTimeline.RunAsync(settings, System.Console.Error.WriteLine, cancellationToken);
             PageWriter.Write(path, ReportPage.Make(settings, run, open, timeline));
-            await System.Console.Error.WriteLineAsync($"the page is {path}");
+            await System.Console.Error.WriteLineAsync($"report written to {path}");
         }
         finally
         {

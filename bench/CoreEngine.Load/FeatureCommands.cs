@@ -37,14 +37,14 @@ internal static class FeatureCommands
         Of("reads", "reads per second at every level, 16 B values", null, 0, ReadRows.RunAsync),
         Of(
             "offered",
-            "latencies of proposals that come by a schedule, whether the last ones are answered or not, 16 B",
-            new Option<long>("--thousands") { Description = "thousands of proposals a second at the most" },
+            "open-loop latency at fixed arrival rates, 16 B",
+            new Option<long>("--thousands") { Description = "maximum rate, in thousands of proposals per second" },
             400,
             OfferedRows.RunAsync),
         Of("levels", "the cluster at every level of durability, 16 B", null, 0, LevelRows.RunAsync),
         Of(
             "sessions",
-            "commands in clients' sessions, and callers at a follower, beside plain ones at the leader, 16 B",
+            "session and forwarded proposals compared with direct proposals, 16 B",
             null,
             0,
             SessionRows.RunAsync),
@@ -56,13 +56,13 @@ internal static class FeatureCommands
             GroupRows.RunAsync),
         Of(
             "idle",
-            "what groups cost in which nothing happens",
+            "CPU and memory used by idle groups",
             new Option<long>("--groups") { Description = "groups" },
             10_000,
             GroupRows.RunIdleAsync),
         Of(
             "hog",
-            "small writes of one group beside large ones of another",
+            "latency of small writes while another group makes large writes",
             new Option<long>("--bytes") { Description = "bytes of a large write" },
             65_536,
             GroupRows.RunHogAsync),
@@ -86,7 +86,7 @@ internal static class FeatureCommands
             CatchUpRows.RunAsync),
         Of(
             "documents",
-            "documents that merge: changes per second, how soon others see them, what comparing states costs",
+            "CRDT documents: throughput, replication latency and anti-entropy cost",
             new Option<long>("--thousands") { Description = "thousands of keys that are compared" },
             100,
             DocumentRows.RunAsync),
@@ -101,7 +101,7 @@ internal static class FeatureCommands
     {
         var seconds = new Option<double>("--seconds")
         {
-            Description = "measured seconds of a row",
+            Description = "seconds per row",
             DefaultValueFactory = static _ => 3,
         };
         Option<DirectoryInfo> directory = Shared.DirectoryOption();
@@ -151,7 +151,7 @@ internal static class FeatureCommands
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or EngineOpenException)
         {
-            await System.Console.Error.WriteLineAsync($"broken off: {error.Message}");
+            await System.Console.Error.WriteLineAsync($"aborted: {error.Message}");
             return 1;
         }
         finally

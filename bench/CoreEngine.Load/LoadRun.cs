@@ -79,7 +79,7 @@ internal sealed class LoadRun(LoadSettings settings, Action<string> progress)
             return new RawDisk(path);
         }
 
-        progress("no disk-memory rows: /dev/shm is no file system in memory");
+        progress("no disk-memory rows: /dev/shm is not a tmpfs");
         return null;
     }
 

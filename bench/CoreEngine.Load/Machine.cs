@@ -68,7 +68,7 @@ internal sealed record Medium(string Kind, string Device, string MountPoint)
             }
         }
 
-        return best ?? throw new IOException($"{path} lies under no mount of /proc/self/mounts");
+        return best ?? throw new IOException($"{path} is under no mount of /proc/self/mounts");
     }
 
     private string WriteCache()

@@ -44,7 +44,7 @@ internal readonly record struct MachineLoad(long Total, long Busy, long Own, lon
         string advice = share + stopped > ShareMax ? ": BUSY, measure again on an idle machine" : "";
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"others used {share:P0} of the machine meanwhile, kernel threads included, and its host stopped it for "
+            $"others used {share:P0} of the machine meanwhile, kernel threads included, and it was paused for "
             + $"{stopped:P0} of the time{advice}");
     }
 

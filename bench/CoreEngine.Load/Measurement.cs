@@ -61,7 +61,7 @@ internal sealed record Measurement
         {
             string stopped = Machine.StoppedShare > StoppedShareMax
                 ? string.Create(
-                    CultureInfo.InvariantCulture, $"the host stopped the machine for {Machine.StoppedShare:P0}")
+                    CultureInfo.InvariantCulture, $"steal time {Machine.StoppedShare:P0}")
                 : "";
             string grown = HasLogGrown ? "the log still grew" : "";
             return stopped.Length > 0 && grown.Length > 0 ? $"{stopped}, {grown}" : stopped + grown;

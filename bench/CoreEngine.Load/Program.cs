@@ -44,12 +44,12 @@ internal static class Shared
 {
     internal static Option<DirectoryInfo> DirectoryOption() => new("--directory")
     {
-        Description = "where data directories are made and removed again (default: ./artifacts/load-<process>)",
+        Description = "directory for temporary data (default: ./artifacts/load-<process>)",
     };
 
     internal static Option<bool> AllowMemoryOption() => new("--allow-memory")
     {
-        Description = "accept a directory in memory (tmpfs): its writes are not durable, its rows prove nothing",
+        Description = "accept a directory in memory (tmpfs): writes are then not durable",
     };
 
     /// <summary>The named tool, else the one that the build left.</summary>
@@ -84,8 +84,8 @@ internal static class Shared
         if (medium.IsMemory && !allowMemory)
         {
             System.Console.Error.WriteLine(
-                $"{path} lies in memory ({medium}): durable writes cost nothing there. "
-                + "Name a directory on a disk with --directory, or insist with --allow-memory");
+                $"{path} is in memory ({medium}): durable writes cost nothing there. "
+                + "Name a directory on a disk with --directory, or pass --allow-memory");
             return null;
         }
 
@@ -108,7 +108,7 @@ internal static class FailoverCommand
         };
         Option<DirectoryInfo> directory = Shared.DirectoryOption();
         Option<bool> allowMemory = Shared.AllowMemoryOption();
-        var command = new Command("failover", "kills the leader under load and tells how long no write was accepted")
+        var command = new Command("failover", "kills the leader under load and measures the write outage")
         {
             rounds, directory, allowMemory,
         };

@@ -50,7 +50,7 @@ internal sealed class Row(RowKey key)
             if (contradicting.Length > 0)
             {
                 string seen = string.Join(", ", contradicting.Select(static m => Rounded(m.ConcurrencySeen)));
-                remarks.Add($"LITTLE: under way by rate and latency {seen}");
+                remarks.Add($"LITTLE: in flight by rate and latency {seen}");
             }
 
             remarks.AddRange(_repetitions.Select(static m => m.Remark).Where(static r => r.Length > 0).Distinct());

@@ -10,9 +10,9 @@ using CoreEngine.Simulation.Hosting;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// A machine that remembers every command with its place: what the checkers compare between replicas.
+/// A state machine that records every command and its index, so that checkers can compare replicas.
 /// </summary>
-/// <remarks>Commands are eight bytes; the reply is how many were taken in before.</remarks>
+/// <remarks>Commands are eight bytes; the reply is how many were applied before.</remarks>
 public sealed class JournalMachine : IKeyedMachine
 {
     /// <summary>Values with these upper 32 bits get a reply that exceeds the limit.</summary>
@@ -21,7 +21,7 @@ public sealed class JournalMachine : IKeyedMachine
     private readonly List<(ulong Index, ulong Value)> _entries = [];
     private ulong _digest;
 
-    /// <summary>Every command taken in, in order.</summary>
+    /// <summary>Every command applied, in order.</summary>
     public IReadOnlyList<(ulong Index, ulong Value)> Entries => _entries;
 
     /// <inheritdoc/>
@@ -34,7 +34,7 @@ public sealed class JournalMachine : IKeyedMachine
     /// <summary>A host's machine behind the journal; null when the journal is all there is.</summary>
     internal HostedMachine? Hosted { get; private init; }
 
-    /// <summary>When not 0, taking in this value throws: a host's bug.</summary>
+    /// <summary>When not 0, applying this value throws, to simulate an application bug.</summary>
     public ulong ThrowsAt { get; init; }
 
     /// <summary>When not 0, this value is acknowledged and not kept: a lie for checkers to find.</summary>
@@ -64,7 +64,7 @@ public sealed class JournalMachine : IKeyedMachine
             ulong value = BinaryPrimitives.ReadUInt64LittleEndian(entry.Command);
             if (value == ThrowsAt && ThrowsAt != 0)
             {
-                throw new System.InvalidOperationException($"value {value} is not to my taste");
+                throw new System.InvalidOperationException($"value {value} triggers an injected failure");
             }
 
             if (Hosted is null)
@@ -101,7 +101,7 @@ public sealed class JournalMachine : IKeyedMachine
     internal bool CompletesReader { get; set; }
 
     /// <inheritdoc/>
-    /// <remarks>What was taken in never changes: the view is its length. A host's machine is captured with
+    /// <remarks>The journal only grows, so the view is its length. A wrapped state machine is captured with
     /// it.</remarks>
     public ISnapshot? Capture()
     {

@@ -72,7 +72,7 @@ internal sealed class JournalSnapshot(
             await reader.ReadAtLeastAsync(EntryBytes, cancellationToken).ConfigureAwait(false);
         if (read.Buffer.Length < EntryBytes)
         {
-            throw new InvalidDataException("the journal ends early");
+            throw new InvalidDataException("the journal is truncated");
         }
 
         ReadOnlySequence<byte> pair = read.Buffer.Slice(0, EntryBytes);

@@ -61,7 +61,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
         bool hasBegun = Ask(
             survivor.ForceRecoverAsync,
             () => survivor.Core.Configuration.ForcedEpoch > end,
-            "the survivor does not begin again");
+            "the survivor does not complete forced recovery");
         if (!hasBegun || !Commits(survivor))
         {
             return false;
@@ -78,7 +78,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
             world.Check(
                 Monitor.ForcedLoss,
                 held.GetValueOrDefault(index) == value,
-                $"replica {survivor.Number} held value {value} at {index}, and has lost it by beginning again");
+                $"replica {survivor.Number} held value {value} at {index}, and has lost it in forced recovery");
         }
 
         world.ThrowIfBroken();
@@ -105,10 +105,10 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
                 world.Check(
                     Monitor.ForcedFence,
                     survivor.IsLeader && survivor.Core.Term == term,
-                    $"replica {survivor.Number} was deposed by those who were given up");
+                    $"replica {survivor.Number} was deposed by removed members");
                 return world.Now >= end;
             },
-            "time stands still");
+            "virtual time does not advance");
     }
 
     /// <summary>They are formatted anew and added: the group is whole again.</summary>
@@ -133,7 +133,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
             bool isIn = Ask(
                 () => survivor.ChangeAsync(new MembershipChange { Set = [learner] }),
                 () => survivor.Core.Configuration.Find(other.Number)?.Incarnation == other.Incarnation,
-                $"replica {other.Number}, formatted anew, is not added");
+                $"replica {other.Number}, reformatted, is not added");
             if (!isIn || !wait(
                 () => survivor.Core.Configuration.Find(other.Number) is { IsVoter: true },
                 $"replica {other.Number} does not become a voter"))
@@ -226,7 +226,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
 
                 return isDone;
             },
-            $"replica {replica.Number} commits nothing after it has begun again");
+            $"replica {replica.Number} commits nothing after forced recovery");
     }
 
     private bool AreEqual(SimulatedReplica leader)

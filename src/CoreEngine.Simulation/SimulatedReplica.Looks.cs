@@ -71,7 +71,7 @@ internal sealed partial class SimulatedReplica
     {
         GroupRecovery recovery = RecoverMedium(out LogOpenResult result);
         world.Check(
-            Monitor.Recovery, result.Log is not null, $"the medium of replica {number} is refused: {result.Message}");
+            Monitor.Recovery, result.Log is not null, $"the disk of replica {number} is refused: {result.Message}");
         return recovery;
     }
 

@@ -342,7 +342,7 @@ internal sealed class Simulator : IDisposable
         }
 
         long end = _world.Now + _options.LivenessNs;
-        Wait(() => FoundingPhase.HaveAllFounded(_world), "the founders do not meet while all are up", end, core);
+        Wait(() => FoundingPhase.HaveAllFounded(_world), "bootstrap does not complete while all are up", end, core);
         return true;
     }
 

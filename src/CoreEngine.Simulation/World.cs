@@ -318,7 +318,7 @@ internal sealed class World : IDisposable
             Check(
                 Monitor.Progress,
                 replica.NextInstant > Now,
-                $"replica {replica.Number} turns for ever at one instant: {replica.WhyAwake}");
+                $"replica {replica.Number} loops forever at one instant: {replica.WhyAwake}");
         }
 
         ThrowIfBroken();

@@ -28,7 +28,7 @@ public sealed class KnownSeedTests
         Assert.True(
             result.Kill is not null,
             $"{name} ({mutant.About}) survived {result.Seeds} seeds: \"{mutant.Monitor}\" ({mutant.Component}) did not "
-            + $"fire; others did: [{others}]. When the world has changed and the monitor is sound, look for new seeds "
+            + $"fire; others did: [{others}]. If the simulator has changed and the monitor is correct, find new seeds "
             + $"by ./build.sh mutants --search --only {name}");
     }
 

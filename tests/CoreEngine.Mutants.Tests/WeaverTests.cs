@@ -57,7 +57,7 @@ public sealed class WeaverTests
     [InlineData("class: c\n", "missing")]
     [InlineData(Fields, "edits nothing")]
     [InlineData(Fields + "colour: red\n", "expected a field")]
-    [InlineData(Fields + "class: d\n", "stands twice")]
+    [InlineData(Fields + "class: d\n", "appears twice")]
     [InlineData(Fields + "@@ src/A.cs\nold\n", "expected \"<<<\"")]
     [InlineData(Fields + "@@ src/A.cs\n<<<\nold\n", "no \"===\" follows")]
     [InlineData(Fields + "@@ src/A.cs\n<<<\nold\n===\nMUTANT\n", "no \">>>\" follows")]

@@ -84,7 +84,7 @@ internal sealed class MutantFile
 
         if (!_fields.TryAdd(name, line[(colon + 2)..].Trim()))
         {
-            throw Error(number, $"\"{name}\" stands twice");
+            throw Error(number, $"\"{name}\" appears twice");
         }
     }
 

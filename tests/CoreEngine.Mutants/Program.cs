@@ -16,10 +16,10 @@ internal static class Program
 
     private static int Main(string[] arguments)
     {
-        var only = new Option<string?>("--only") { Description = "Runs this mutant alone." };
+        var only = new Option<string?>("--only") { Description = "Runs only this mutant." };
         var seeds = new Option<int>("--seeds")
         {
-            Description = "How many seeds to try at most, from 1 on.",
+            Description = "Maximum number of seeds to try, starting at 1.",
             DefaultValueFactory = _ => SeedsDefault,
         };
         var search = new Option<bool>("--search")
@@ -32,10 +32,10 @@ internal static class Program
         };
         var sound = new Option<int?>("--sound")
         {
-            Description = "Runs so many seeds without a mutant: no monitor may fire.",
+            Description = "Runs this many seeds without a mutant: no monitor may fire.",
         };
-        var show = new Option<bool>("--show") { Description = "With each mutant, prints what its monitor said." };
-        var command = new RootCommand("Plants one bug after another into the simulation build: each must be found.")
+        var show = new Option<bool>("--show") { Description = "Prints the monitor's message for each mutant." };
+        var command = new RootCommand("Runs the simulator with each mutant and checks that a monitor detects it.")
         {
             only, seeds, search, hash, sound, show,
         };

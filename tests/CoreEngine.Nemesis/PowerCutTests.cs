@@ -57,7 +57,7 @@ public sealed class PowerCutTests(ITestOutputHelper notes)
     {
         int[] written = await Task.WhenAll(
             Enumerable.Range(0, Lanes).Select(static lane => Task.Run(() => CutManyAsync(lane, Cuts / Lanes))));
-        notes.WriteLine($"{Cuts / Lanes * Lanes} power cuts, all of {written.Sum()} acknowledged writes there");
+        notes.WriteLine($"{Cuts / Lanes * Lanes} power cuts, all of {written.Sum()} acknowledged writes present");
         Assert.True(written.Sum() >= Cuts);
     }
 

@@ -19,7 +19,7 @@ namespace CoreEngine.Nemesis;
 /// </remarks>
 internal static class Program
 {
-    private const string Usage = "use: build.sh nemesis|soak [--minutes M] [--seed S], M from 1 to 100000, S from 1";
+    private const string Usage = "usage: build.sh nemesis|soak [--minutes M] [--seed S], M from 1 to 100000, S from 1";
     private const int MinutesMax = 100_000;
 
     private static readonly TimeSpan Episode = TimeSpan.FromSeconds(60);
@@ -87,7 +87,7 @@ internal static class Program
         {
             if (Needs.Missing(need) is string reason)
             {
-                Say($"left out: {reason}");
+                Say($"skipped: {reason}");
             }
         }
 
@@ -104,7 +104,7 @@ internal static class Program
             }
             catch (Exception error) when (error is NemesisException or DemoException or TimeoutException)
             {
-                Say($"FOUND with seed {seed + (ulong)episodes}: {error.Message}");
+                Say($"FAILED with seed {seed + (ulong)episodes}: {error.Message}");
                 return 1;
             }
         }

@@ -91,7 +91,7 @@ public class ConsumerTests(Feed feed)
         string consumer = await BuildAsync("bank", program, "CoreEngine.Simulation");
         ShellResult sound = await RunAsync(consumer);
         Assert.True(sound.ExitCode == 0, $"{sound}");
-        Assert.Matches(@"^50 seeds, \d+ simulated seconds, .*: sound\s*$", sound.Output);
+        Assert.Matches(@"^50 seeds, \d+ simulated seconds, .*: passed\s*$", sound.Output);
 
         string forged = program.Replace(
             "_accounts[to] += amount", "_accounts[to] += 2 * amount", StringComparison.Ordinal);

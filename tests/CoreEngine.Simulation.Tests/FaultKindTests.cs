@@ -57,7 +57,7 @@ public sealed class FaultKindTests
         world[2].Kill();
         LogOpenResult opened = world[2].Recover();
         Assert.NotEmpty(opened.Damages);
-        Assert.Contains("Opened with damage", opened.Message, StringComparison.Ordinal);
+        Assert.Contains("Opened with corruption", opened.Message, StringComparison.Ordinal);
         world.RunUntil(() => !world[2].IsDamaged, "what was lost is fetched");
         Assert.Equal(DiskHarm.None, world[2].Disk.Mishaps.Harm);
         Propose(world, 3);

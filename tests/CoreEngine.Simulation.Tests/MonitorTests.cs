@@ -34,7 +34,7 @@ public sealed class MonitorTests
         world[2].Disk.IsLying = true;
         ProposeAll(world, 5);
         world.Monitors.Durability.Audit(world.Monitors.Elections);
-        AssertCaught(world, world.ThrowIfBroken, Monitor.AnswerOnMedia, "stands on");
+        AssertCaught(world, world.ThrowIfBroken, Monitor.AnswerOnMedia, "is stored on");
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class MonitorTests
         using World world = Started(16);
         world.Monitors.Elections.Granted(1, world[1].Incarnation, 99, 2);
         world.Monitors.Durability.Audit(world.Monitors.Elections);
-        AssertCaught(world, world.ThrowIfBroken, Monitor.VoteDurable, "its medium says");
+        AssertCaught(world, world.ThrowIfBroken, Monitor.VoteDurable, "its disk says");
     }
 
     [Fact]
@@ -192,7 +192,7 @@ public sealed class MonitorTests
         world.ThrowIfBroken();
         world.Network.Carry(leader.Number, header, default, default);
         MemoryChecker.Check(world, leader);
-        AssertCaught(world, world.ThrowIfBroken, Monitor.BoundedMemory, "frames under way");
+        AssertCaught(world, world.ThrowIfBroken, Monitor.BoundedMemory, "frames in flight");
     }
 
     [Fact]

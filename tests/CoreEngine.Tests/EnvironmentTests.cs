@@ -37,8 +37,8 @@ public sealed class EnvironmentTests : IAsyncLifetime
     public async Task A_foreign_cluster_and_another_replicas_directory_are_named()
     {
         await _cluster.StopAsync(1);
-        await Refused(Good with { Cluster = new ClusterId(9, 9) }, "belongs to cluster", "Name the right directory");
-        await Refused(Good with { Replica = 2 }, "belongs to replica 1, not to 2", "Name the right directory");
+        await Refused(Good with { Cluster = new ClusterId(9, 9) }, "belongs to cluster", "Check the path");
+        await Refused(Good with { Replica = 2 }, "belongs to replica 1, not to 2", "Check the path");
         await Reopens();
     }
 
@@ -89,7 +89,7 @@ public sealed class EnvironmentTests : IAsyncLifetime
         Engine.Format(path, new ClusterId(1, 1), 3, 1024 * 1024);
         EngineOpenException error = Assert.Throws<EngineOpenException>(
             () => Engine.Format(path, new ClusterId(1, 1), 3, 1024 * 1024));
-        Assert.Contains("holds a log already", error.Message, StringComparison.Ordinal);
+        Assert.Contains("already contains a log", error.Message, StringComparison.Ordinal);
         Assert.Throws<ArgumentException>(() => Engine.Format(_cluster.Directory(4), new ClusterId(1, 1), 4, 1000));
     }
 

@@ -46,7 +46,7 @@ public sealed class FabricTransportTests
         Assert.Contains("fi_info", refused.Message, StringComparison.Ordinal);
         cluster.Options = static options => Fabric(options) with { FabricProvider = "" };
         refused = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
-        Assert.Contains("no name", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("name is empty", refused.Message, StringComparison.Ordinal);
         cluster.Options = static options => options;
         await cluster.StartAsync(1);
     }

@@ -89,8 +89,8 @@ public sealed class ShardTests
         await cluster.CommitAsync(42);
         await cluster.StopAsync(1);
         EngineOptions good = cluster.OptionsOf(1);
-        await RefusedAsync(good with { Shards = 1 }, "for 2 shard(s), and 1 are asked for", "Set Shards to 2");
-        await RefusedAsync(good with { Shards = 3 }, "formatted for 2 shard(s), and 3 are asked for");
+        await RefusedAsync(good with { Shards = 1 }, "for 2 shard(s), and 1 are configured", "Set Shards to 2");
+        await RefusedAsync(good with { Shards = 3 }, "formatted for 2 shard(s), and 3 are configured");
         EngineOptions below = good with { Directory = ShardStorage.DirectoryOf(good.Directory, 1) };
         await RefusedAsync(below, "shard 1");
         string home = ShardStorage.DirectoryOf(good.Directory, 1);

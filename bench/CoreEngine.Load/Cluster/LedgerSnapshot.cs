@@ -65,7 +65,7 @@ internal sealed class LedgerSnapshot(PagedState.View view, LedgerState state) : 
             await reader.ReadAtLeastAsync(target.Length, cancellationToken).ConfigureAwait(false);
         if (read.Buffer.Length < target.Length)
         {
-            throw new InvalidDataException("the snapshot of the ledger ends early");
+            throw new InvalidDataException("the snapshot of the ledger is truncated");
         }
 
         ReadOnlySequence<byte> taken = read.Buffer.Slice(0, target.Length);

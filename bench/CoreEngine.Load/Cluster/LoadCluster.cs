@@ -151,7 +151,7 @@ internal sealed class LoadCluster : IAsyncDisposable
             ulong[] newer = (await leader.AskAsync(question, cancellationToken)).Indexes!;
             if (newer.AsSpan().SequenceEqual(committed))
             {
-                return $"the machines differ: {string.Join("; ", ledgers)}";
+                return $"the state machines differ: {string.Join("; ", ledgers)}";
             }
 
             committed = newer;

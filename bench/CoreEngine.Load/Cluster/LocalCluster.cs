@@ -60,7 +60,7 @@ internal sealed class LocalCluster : IAsyncDisposable
 
         if (Medium.Of(_directory).IsMemory)
         {
-            throw new IOException($"{_directory} lies in memory: a disk is needed");
+            throw new IOException($"{_directory} is in memory: a disk is needed");
         }
     }
 

@@ -58,7 +58,7 @@ internal static class Prober
         ledger.Account(receipt, reply);
         if (ledger.Violation is not null)
         {
-            accepted.TrySetException(new IOException($"a broken promise: {ledger.Violation}"));
+            accepted.TrySetException(new IOException($"guarantee violated: {ledger.Violation}"));
         }
         else if (receipt.Outcome == Outcome.Committed && receipt.Coordinate.LeaderEpoch > term)
         {

@@ -80,7 +80,7 @@ internal sealed class ReadLoad(Group group, ReadLevel level, int outstanding)
     {
         if (!_milestone.TryAwait(reads, patience))
         {
-            throw new TimeoutException($"{reads} reads did not end within {patience}; refused last: {_refusal}");
+            throw new TimeoutException($"{reads} reads did not complete within {patience}; last refusal: {_refusal}");
         }
     }
 

@@ -148,7 +148,7 @@ internal sealed class Workload
         if (!_milestone.TryAwait(operations, patience))
         {
             throw new TimeoutException(
-                $"{operations} operations did not end within {patience}; refused last: {RefusalText ?? "none"}");
+                $"{operations} operations did not complete within {patience}; last refusal: {RefusalText ?? "none"}");
         }
     }
 

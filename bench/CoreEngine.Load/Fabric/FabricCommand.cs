@@ -27,7 +27,7 @@ internal static class FabricCommand
         };
         var seconds = new Option<double>("--seconds")
         {
-            Description = "measured seconds of a repetition",
+            Description = "seconds per repetition",
             DefaultValueFactory = static _ => 1,
         };
         var repetitions = new Option<int>("--repetitions")

@@ -110,7 +110,7 @@ internal sealed class FabricRoundTrip : IDisposable
             isFarUp |= _far.TryReceiveEvent(out change) && change.Connected;
             if (Stopwatch.GetElapsedTime(started) > Patience)
             {
-                throw new IOException($"the two ends over {_provider} do not link; the log says why");
+                throw new IOException($"the two ends over {_provider} cannot connect; the log says why");
             }
 
             Thread.Yield();
@@ -142,7 +142,7 @@ internal sealed class FabricRoundTrip : IDisposable
         var header = new FrameHeader(FrameType, 0, 1, from, to, 0, 0, 0);
         if (!transport.TrySend(to, Lane.Control, header, body, default))
         {
-            throw new IOException("the fabric took no frame");
+            throw new IOException("the fabric rejected a frame");
         }
 
         transport.Flush();

@@ -50,7 +50,7 @@ internal static class CatchUpRows
             CultureInfo.InvariantCulture,
             $"catch-up by {(byLog ? "log (1 KiB commands, their bytes)" : "snapshot (bytes of its file)")}, "
             + $"{status.Durability}: {bytes / MiB:N0} MiB in {seconds:N2} s, {bytes / MiB / seconds:N1} MiB/s, "
-            + $"durable and applied; {difference ?? "machines equal"}"));
+            + $"durable and applied; {difference ?? "states equal"}"));
         if (difference is not null)
         {
             throw new IOException(difference);

@@ -113,7 +113,7 @@ internal static class DocumentRows
         }
 
         run.Print($"a change is visible at another replica, durable at both, after {Quantiles(visible)}");
-        run.Print($"  of that durable at its writer: {Quantiles(durable)}");
+        run.Print($"  durable at the writer: {Quantiles(durable)}");
         run.Print("  (Akka.NET by its defaults: deltas every 400 ms, gossip every 2 s, both in memory)");
     }
 
@@ -198,7 +198,7 @@ internal static class DocumentRows
         long reserved = (GC.GetTotalMemory(forceFullCollection: true) - empty) / 3;
         run.Print(string.Create(
             CultureInfo.InvariantCulture,
-            $"after the removal of all {keys:N0} keys{(isCut ? " and a cut" : ", NOT YET CUT")}, another replica has "
+            $"after removing all {keys:N0} keys{(isCut ? " and a stable cut" : ", NO STABLE CUT YET")}, a peer has "
             + $"{left.Entries:N0} entries and {left.Bytes:N0} B of names and elements, the register of this load among "
             + $"them: {left.Bytes / (double)keys:N2} B for each removed key"));
         run.Print(string.Create(

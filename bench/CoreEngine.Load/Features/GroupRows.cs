@@ -58,7 +58,7 @@ internal static class GroupRows
         run.Print(string.Create(
             CultureInfo.InvariantCulture,
             $"{groups:N0} groups on three replicas: all open after {openedAfter:N1} s (processes started), "
-            + $"all led and at rest after {settledAfter:N1} s; leaderless {settled.Sum(static r => r.Leaderless)}"));
+            + $"all quiescent after {settledAfter:N1} s; leaderless {settled.Sum(static r => r.Leaderless)}"));
         for (int i = 0; i < idle.Length; i++)
         {
             ReplicaOpening opening = ready[i].Opening!;
@@ -78,7 +78,7 @@ internal static class GroupRows
             ReplicaWake woken = (await cluster.Members[i].AskAsync(command, cancellationToken)).Wake!;
             run.Print(string.Create(
                 CultureInfo.InvariantCulture,
-                $"replica {i + 1}: first write of {woken.Groups:N0} groups at rest, one after the other: "
+                $"replica {i + 1}: first write of {woken.Groups:N0} quiescent groups, one after the other: "
                 + $"p50 {woken.P50Us:N0} us, p99 {woken.P99Us:N0} us, longest {woken.MaxUs:N0} us"));
         }
     }
@@ -107,7 +107,7 @@ internal static class GroupRows
             $"small writes alone: p50 {seen.AloneP50Us:N0} us, p99 {seen.AloneP99Us:N0} us"));
         run.Print(string.Create(
             CultureInfo.InvariantCulture,
-            $"beside {Outstanding:N0} writes of {run.Size:N0} B under way in another group ({seen.HogRate:N0}/s): "
+            $"beside {Outstanding:N0} writes of {run.Size:N0} B in flight in another group ({seen.HogRate:N0}/s): "
             + $"p50 {seen.BesideP50Us:N0} us, p99 {seen.BesideP99Us:N0} us, {seen.BesideRate:N0}/s; "
             + $"ratio of the p99 {seen.BesideP99Us / seen.AloneP99Us:N1}"));
         if (seen.Violation is { } violation)
@@ -131,7 +131,7 @@ internal static class GroupRows
         Measurement written = await others;
         run.Print(string.Create(
             CultureInfo.InvariantCulture,
-            $"the medium alone: a durable write of 4 KiB p99 {alone.P99Us:N0} us; beside {Writers} writers of "
+            $"the disk alone: a durable write of 4 KiB p99 {alone.P99Us:N0} us; beside {Writers} writers of "
             + $"{run.Size:N0} B ({written.Rate:N0}/s) {beside.P99Us:N0} us; ratio {beside.P99Us / alone.P99Us:N1}"));
     }
 
@@ -153,13 +153,13 @@ internal static class GroupRows
             {
                 run.Print(string.Create(
                     CultureInfo.InvariantCulture,
-                    $"  {look + 1} looks: leaderless {seen.Sum(static r => r.Leaderless):N0}, "
+                    $"  {look + 1} samples: leaderless {seen.Sum(static r => r.Leaderless):N0}, "
                     + $"frames {seen.Sum(static r => r.FramesPerSecond):N0}/s, "
                     + $"CPU {seen.Sum(static r => r.CpuPercent):N0} %"));
             }
         }
 
-        throw new IOException($"the groups did not come to rest within {LooksMax * LookSeconds} s");
+        throw new IOException($"the groups did not quiesce within {LooksMax * LookSeconds} s");
     }
 
     private static async Task<ReplicaIdle[]> IdleAsync(

@@ -39,7 +39,7 @@ internal static class OfferedRows
         (ReplicaProcess leader, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
         run.Print(gatherMicros == 0
             ? $"engine:  {status.Backends}; durability {status.Durability}"
-            : $"the same where small proposals gather for {gatherMicros / 1000} ms (GatherFor):");
+            : $"with a batch delay of {gatherMicros / 1000} ms (GatherFor):");
         foreach (double share in Shares)
         {
             var before = MachineCosts.Read(device: null);
@@ -49,7 +49,7 @@ internal static class OfferedRows
             run.Print(string.Create(
                 CultureInfo.InvariantCulture,
                 $"  {open.Line}; {machine.BusyNs / 1e9:N2} cores busy, "
-                + $"stopped by their host for {machine.StoppedShare:P0}"));
+                + $"steal time {machine.StoppedShare:P0}"));
         }
 
         if (await cluster.CompareAsync(cancellationToken) is { } difference)

@@ -33,7 +33,7 @@ internal static class RestartRows
                 + $"commands; engine open in {restart.EngineMs:N0} ms ({fixedCost.EngineMs:N0} with a short log; "
                 + $"{(restart.EngineMs - fixedCost.EngineMs) / gib:N0} ms per GiB); all applied in "
                 + $"{restart.AppliedMs:N0} ms ({fixedCost.AppliedMs:N0}; "
-                + $"{(restart.AppliedMs - fixedCost.AppliedMs) / gib:N0} ms per GiB); machines equal"));
+                + $"{(restart.AppliedMs - fixedCost.AppliedMs) / gib:N0} ms per GiB); states equal"));
         }
     }
 

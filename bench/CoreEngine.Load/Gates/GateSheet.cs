@@ -111,7 +111,7 @@ internal sealed class GateSheet
 
             if (row.ContradictsItself)
             {
-                cell.Note($"LITTLE: {row.Key} has {row.ConcurrencySeen:N1} under way by rate and latency");
+                cell.Note($"LITTLE: {row.Key} has {row.ConcurrencySeen:N1} in flight by rate and latency");
             }
 
             if (row.Circumstances.Length > 0)

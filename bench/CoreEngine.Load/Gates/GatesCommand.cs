@@ -16,22 +16,22 @@ internal static class GatesCommand
 
     private static readonly Option<int?> Repetitions = new("--repetitions")
     {
-        Description = "repetitions, of which the medians are shown (default 5; quick: 1)",
+        Description = "repetitions; medians are shown (default 5; quick: 1)",
     };
 
     private static readonly Option<double?> Seconds = new("--seconds")
     {
-        Description = "measured seconds of a row (default 5; quick: 1); raw rows beside a cluster take a fifth",
+        Description = "seconds per row (default 5; quick: 1); raw rows beside a cluster take a fifth",
     };
 
     private static readonly Option<double?> Steady = new("--steady-seconds")
     {
-        Description = "measured seconds of the row in which nothing may be collected (default 30; quick: 3)",
+        Description = "seconds for the row that must run without garbage collection (default 30; quick: 3)",
     };
 
     private static readonly Option<bool> Quick = new("--quick")
     {
-        Description = "a short look: one repetition, one second a row; its figures prove little",
+        Description = "smoke test: one repetition, one second per row",
     };
 
     private static readonly Option<bool> LogOnly = new("--log")
@@ -48,7 +48,7 @@ internal static class GatesCommand
 
     private static readonly Option<PeerTransport> Transport = new("--transport")
     {
-        Description = "what carries the connections of replicas on io_uring: auto, iouring or pipelines",
+        Description = "peer transport for the io_uring rows: auto, iouring or pipelines",
         DefaultValueFactory = static _ => PeerTransport.Auto,
     };
 
@@ -56,7 +56,7 @@ internal static class GatesCommand
 
     private static readonly Option<bool> Enforce = new("--enforce")
     {
-        Description = "end with 1 when a gate is missed or a figure not measured (else only when a promise is broken)",
+        Description = "exit with 1 if a gate is missed or not measured (default: only if a guarantee is violated)",
     };
 
     private static readonly Option<DirectoryInfo> Home = Shared.DirectoryOption();
@@ -68,7 +68,7 @@ internal static class GatesCommand
         Require(Repetitions, static value => value is >= 1 and <= 100, "must be from 1 to 100");
         Require(Seconds, static value => value is >= 0.2 and <= 600, "must be from 0.2 to 600");
         Require(Steady, static value => value is >= 0.2 and <= 3600, "must be from 0.2 to 3600");
-        var command = new Command("gates", "every figure that has a gate, with raw rows beside it, on both rings")
+        var command = new Command("gates", "all performance gates and their raw baselines, on both disk backends")
         {
             Repetitions, Seconds, Steady, Quick, LogOnly, Rings, Transport, Json, Enforce, Home, AllowMemory,
         };
@@ -115,7 +115,7 @@ internal static class GatesCommand
         }
         catch (Exception error) when (error is IOException or OperationCanceledException)
         {
-            await System.Console.Error.WriteLineAsync($"broken off: {error.Message}");
+            await System.Console.Error.WriteLineAsync($"aborted: {error.Message}");
             return 1;
         }
 

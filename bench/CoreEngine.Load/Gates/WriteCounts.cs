@@ -90,7 +90,7 @@ internal sealed class WriteCounts(GateSheet sheet)
             last = now;
         }
 
-        throw new IOException("the replicas go on writing though nobody proposes");
+        throw new IOException("the replicas keep writing without proposals");
     }
 
     private static async Task<ulong[]> BatchesAsync(LoadCluster cluster, CancellationToken cancellationToken)

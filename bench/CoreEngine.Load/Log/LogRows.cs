@@ -273,6 +273,6 @@ internal sealed class LogRows : IDisposable
             throw new InvariantException($"a fresh log holds a record: {header}");
 
         public void OnDamage(LogDamage damage) =>
-            throw new InvariantException($"a fresh log is damaged: {damage}");
+            throw new InvariantException($"a fresh log is corrupt: {damage}");
     }
 }

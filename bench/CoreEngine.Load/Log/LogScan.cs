@@ -60,7 +60,7 @@ internal readonly record struct LogScan(long Bytes, double Seconds, double CpuSe
         log.Dispose();
         return isSealed && visitor.Records >= recordsMin && !visitor.IsDamaged
             ? new LogScan(result.Report.Bytes, seconds, cpuSeconds)
-            : throw new IOException($"the log came back otherwise: {visitor.Records} records, {result.Report}");
+            : throw new IOException($"the recovered log differs: {visitor.Records} records, {result.Report}");
     }
 
     /// <summary>Looks at every record's header, as recovery does.</summary>

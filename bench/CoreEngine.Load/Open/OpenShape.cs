@@ -79,7 +79,7 @@ internal sealed record OpenRun
     /// <summary>Why the point is to be doubted; empty when it is not.</summary>
     internal string Doubt => Violation is not null ? $"BROKEN: {Violation}"
         : IsSaturated ? "saturated"
-        : ContradictsItself ? $"LITTLE: {UnderWay:N1} counted, {UnderWayByLaw:N1} by law"
+        : ContradictsItself ? $"LITTLE: {UnderWay:N1} counted, {UnderWayByLaw:N1} by Little's law"
         : Refused + Unknown > 0 ? $"{Refused} refused, {Unknown} unknown"
         : "";
 }

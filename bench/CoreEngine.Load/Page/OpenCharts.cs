@@ -11,10 +11,10 @@ internal static class OpenCharts
 {
     internal static Chart Latency(IReadOnlyList<OpenRun> runs) => new(
         "Latency against offered load",
-        "An open loop: proposals begin at moments drawn beforehand (independent arrivals), whatever became of the "
-            + "earlier ones, and each is timed from the moment at which it was to begin: a stall counts for all that "
-            + "would have come meanwhile. A hollow point was not steady: more was offered than done, or what was "
-            + "counted under way is not rate times mean latency.",
+        "Open loop: proposals arrive on a random schedule, without waiting for "
+            + "earlier ones, and each is timed from its scheduled start, so a stall counts for all that "
+            + "were due during it. A hollow point was not steady: more was offered than completed, or the number "
+            + "counted in flight is not rate times mean latency.",
         new ChartAxis("proposals offered per second", AxisUnit.Rate, IsLog: true),
         new ChartAxis("latency from the intended start", AxisUnit.Microseconds, IsLog: true),
         [
@@ -27,7 +27,7 @@ internal static class OpenCharts
     internal static PageTable Table(IReadOnlyList<OpenRun> runs) => new(
         "Open loop, all points",
         ["offered/s", "done/s", "p50 µs", "p90 µs", "p99 µs", "p99.9 µs", "mean µs", "started late p99 µs",
-            "under way, counted", "by Little's law", "doubt"],
+            "in flight, counted", "by Little's law", "warnings"],
         [.. runs.Select(static run => (IReadOnlyList<string>)
         [
             Whole(run.Offered),

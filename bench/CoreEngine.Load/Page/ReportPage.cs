@@ -46,8 +46,8 @@ internal static class ReportPage
         {
             Title = "CoreEngine: what a durable write costs",
             Lead = "Each operation below is one command of 16 bytes, replicated to three replicas that share one "
-                + "machine and one disk, flushed by a quorum of them and applied before its caller is told. Lines "
-                + "named \"memory\" are the same code on files in memory: what lies between is the disk.",
+                + "machine and one disk, flushed by a quorum of them and applied before it is acknowledged. Lines "
+                + "named \"memory\" are the same code on files in memory: the difference is the disk.",
             Facts =
             [
                 ("machine", Machine.Describe()),
@@ -59,7 +59,7 @@ internal static class ReportPage
                     + string.Create(
                         CultureInfo.InvariantCulture,
                         $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s")),
-                ("beside it", run.Others),
+                ("other load", run.Others),
             ],
             Warnings = Warnings(run, medium),
             Charts = charts,
@@ -77,11 +77,11 @@ internal static class ReportPage
 
         if (medium.IsMemory)
         {
-            warnings.Add("The directory lay in memory: nothing here was durable.");
+            warnings.Add("The directory was in memory: nothing here was durable.");
         }
 
         warnings.AddRange(run.Rows.Where(static row => row.IsBroken)
-            .Select(static row => $"{row.Key}: {row.Remarks}. Figures of this run prove nothing."));
+            .Select(static row => $"{row.Key}: {row.Remarks}. These figures are not valid."));
         return warnings;
     }
 
@@ -95,11 +95,11 @@ internal static class ReportPage
         }
 
         return new Chart(
-            "Throughput against what is under way",
-            "A closed loop: so many operations are under way at all times, each replaced when it has ended. Thin lines "
-                + "are the range of the repetitions. A hollow point contradicts itself (rate times mean latency is not "
-                + "what was under way) or saw refusals.",
-            new ChartAxis("operations under way", AxisUnit.Count, IsLog: true),
+            "Throughput by operations in flight",
+            "Closed loop: a fixed number of operations is in flight. Thin lines "
+                + "are the range of the repetitions. A hollow point is inconsistent (rate times mean latency is not "
+                + "the number in flight) or saw refusals.",
+            new ChartAxis("operations in flight", AxisUnit.Count, IsLog: true),
             new ChartAxis("operations per second", AxisUnit.Rate, IsLog: true),
             series);
     }
@@ -126,7 +126,7 @@ internal static class ReportPage
     private static PageTable Rows(IReadOnlyList<Row> rows, LoadSettings settings) => new(
         $"All rows (medians of {settings.Repetitions})",
         [
-            "layer", "payload B", "under way", "per second", "least", "most", "p50 µs", "p99 µs", "CPU µs each",
+            "layer", "payload B", "in flight", "per second", "min", "max", "p50 µs", "p99 µs", "CPU µs each",
             "B allocated each", "durable writes/s", "durability", "remarks",
         ],
         [.. rows.Select(static row => (IReadOnlyList<string>)

@@ -32,8 +32,8 @@ internal static class TimelineCharts
                 $"An open loop of {timeline.Rate:N0} proposals per second at a follower, in bins of {OpenShape.BinMs} "
                     + $"ms. The leader's process is killed; nothing is committed for "
                     + $"{timeline.OutageSeconds * 1000:N0} ms after that. {timeline.Run.Refused:N0} proposals were "
-                    + $"refused meanwhile (surely without effect), {timeline.Run.Unknown:N0} had been handed to the "
-                    + $"dead leader and end as unknown. Higher bins are cut at {cut:N0}; the highest was {most:N0}, "
+                    + $"refused meanwhile (without effect), {timeline.Run.Unknown:N0} had been handed to the "
+                    + $"dead leader and end as unknown. Bins are clipped at {cut:N0}; the highest was {most:N0}, "
                     + $"when all that had waited for the new leader ended at once."),
             seconds,
             new ChartAxis("proposals per second", AxisUnit.Rate, IsLog: false),

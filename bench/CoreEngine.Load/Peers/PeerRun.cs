@@ -66,7 +66,7 @@ internal sealed class PeerRun(PeerSettings settings, Action<string> progress)
             Row embedded = _rows[new RowKey(Embedded, payload, outstanding)];
             yield return string.Create(
                 CultureInfo.InvariantCulture,
-                $"{payload,5} B, {outstanding,6:N0} under way: etcd {etcd.Rate,9:N0}/s p50 {etcd.P50Us,9:N0} us | "
+                $"{payload,5} B, {outstanding,6:N0} in flight: etcd {etcd.Rate,9:N0}/s p50 {etcd.P50Us,9:N0} us | "
                 + $"served over RESP {served.Rate,9:N0}/s ({served.Rate / etcd.Rate:N1} x) "
                 + $"p50 {served.P50Us,7:N0} us | "
                 + $"embedded {embedded.Rate,9:N0}/s ({embedded.Rate / etcd.Rate:N1} x) p50 {embedded.P50Us,7:N0} us");

@@ -14,13 +14,13 @@ internal static class PeersCommand
 {
     private static readonly Option<double> Seconds = new("--seconds")
     {
-        Description = "measured seconds of a row",
+        Description = "seconds per row",
         DefaultValueFactory = static _ => 5,
     };
 
     private static readonly Option<int> Repetitions = new("--repetitions")
     {
-        Description = "repetitions, of which the medians are shown",
+        Description = "repetitions; medians are shown",
         DefaultValueFactory = static _ => 3,
     };
 
@@ -33,14 +33,14 @@ internal static class PeersCommand
 
     private static readonly Option<int[]> Outstanding = new("--outstanding")
     {
-        Description = "puts under way at a time",
+        Description = "puts in flight",
         AllowMultipleArgumentsPerToken = true,
         DefaultValueFactory = static _ => [1, 64, 1024],
     };
 
     private static readonly Option<string> Etcd = new("--etcd")
     {
-        Description = "the program",
+        Description = "path of the etcd executable",
         DefaultValueFactory = static _ => "etcd",
     };
 
@@ -98,7 +98,7 @@ internal static class PeersCommand
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or EngineOpenException)
         {
-            await System.Console.Error.WriteLineAsync($"broken off: {error.Message}");
+            await System.Console.Error.WriteLineAsync($"aborted: {error.Message}");
             return 1;
         }
 

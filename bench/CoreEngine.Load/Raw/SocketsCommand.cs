@@ -15,7 +15,7 @@ internal static class SocketsCommand
     {
         var seconds = new Option<double>("--seconds")
         {
-            Description = "measured seconds of a repetition",
+            Description = "seconds per repetition",
             DefaultValueFactory = static _ => 0.5,
         };
         var repetitions = new Option<int>("--repetitions")

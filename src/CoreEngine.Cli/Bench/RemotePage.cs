@@ -91,7 +91,7 @@ internal static class RemotePage
 
     private static PageTable Table(IReadOnlyList<Row> rows) => new(
         "All rows",
-        ["row", "payload B", "under way", "per second", "least", "most", "p50 µs", "p99 µs", "remarks"],
+        ["row", "payload B", "in flight", "per second", "min", "max", "p50 µs", "p99 µs", "remarks"],
         [.. rows.Select(static row => (IReadOnlyList<string>)
         [
             row.Key.Layer,

@@ -33,11 +33,11 @@ internal static class VerifyCommand
 
         Console.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
-            $"sound: {verdict.Report.Batches} batches, {verdict.Report.Records} records; "
-            + $"torn: {verdict.Torn}; damaged: {verdict.Damages.Count}"));
+            $"intact: {verdict.Report.Batches} batches, {verdict.Report.Records} records; "
+            + $"torn: {verdict.Torn}; corrupt: {verdict.Damages.Count}"));
         foreach (LogDamage damage in verdict.Damages)
         {
-            Console.WriteLine($"damaged: {damage}");
+            Console.WriteLine($"corrupt: {damage}");
         }
 
         Console.WriteLine(verdict.Message);

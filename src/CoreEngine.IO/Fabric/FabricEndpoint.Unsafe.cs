@@ -293,7 +293,7 @@ internal sealed unsafe class FabricBell : IDisposable
     {
         int file = NativeMethods.Fabric.BellCreate(out nint handle);
         return file >= 0 ? new FabricBell(handle, file) : throw new InvalidOperationException(
-            $"the fabric transport cannot make a page to be woken by ({Errno.Text(-file)})");
+            $"the fabric transport cannot create its wake-up page ({Errno.Text(-file)})");
     }
 
     /// <summary>Opens another's; null with the error when there is none.</summary>

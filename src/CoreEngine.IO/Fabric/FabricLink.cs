@@ -142,8 +142,8 @@ internal sealed class FabricLink : IDisposable
         if (State is FabricState.Greeting or FabricState.Up)
         {
             State = FabricState.Broken;
-            _shared.Log($"the fabric link to replica {Peer} is given up: {reason}");
-            _shared.Control.Reset(Peer, "the fabric link is given up");
+            _shared.Log($"the fabric link to replica {Peer} was dropped: {reason}");
+            _shared.Control.Reset(Peer, "the fabric link was dropped");
         }
     }
 
@@ -172,7 +172,7 @@ internal sealed class FabricLink : IDisposable
         }
         else
         {
-            Break("it says what makes no sense at this point");
+            Break("it sent an unexpected message");
         }
 
         Advance();
@@ -334,7 +334,7 @@ internal sealed class FabricLink : IDisposable
 
         if (result != 0)
         {
-            Break($"it cannot be reached under the address that it gives: {FabricEndpoint.TextOf(result)}");
+            Break($"it cannot be reached at its advertised address: {FabricEndpoint.TextOf(result)}");
             return;
         }
 
@@ -363,7 +363,7 @@ internal sealed class FabricLink : IDisposable
     {
         if (_remote is null)
         {
-            BreakWhenLate("it has not told where to write");
+            BreakWhenLate("it has not sent its inbox address");
             return;
         }
 
@@ -388,14 +388,14 @@ internal sealed class FabricLink : IDisposable
             return;
         }
 
-        BreakWhenLate(_hasAnswered ? "its writes come, but it does not see this replica's" : "no write of it has come");
+        BreakWhenLate(_hasAnswered ? "its writes arrive, but it does not see this replica's" : "nothing arrived");
     }
 
     private void BreakWhenLate(string what)
     {
         if (State == FabricState.Greeting && Environment.TickCount64 > _deadline)
         {
-            Break($"{what} within {_shared.Options.ConnectTimeout}; see that both sides name the same provider and "
+            Break($"{what} within {_shared.Options.ConnectTimeout}; check that both sides name the same provider and "
                 + "that it connects these machines (fi_pingpong)");
         }
     }
@@ -417,7 +417,7 @@ internal sealed class FabricLink : IDisposable
         else if (Environment.TickCount64 - _lagsSince > _shared.Options.LossTimeout.TotalMilliseconds)
         {
             _shared.Control.Count(FrameFault.BodyChecksum);
-            Break("what it wrote has not come, or only in part, or damaged");
+            Break("its data is missing, incomplete or corrupt");
         }
     }
 
@@ -492,7 +492,7 @@ internal sealed class FabricLink : IDisposable
         if (!_shared.Control.TrySend(Peer, Lane.Control, header, body, default))
         {
             // Only while it stands: a link that has just ended is heard of as an event.
-            Break("the control link takes nothing");
+            Break("the control link is full");
         }
 
         _shared.Control.Flush();

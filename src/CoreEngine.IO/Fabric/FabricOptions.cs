@@ -38,7 +38,7 @@ internal sealed record FabricOptions(string Provider, string? Address = null)
     /// <exception cref="ArgumentException">A setting makes no sense; the message names it and the remedy.</exception>
     internal void Validate()
     {
-        Require(Provider.Length is > 0 and < 100, "the fabric's provider has no name, or a very long one");
+        Require(Provider.Length is > 0 and < 100, "the fabric provider's name is empty or too long");
         Require(ConnectTimeout > TimeSpan.Zero, "ConnectTimeout is not positive");
         Require(LossTimeout > TimeSpan.Zero, "LossTimeout is not positive");
     }

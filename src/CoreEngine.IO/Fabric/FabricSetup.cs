@@ -75,7 +75,7 @@ internal sealed record FabricSetup(
         if (BinaryPrimitives.ReadUInt16LittleEndian(body) != Version
             || BinaryPrimitives.ReadInt32LittleEndian(body[4..]) != InboxLayout.RingBytes)
         {
-            reason = "it lays out its inbox in another way: run the same version on both sides";
+            reason = "its inbox layout differs: run the same version on both sides";
             return null;
         }
 

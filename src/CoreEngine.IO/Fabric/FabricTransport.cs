@@ -345,7 +345,7 @@ internal sealed class FabricTransport : ITransport
             else
             {
                 _control.Count(FrameFault.Type);
-                link?.Break("it sends frames beside the fabric");
+                link?.Break("it sends frames outside the fabric");
             }
         }
     }

@@ -37,7 +37,7 @@ internal sealed class FabricWatcher : IDisposable
         {
             Bell?.Dispose();
             throw new InvalidOperationException(
-                $"the fabric transport gets no event descriptor ({Errno.Text(-_stopFile)}); raise the limit of files");
+                $"the fabric transport cannot create an eventfd ({Errno.Text(-_stopFile)}); raise the open file limit");
         }
 
         _thread = new Thread(Run, StackBytes)

@@ -22,7 +22,7 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
         {
             return new LogOpenResult(
                 LogOpenStatus.AlreadyFormatted,
-                $"The directory holds a log already ({trace}). Format another directory, or move this one away first.");
+                $"The directory already contains a log ({trace}). Format another directory, or move this one away.");
         }
 
         var superblock = new Superblock(

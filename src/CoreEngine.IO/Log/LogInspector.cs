@@ -35,7 +35,7 @@ internal static class LogInspector
 
         foreach (ulong spare in verdict.Spares)
         {
-            Write(writer, $"{LogFormat.SegmentName(spare)}: ready, holds nothing");
+            Write(writer, $"{LogFormat.SegmentName(spare)}: preallocated, empty");
         }
 
         Write(writer, $"{verdict.Message}");
@@ -47,7 +47,8 @@ internal static class LogInspector
         for (int copy = 0; copy < reading.Copies.Count; copy++)
         {
             (PageFinding finding, Superblock superblock) = reading.Copies[copy];
-            Write(writer, $"superblock copy {copy}: {finding}, version {superblock.Version}");
+            string state = finding == PageFinding.Sound ? "Intact" : finding.ToString();
+            Write(writer, $"superblock copy {copy}: {state}, version {superblock.Version}");
         }
 
         if (reading.Copies.Count == 0 || reading.Agreeing == 0)
@@ -112,7 +113,7 @@ internal static class LogInspector
                 $"    {header.Type} group {header.Group} index {header.Index} term {header.Term}: ")
             + string.Create(CultureInfo.InvariantCulture, $"{header.BodyLength} bytes at lsn {lsn}"));
 
-        public void OnDamage(LogDamage damage) => Write(writer, $"  DAMAGED {damage}");
+        public void OnDamage(LogDamage damage) => Write(writer, $"  CORRUPT {damage}");
     }
 }
 
@@ -216,11 +217,11 @@ internal static class LogWalk
 
         if (scanner.Damages.Count > 0)
         {
-            return (LogOpenStatus.Damaged, $"{scanner.Damages.Count} damaged: {string.Join("; ", scanner.Damages)}");
+            return (LogOpenStatus.Damaged, $"{scanner.Damages.Count} corrupt: {string.Join("; ", scanner.Damages)}");
         }
 
         return (LogOpenStatus.Opened, scanner.Report.IsTailCut
-            ? "Sound. A write at the end never completed; it was not acknowledged, and opening cuts it."
-            : "Sound.");
+            ? "Intact. The last write is torn. It was never acknowledged and is truncated on opening."
+            : "Intact.");
     }
 }

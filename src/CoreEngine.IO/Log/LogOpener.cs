@@ -10,7 +10,7 @@ namespace CoreEngine.IO.Log;
 /// </summary>
 internal sealed class LogOpener : IDisposable
 {
-    private const string NothingLeft = "No segment of the log is left whose header can be read: this replica has "
+    private const string NothingLeft = "No log segment has a readable header: this replica has "
         + "nothing to recover from. Remove it from its group and add it again with an empty directory.";
 
     /// <summary>Of a segment that is gone: no page of it is ever read.</summary>
@@ -67,7 +67,7 @@ internal sealed class LogOpener : IDisposable
         {
             return Refuse(
                 LogOpenStatus.IoFailed,
-                $"A sync before reading failed ({Errno.Text(-synced)}): check the disk.");
+                $"The fsync before recovery failed ({Errno.Text(-synced)}): check the disk.");
         }
 
         _scanner.Report.Notes.AddRange(_superblock.Notes);
@@ -75,7 +75,7 @@ internal sealed class LogOpener : IDisposable
         if (reason.Length > 0)
         {
             return Refuse(
-                LogOpenStatus.NewerFormat, $"A segment cannot be read: {reason}. Use the program that wrote it.");
+                LogOpenStatus.NewerFormat, $"A segment cannot be read: {reason}. Use the version that wrote it.");
         }
 
         if (_scanner.Error == 0 && map.Live.Count > 0)
@@ -114,7 +114,7 @@ internal sealed class LogOpener : IDisposable
             return Refuse(
                 LogOpenStatus.ForeignCluster,
                 $"The directory belongs to cluster {superblock.Identity.Cluster}, not to {expected}. "
-                + "Name the right directory.");
+                + "Check the path.");
         }
 
         if (superblock.Identity.Replica != replica)
@@ -122,15 +122,15 @@ internal sealed class LogOpener : IDisposable
             return Refuse(
                 LogOpenStatus.OtherReplica,
                 $"The directory belongs to replica {superblock.Identity.Replica}, not to {replica}. "
-                + "Name the right directory.");
+                + "Check the path.");
         }
 
         if (superblock.Shards != _options.Shards)
         {
             return Refuse(
                 LogOpenStatus.OtherReplica,
-                $"The directory was formatted for {superblock.Shards} shard(s), and {_options.Shards} are asked for: "
-                + "groups of the shards left out would be lost. "
+                $"The directory was formatted for {superblock.Shards} shard(s), and {_options.Shards} are configured: "
+                + "groups in the other shards would be lost. "
                 + $"Set Shards to {superblock.Shards}; another number needs a new directory, joined as a new replica.");
         }
 
@@ -138,7 +138,7 @@ internal sealed class LogOpener : IDisposable
             ? null
             : Refuse(
                 LogOpenStatus.OtherReplica,
-                $"The log belongs to shard {superblock.Shard}, not to {_options.Shard}. Name the right directory.");
+                $"The log belongs to shard {superblock.Shard}, not to {_options.Shard}. Check the path.");
     }
 
     /// <summary>What a crash left in caches must not vanish after it was read (TigerBeetle does the same).</summary>
@@ -240,12 +240,12 @@ internal sealed class LogOpener : IDisposable
     }
 
     private static string NotWritableText(int errno) =>
-        $"The log cannot be made ready for writing ({Errno.Text(errno)})."
+        $"The log cannot be prepared for writing ({Errno.Text(errno)})."
         + (Errno.IsOutOfSpace(errno) ? " Free 2 MiB on the volume and start again; nothing is lost." : string.Empty);
 
     private string OpenedText() => _scanner.Damages.Count == 0
         ? "Opened."
-        : $"Opened with damage: {string.Join("; ", _scanner.Damages)}. The affected entries "
+        : $"Opened with corruption: {string.Join("; ", _scanner.Damages)}. The affected entries "
             + "will be fetched from the other replicas.";
 
     /// <summary>Segments that are gone keep their numbers: nobody may take them for unused ones.</summary>

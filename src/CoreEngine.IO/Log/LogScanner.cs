@@ -222,7 +222,7 @@ internal sealed class LogScanner : IDisposable
             NewestKnown = Math.Max(NewestKnown, sequence);
             bool isFound = TryReconstruct(sequence, file, in superblock, map);
             Report.Notes.Add($"{LogFormat.SegmentName(sequence)}: both header pages are bad"
-                + (isFound ? ", the first batch tells what stood there" : string.Empty));
+                + (isFound ? ", the header was recovered from the first batch" : string.Empty));
         }
     }
 

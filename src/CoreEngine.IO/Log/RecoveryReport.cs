@@ -20,7 +20,7 @@ internal readonly record struct DamagedRange(uint Group, RecordType Type, ulong 
         }
 
         return Last == ulong.MaxValue
-            ? string.Create(CultureInfo.InvariantCulture, $"group {Group}: index {First} and whatever followed it")
+            ? string.Create(CultureInfo.InvariantCulture, $"group {Group}: index {First} and later")
             : string.Create(CultureInfo.InvariantCulture, $"group {Group}: index {First}..{Last}");
     }
 }
@@ -81,5 +81,5 @@ internal sealed record RecoveryReport
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"{Segments} segments, {Batches} batches, {Records} records, {Bytes} bytes checked, end {EndLsn}, "
-        + $"tail {(IsTailCut ? "cut" : "whole")}, {(IsSealed ? "sealed" : "not sealed")}");
+        + $"tail {(IsTailCut ? "truncated" : "complete")}, {(IsSealed ? "sealed" : "not sealed")}");
 }

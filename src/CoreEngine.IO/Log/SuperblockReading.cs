@@ -35,10 +35,10 @@ internal sealed class SuperblockReading
             }
 
             return Refused(LogOpenStatus.Unformatted, hasSegments
-                ? "The directory holds segments and no superblock: it was wiped in part, or formatting was cut short. "
-                    + "It does not run and does not vote. "
+                ? "The directory has segments but no superblock: it was partly wiped, or formatting was interrupted. "
+                    + "The replica cannot start. "
                     + "Restore the superblock from a copy, or format another directory."
-                : "The directory is not formatted (or was wiped): it does not run and does not vote. "
+                : "The directory is not formatted (or was wiped), so the replica cannot start. "
                     + "Run 'coreengine format'.");
         }
 
@@ -95,13 +95,13 @@ internal sealed class SuperblockReading
         {
             refusal = new LogOpenResult(
                 LogOpenStatus.Damaged,
-                "The superblock is damaged: no two of its four copies agree. "
+                "The superblock is corrupt: no two of its four copies agree. "
                 + "Restore the file from a copy, or replace this replica.");
         }
         else if (reason.Length > 0)
         {
             refusal = new LogOpenResult(
-                LogOpenStatus.NewerFormat, $"The directory cannot be read: {reason}. Use the program that wrote it.");
+                LogOpenStatus.NewerFormat, $"The directory cannot be read: {reason}. Use the version that wrote it.");
         }
 
         var reading = new SuperblockReading { Chosen = chosen, Agreeing = agreeing, Refusal = refusal };

@@ -58,7 +58,7 @@ internal sealed class RingDirectory : IDisposable
             || RuntimeInformation.ProcessArchitecture is not (Architecture.X64 or Architecture.Arm64))
         {
             throw new PlatformNotSupportedException(
-                "CoreEngine writes durably by calls of Linux on x64 and arm64; this system is "
+                "CoreEngine requires Linux on x64 or arm64; this system is "
                 + $"{RuntimeInformation.OSDescription} on {RuntimeInformation.ProcessArchitecture}.");
         }
     }

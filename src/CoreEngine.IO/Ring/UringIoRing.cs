@@ -379,8 +379,8 @@ internal sealed class UringIoRing : IIoRing
             if (Stopwatch.GetElapsedTime(start).TotalSeconds > DrainSeconds)
             {
                 throw new IOException(
-                    $"{left(this)} operations on {_directory.Path} have not ended within {DrainSeconds} s: their "
-                    + "buffers cannot be given back.");
+                    $"{left(this)} operations on {_directory.Path} did not complete within {DrainSeconds} s: their "
+                    + "buffers cannot be released.");
             }
         }
     }

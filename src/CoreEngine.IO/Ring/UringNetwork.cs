@@ -273,7 +273,7 @@ internal sealed class UringNetwork
         if (result < 0)
         {
             throw new UringUnavailableException(
-                $"The io_uring takes no table of files or no buffers ({Errno.Text(-result)}); a trial took both.");
+                $"The io_uring cannot register files or buffers ({Errno.Text(-result)}); the probe succeeded.");
         }
 
         _bound = queues;

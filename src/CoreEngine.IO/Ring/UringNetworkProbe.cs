@@ -31,7 +31,7 @@ internal static class UringNetworkProbe
 
         if (NativeMethods.SocketPair(out int near, out int far) < 0)
         {
-            return $"no pair of sockets for a trial ({Errno.Text(Marshal.GetLastPInvokeError())})";
+            return $"cannot create a socket pair for the probe ({Errno.Text(Marshal.GetLastPInvokeError())})";
         }
 
         using var buffers = new UringBuffers(0, 2, BufferBytes);
@@ -56,7 +56,7 @@ internal static class UringNetworkProbe
         {
             _ = NativeMethods.Close(far);
             string what = files < 0 || placed < 0
-                ? $"a table of files (Linux 5.19, and at least {UringNetwork.SlotsMax} files in the limit of open ones)"
+                ? $"registered files (Linux 5.19, and at least {UringNetwork.SlotsMax} open files allowed)"
                 : "buffer rings (Linux 5.19)";
             return $"the kernel's io_uring has no {what}: {Errno.Text(-given)}";
         }

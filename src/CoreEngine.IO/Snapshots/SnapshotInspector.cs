@@ -37,7 +37,7 @@ internal static class SnapshotInspector
     /// <summary>One line: what it holds, and what is wrong with it.</summary>
     internal static string Describe(SnapshotVerdict verdict)
     {
-        string state = verdict.IsSound ? "sound" : $"DAMAGED: {verdict.Complaint}; {Remedy(verdict)}";
+        string state = verdict.IsSound ? "intact" : $"CORRUPT: {verdict.Complaint}; {Remedy(verdict)}";
         if (verdict.File is not { } file)
         {
             return $"{verdict.Name}: {state}";
@@ -58,9 +58,9 @@ internal static class SnapshotInspector
         int voters = verdict.File is { } file ? BitOperations.PopCount(file.Manifest.Commit.Voters) : 0;
         return voters switch
         {
-            0 => "repairable from peers if the group has any: the replica opens in recovery and is sent another",
+            0 => "repairable from peers if the group has any: the replica downloads a new snapshot when it starts",
             1 => "not repairable from peers: no other replica was needed to commit it; restore it from a copy",
-            _ => "repairable from peers: the replica opens in recovery and is sent another",
+            _ => "repairable from peers: the replica downloads a new snapshot when it starts",
         };
     }
 }

@@ -52,7 +52,7 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
         ReadOnlySpan<byte> head = Read(file, 0, WindowBytes);
         if (!SnapshotManifest.TryRead(head, out SnapshotManifest manifest))
         {
-            return verdict with { Complaint = "its manifest is damaged or of another version" };
+            return verdict with { Complaint = "its manifest is corrupt or of another version" };
         }
 
         if (manifest.Group != verdict.Group || manifest.Index != verdict.Index)
@@ -97,7 +97,7 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
             {
                 return string.Create(
                     CultureInfo.InvariantCulture,
-                    $"chunk {ordinal} of {manifest.Chunks}, at byte {offset}, is damaged");
+                    $"chunk {ordinal} of {manifest.Chunks}, at byte {offset}, is corrupt");
             }
 
             _compressed += chunk.Codec == SnapshotCodec.None ? 0U : 1U;
@@ -108,7 +108,7 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
 
         return content == manifest.Content && offset == manifest.FileBytes
             ? string.Empty
-            : "its chunks together are not what the manifest says";
+            : "its chunks do not match the manifest";
     }
 
     /// <summary>The configuration is one chunk, the first.</summary>

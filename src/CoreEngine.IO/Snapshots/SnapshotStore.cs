@@ -116,7 +116,7 @@ internal sealed class SnapshotStore : IDisposable
             }
             else if (verdict is not null)
             {
-                store.Notes.Add($"{name}: {verdict.Complaint}; it is left alone until there is another");
+                store.Notes.Add($"{name}: {verdict.Complaint}; it is kept until a new snapshot replaces it");
                 store._damaged[group] = verdict.File ?? new SnapshotFile(default, name);
             }
 

@@ -58,19 +58,19 @@ internal readonly record struct RepairStatus(
     {
         if (IsWhole)
         {
-            return "the log is whole";
+            return "the log is intact";
         }
 
         string lost = First == 0 ? "no entry is known to be lost" : string.Create(
-            CultureInfo.InvariantCulture, $"entries {First}..{Last} of term {Term} are damaged here");
-        string peers = !IsStuck ? "asking the others" : string.Create(
+            CultureInfo.InvariantCulture, $"entries {First}..{Last} of term {Term} are corrupt here");
+        string peers = !IsStuck ? "requesting them from peers" : string.Create(
             CultureInfo.InvariantCulture,
-            $"no other replica can give them ({Damaged} lost them too, {NeverHad} never had them, {Trimmed} keep them "
-            + $"in a snapshot only)");
-        string doubt = (Doubt & Doubt.Vote) != 0 ? "; obeys nobody until every voter has told its term"
-            : Doubt != Doubt.None ? "; gives no vote until a leader has confirmed the end of the log"
+            $"no other replica can supply them ({Damaged} lost them too, {NeverHad} never had them, {Trimmed} keep "
+            + $"them in a snapshot only)");
+        string doubt = (Doubt & Doubt.Vote) != 0 ? "; follows no leader until every voter has reported its term"
+            : Doubt != Doubt.None ? "; does not vote until a leader has confirmed the end of the log"
             : string.Empty;
-        return $"{lost}; {peers}{doubt}; this replica votes by what it claims and does not lead";
+        return $"{lost}; {peers}{doubt}; this replica votes as if its log were intact and cannot lead";
     }
 
     private static int Count(RaftState state, RepairVerdict wanted)

@@ -6,18 +6,18 @@ using CoreEngine.Simulation.Histories;
 namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>
-/// Judges whether a history of reads and unique writes is causally consistent (CC), by the absence of the bad patterns
+/// Checks whether a history of reads and unique writes is causally consistent (CC), by the absence of the bad patterns
 /// of Bouajjani, Enea, Guerraoui and Hamza, "On verifying causal consistency", POPL 2017.
 /// </summary>
 /// <remarks>
-/// With unique writes a read tells its write, so the least causal order is program order with reads-from, made
+/// With unique writes a read identifies its write, so the least causal order is program order with reads-from, made
 /// transitive; the history is CC exactly when none of the four patterns occurs in it. It is the plain CC: concurrent
 /// writes may be seen in different orders by different processes (neither CM nor CCv). Keys are absent at the start.
 /// Deterministic; polynomial: clocks of operations x processes.
 /// </remarks>
 public static class CausalConsistencyChecker
 {
-    /// <summary>Checks a history. Events that cannot be a history are Undecided, with the reason.</summary>
+    /// <summary>Checks a history. A malformed history is Undecided, with the reason.</summary>
     public static CausalVerdict Check(IReadOnlyList<HistoryEvent> events, CheckerLimits? limits = null) =>
         HistoryOperation.TryPair(events, out IReadOnlyList<HistoryOperation>? operations, out string? reason)
             ? Check(operations, limits)
@@ -74,7 +74,7 @@ public static class CausalConsistencyChecker
     {
         if (order.Circle.Count > 0)
         {
-            return Violated(CausalPattern.CyclicCO, "the causal order goes in a circle", order.Circle);
+            return Violated(CausalPattern.CyclicCO, "the causal order has a cycle", order.Circle);
         }
 
         CausalVerdict? initial = null;

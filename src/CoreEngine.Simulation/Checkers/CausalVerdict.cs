@@ -3,7 +3,7 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Simulation.Checkers;
 
-/// <summary>What no causally consistent history of unique writes contains (Bouajjani et al. 2017, table 2).</summary>
+/// <summary>The patterns that violate causal consistency (Bouajjani et al. 2017, table 2).</summary>
 public enum CausalPattern
 {
     /// <summary>No bad pattern.</summary>
@@ -12,7 +12,7 @@ public enum CausalPattern
     /// <summary>A read returns a value that nobody wrote.</summary>
     ThinAirRead,
 
-    /// <summary>The causal order, program order with reads-from, goes in a circle.</summary>
+    /// <summary>The causal order, program order with reads-from, has a cycle.</summary>
     CyclicCO,
 
     /// <summary>A read returns the initial value although a write of its key is in its causal past.</summary>
@@ -28,14 +28,14 @@ public sealed record CausalVerdict
     /// <summary>The outcome.</summary>
     public required Judgement Judgement { get; init; }
 
-    /// <summary>Why, in sentences; names the operations of a violation.</summary>
+    /// <summary>An explanation that names the operations of a violation.</summary>
     public required string Explanation { get; init; }
 
     /// <summary>The bad pattern of a violation.</summary>
     public CausalPattern Pattern { get; init; }
 
     /// <summary>
-    /// Of a violation: the circle in its order; or the writes, the overwritten one first, and the read.
+    /// For a violation: the cycle in its order; or the writes, the overwritten one first, and the read.
     /// </summary>
     public IReadOnlyList<HistoryOperation> Involved { get; init; } = Array.Empty<HistoryOperation>();
 }

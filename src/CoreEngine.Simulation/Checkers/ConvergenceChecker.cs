@@ -4,13 +4,13 @@ using System.Text;
 
 namespace CoreEngine.Simulation.Checkers;
 
-/// <summary>Where a replica ended.</summary>
+/// <summary>The final state of a replica.</summary>
 /// <param name="Replica">Its name.</param>
 /// <param name="State">Its state: a digest or a canonical text.</param>
-/// <param name="Delivered">What was delivered to it; order and repetition do not matter.</param>
+/// <param name="Delivered">The updates it received; order and repetition do not matter.</param>
 public sealed record ReplicaFinal(string Replica, string State, IReadOnlyList<string> Delivered);
 
-/// <summary>Replicas that were delivered the same and ended in different states.</summary>
+/// <summary>Replicas that received the same updates and ended in different states.</summary>
 /// <param name="Delivered">How many distinct deliveries each of them had.</param>
 /// <param name="Camps">The replicas, one list per state.</param>
 public sealed record Divergence(int Delivered, IReadOnlyList<IReadOnlyList<string>> Camps);
@@ -21,7 +21,7 @@ public sealed record ConvergenceVerdict
     /// <summary>The outcome.</summary>
     public required Judgement Judgement { get; init; }
 
-    /// <summary>Why, in sentences; names the replicas that differ.</summary>
+    /// <summary>An explanation that names the replicas that differ.</summary>
     public required string Explanation { get; init; }
 
     /// <summary>Every group of replicas that differ.</summary>
@@ -32,9 +32,9 @@ public sealed record ConvergenceVerdict
 }
 
 /// <summary>
-/// Judges strong convergence (Shapiro et al. 2011): replicas that were delivered the same set have equal states.
+/// Checks strong convergence (Shapiro et al. 2011): replicas that were delivered the same set have equal states.
 /// </summary>
-/// <remarks>Replicas with different sets are not compared: <see cref="ConvergenceVerdict.Pairs"/> tells.</remarks>
+/// <remarks>Replicas with different sets are not compared; see <see cref="ConvergenceVerdict.Pairs"/>.</remarks>
 public static class ConvergenceChecker
 {
     /// <summary>Checks the final states. Two entries of one name are Undecided.</summary>
@@ -50,7 +50,7 @@ public static class ConvergenceChecker
                 return new ConvergenceVerdict
                 {
                     Judgement = Judgement.Undecided,
-                    Explanation = $"Replica {replica.Replica} stands there twice.",
+                    Explanation = $"Replica {replica.Replica} is listed twice.",
                 };
             }
 
@@ -92,8 +92,8 @@ public static class ConvergenceChecker
         }
 
         string holds = pairs > 0
-            ? "Replicas that were delivered the same have equal states."
-            : "No two replicas were delivered the same: nothing was compared.";
+            ? "Replicas that received the same updates have equal states."
+            : "No two replicas received the same updates: nothing was compared.";
         return new ConvergenceVerdict
         {
             Judgement = divergences.Count > 0 ? Judgement.Violated : Judgement.Holds,

@@ -9,14 +9,14 @@ namespace CoreEngine.Simulation.Checkers;
 /// <param name="Invoked">Index of the invocation in the history.</param>
 /// <param name="Returned">Index of the ok event; <see cref="Never"/> when the outcome is unknown.</param>
 /// <param name="Process">The client's process.</param>
-/// <param name="Function">What it does.</param>
+/// <param name="Function">The kind of operation.</param>
 /// <param name="Key">The key.</param>
 /// <param name="Value">Read: the result. Write, append: the argument. Cas: the new value.</param>
 /// <param name="Expected">Cas: the expected value.</param>
 public readonly record struct HistoryOperation(
     int Invoked, int Returned, int Process, HistoryFunction Function, string Key, string? Value, string? Expected)
 {
-    /// <summary>The place of a return that never came: after everything.</summary>
+    /// <summary>The return index of an operation that never returned.</summary>
     public const int Never = int.MaxValue;
 
     /// <summary>True when the operation may take effect at any time after its invocation, or never.</summary>
@@ -39,7 +39,7 @@ public readonly record struct HistoryOperation(
     }
 
     /// <summary>Pairs invocations with completions. Positions, not the Index fields, give the order.</summary>
-    /// <returns>False with the reason when the events cannot be a history.</returns>
+    /// <returns>False with the reason when the events are not a valid history.</returns>
     public static bool TryPair(
         IReadOnlyList<HistoryEvent> events,
         [NotNullWhen(true)] out IReadOnlyList<HistoryOperation>? operations,
@@ -62,7 +62,7 @@ public readonly record struct HistoryOperation(
             }
             else if (!open.Remove(e.Process, out int invoked))
             {
-                reason = "it completes nothing";
+                reason = "it has no matching invocation";
             }
             else
             {

@@ -6,7 +6,7 @@ using CoreEngine.Simulation.Histories;
 namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>
-/// Judges whether a history of register operations is linearizable (Herlihy and Wing 1990), key by key.
+/// Checks whether a history of register operations is linearizable (Herlihy and Wing 1990), key by key.
 /// </summary>
 /// <remarks>
 /// Keys are absent at the start, and nobody but the recorded clients touches them. A history is linearizable when each
@@ -17,7 +17,7 @@ public static class LinearizabilityChecker
     /// <summary>Operations placed last that a report shows.</summary>
     internal const int ReportedMax = 6;
 
-    /// <summary>Checks a merged history. Events that cannot be a history are Undecided, with the reason.</summary>
+    /// <summary>Checks a merged history. A malformed history is Undecided, with the reason.</summary>
     public static LinearizabilityVerdict Check(IReadOnlyList<HistoryEvent> events, CheckerLimits? limits = null)
     {
         return HistoryOperation.TryPair(events, out IReadOnlyList<HistoryOperation>? operations, out string? reason)
@@ -141,9 +141,9 @@ public static class LinearizabilityChecker
         var text = new StringBuilder();
         text.Append("Key \"").Append(key)
             .Append("\" is not linearizable: no order of its operations explains the first ")
-            .Append(stuck.Returned + 1).Append(" events. What cannot be placed before its return: ").Append(stuck)
+            .Append(stuck.Returned + 1).Append(" events. This operation cannot be linearized: ").Append(stuck)
             .Append(". One of the longest orders ends with the value ")
-            .Append(value is null ? "absent" : $"\"{value}\"").Append(". Around it:");
+            .Append(value is null ? "absent" : $"\"{value}\"").Append(". Nearby operations:");
         foreach (HistoryOperation operation in involved)
         {
             text.Append("\n  ").Append(operation);

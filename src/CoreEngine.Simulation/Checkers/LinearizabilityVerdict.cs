@@ -3,20 +3,20 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Simulation.Checkers;
 
-/// <summary>What a check came to.</summary>
+/// <summary>The result of a check.</summary>
 public enum Verdict
 {
     /// <summary>Every key has an order of its operations that respects real time and explains every reply.</summary>
     Linearizable,
 
-    /// <summary>At least one key surely has no such order.</summary>
+    /// <summary>At least one key has no such order.</summary>
     Violation,
 
-    /// <summary>The checker reached a bound, or the events are no history: neither yes nor no.</summary>
+    /// <summary>The checker reached a bound, or the events are not a valid history.</summary>
     Undecided,
 }
 
-/// <summary>What bounds one check. All are counts, so that a verdict is the same on every machine.</summary>
+/// <summary>The limits of one check. All are counts, so that a verdict is the same on every machine.</summary>
 public sealed record CheckerLimits
 {
     /// <summary>Steps of the search, per key where keys are searched alone.</summary>
@@ -38,16 +38,16 @@ public sealed record LinearizabilityVerdict
     /// <summary>The outcome.</summary>
     public required Verdict Verdict { get; init; }
 
-    /// <summary>Why, in sentences; names the operations of a violation.</summary>
+    /// <summary>An explanation that names the operations of a violation.</summary>
     public required string Explanation { get; init; }
 
-    /// <summary>The key of the violation or of the search that was given up; else null.</summary>
+    /// <summary>The key of the violation or of the abandoned search; else null.</summary>
     public string? Key { get; init; }
 
     /// <summary>Length in events of the smallest prefix of the history that is not linearizable; else 0.</summary>
     public int PrefixEvents { get; init; }
 
-    /// <summary>The operations around the place where every order fails, the one that cannot be placed first.</summary>
+    /// <summary>The operation that cannot be linearized, followed by nearby operations.</summary>
     public IReadOnlyList<HistoryOperation> Involved { get; init; } = Array.Empty<HistoryOperation>();
 
     /// <summary>Operations checked, failed ones left out.</summary>

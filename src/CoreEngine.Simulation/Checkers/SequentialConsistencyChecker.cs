@@ -11,10 +11,10 @@ public sealed record SequentialVerdict
     /// <summary>The outcome.</summary>
     public required Judgement Judgement { get; init; }
 
-    /// <summary>Why, in sentences.</summary>
+    /// <summary>An explanation of the outcome.</summary>
     public required string Explanation { get; init; }
 
-    /// <summary>Of a violation: per process the operation at which one of the longest orders stops.</summary>
+    /// <summary>For a violation: per process the operation at which one of the longest orders stops.</summary>
     public IReadOnlyList<HistoryOperation> Stuck { get; init; } = Array.Empty<HistoryOperation>();
 
     /// <summary>Steps of the search.</summary>
@@ -22,20 +22,20 @@ public sealed record SequentialVerdict
 }
 
 /// <summary>
-/// Judges whether a history of register operations is sequentially consistent (Lamport 1979): one order of all
+/// Checks whether a history of register operations is sequentially consistent (Lamport 1979): one order of all
 /// operations that keeps the order of each process and explains every reply. Real time does not matter.
 /// </summary>
 /// <remarks>
 /// All keys are searched together: unlike linearizability, the property does not compose. Keys are absent at the start.
 /// An operation of unknown outcome is the last of its process and takes effect at any time after the operations before
-/// it, or never. A client that goes on under another process id goes on without its past. The question is NP-complete:
+/// it, or never. A client that continues under another process ID counts as a new client. The question is NP-complete:
 /// past its limits the checker answers Undecided. Deterministic.
 /// </remarks>
 public static class SequentialConsistencyChecker
 {
     private const int ReportedMax = 12;
 
-    /// <summary>Checks a history. Events that cannot be a history are Undecided, with the reason.</summary>
+    /// <summary>Checks a history. A malformed history is Undecided, with the reason.</summary>
     public static SequentialVerdict Check(IReadOnlyList<HistoryEvent> events, CheckerLimits? limits = null) =>
         HistoryOperation.TryPair(events, out IReadOnlyList<HistoryOperation>? operations, out string? reason)
             ? Check(operations, limits)

@@ -6,18 +6,18 @@ using CoreEngine.Simulation.Histories;
 namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>
-/// Judges whether a history of list-append transactions is serializable, by its dependency graph (Adya 1999), which
+/// Checks whether a history of list-append transactions is serializable, by its dependency graph (Adya 1999), which
 /// appended lists reveal (Kingsbury and Alvaro, "Elle", VLDB 2020).
 /// </summary>
 /// <remarks>
 /// Every element is appended to a key once. A list that was read is the order of its key's writes; an append that was
-/// never seen in it stands after all that was. Transactions of unknown outcome count when somebody saw their writes.
+/// never seen in it is ordered after those seen. Transactions of unknown outcome count if their writes were read.
 /// The history is serializable exactly when nothing of <see cref="TransactionAnomaly"/> is found; real time does not
 /// matter. There are no predicates, so phantoms (G2 proper) cannot be recorded. Deterministic.
 /// </remarks>
 public static class SerializabilityChecker
 {
-    /// <summary>Checks a history. Events that cannot be a list-append history are Undecided, with the reason.</summary>
+    /// <summary>Checks a history. A malformed history is Undecided, with the reason.</summary>
     public static SerializabilityVerdict Check(IReadOnlyList<TransactionEvent> events, CheckerLimits? limits = null)
     {
         ArgumentNullException.ThrowIfNull(events);

@@ -5,11 +5,11 @@ using CoreEngine.Simulation.Histories;
 namespace CoreEngine.Simulation.Checkers;
 
 /// <summary>
-/// What a serializable history does not contain. G-names are Adya's own ("Weak consistency", thesis, MIT 1999).
+/// The anomalies that violate serializability. G-names are Adya's own ("Weak consistency", thesis, MIT 1999).
 /// </summary>
 public enum TransactionAnomaly
 {
-    /// <summary>G0, write cycle: a circle of write dependencies alone.</summary>
+    /// <summary>G0, write cycle: a cycle of write dependencies alone.</summary>
     G0,
 
     /// <summary>G1a, aborted read: a committed transaction read what an aborted one wrote.</summary>
@@ -18,20 +18,20 @@ public enum TransactionAnomaly
     /// <summary>G1b, intermediate read: a committed transaction read what its writer overwrote itself.</summary>
     G1b,
 
-    /// <summary>G1c, circular information flow: a circle of write and read dependencies, at least one a read.</summary>
+    /// <summary>G1c, circular information flow: a cycle of write and read dependencies, at least one a read.</summary>
     G1c,
 
-    /// <summary>G-single: a circle with exactly one anti-dependency.</summary>
+    /// <summary>G-single: a cycle with exactly one anti-dependency.</summary>
     GSingle,
 
-    /// <summary>G2-item: a circle with anti-dependencies on items, here two or more.</summary>
+    /// <summary>G2-item: a cycle with anti-dependencies on items, here two or more.</summary>
     G2Item,
 
     /// <summary>Not Adya's: a transaction contradicts its own earlier steps.</summary>
     Internal,
 
     /// <summary>
-    /// Not Adya's: two reads of a key are not one the beginning of the other, so it has no version order.
+    /// Not Adya's: neither of two reads of a key is a prefix of the other, so it has no version order.
     /// </summary>
     IncompatibleOrder,
 
@@ -40,7 +40,7 @@ public enum TransactionAnomaly
 }
 
 /// <summary>
-/// How a transaction depends on another (Adya, section 3.1). Bits, so that a set of them is one value.
+/// How a transaction depends on another (Adya, section 3.1). The values can be combined.
 /// </summary>
 [Flags]
 public enum Dependencies
@@ -48,19 +48,19 @@ public enum Dependencies
     /// <summary>None.</summary>
     None = 0,
 
-    /// <summary>ww: the other installed the next version.</summary>
+    /// <summary>ww: the later transaction installed the next version.</summary>
     WriteWrite = 1,
 
-    /// <summary>wr: the other read the version.</summary>
+    /// <summary>wr: the later transaction read the version.</summary>
     WriteRead = 2,
 
-    /// <summary>rw, anti-dependency: the other overwrote the version that the one read.</summary>
+    /// <summary>rw, anti-dependency: the later transaction overwrote the version that the earlier read.</summary>
     ReadWrite = 4,
 }
 
-/// <summary>An edge of the dependency graph: the one must stand before the other in every serial order.</summary>
-/// <param name="From">Number of the one among the transactions of the history.</param>
-/// <param name="To">Number of the other.</param>
+/// <summary>An edge of the dependency graph: From precedes To in every serial order.</summary>
+/// <param name="From">The index of the earlier transaction.</param>
+/// <param name="To">The index of the later transaction.</param>
 /// <param name="Kind">Exactly one kind.</param>
 /// <param name="Key">The key over which they depend.</param>
 public readonly record struct Dependency(int From, int To, Dependencies Kind, string Key)
@@ -78,21 +78,21 @@ public readonly record struct Dependency(int From, int To, Dependencies Kind, st
     }
 }
 
-/// <summary>What is known of a transaction's end.</summary>
+/// <summary>The outcome of a transaction.</summary>
 public enum TransactionOutcome
 {
-    /// <summary>It surely committed.</summary>
+    /// <summary>It committed.</summary>
     Committed,
 
-    /// <summary>It surely did not and will not commit.</summary>
+    /// <summary>It did not and will not commit.</summary>
     Aborted,
 
-    /// <summary>Nobody knows; it committed when somebody has seen its writes.</summary>
+    /// <summary>The outcome is unknown. It counts as committed if its writes were read.</summary>
     Unknown,
 }
 
 /// <summary>A transaction with what is known about it.</summary>
-/// <param name="Number">Its place among all, by invocation, from 0.</param>
+/// <param name="Number">Its index in invocation order, from 0.</param>
 /// <param name="Process">The client's process.</param>
 /// <param name="Outcome">How it ended.</param>
 /// <param name="Steps">Its steps; reads are filled in when it committed.</param>
@@ -104,9 +104,9 @@ public sealed record HistoryTransaction(
 }
 
 /// <summary>An anomaly found.</summary>
-/// <param name="Kind">Which.</param>
-/// <param name="Explanation">In a sentence, with the cycle or the read.</param>
-/// <param name="Cycle">The edges in their order; empty when the anomaly is no cycle.</param>
+/// <param name="Kind">The kind of anomaly.</param>
+/// <param name="Explanation">A description of the cycle or the read.</param>
+/// <param name="Cycle">The edges in their order; empty when the anomaly is not a cycle.</param>
 /// <param name="Transactions">The transactions in it.</param>
 public sealed record FoundAnomaly(
     TransactionAnomaly Kind,
@@ -120,7 +120,7 @@ public sealed record SerializabilityVerdict
     /// <summary>The outcome.</summary>
     public required Judgement Judgement { get; init; }
 
-    /// <summary>Why, in sentences.</summary>
+    /// <summary>An explanation of the outcome.</summary>
     public required string Explanation { get; init; }
 
     /// <summary>At most one anomaly of each kind, in the order of the kinds.</summary>

@@ -6,7 +6,7 @@ using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Simulation.Checkers;
 
-/// <summary>A history with one lie in it.</summary>
+/// <summary>A history with one injected stale read.</summary>
 /// <param name="Events">The history; only the result of one read differs.</param>
 /// <param name="At">Position of the ok event that was changed.</param>
 /// <param name="Key">Its key.</param>
@@ -15,16 +15,16 @@ namespace CoreEngine.Simulation.Checkers;
 public sealed record PlantedHistory(
     IReadOnlyList<HistoryEvent> Events, int At, string Key, string? Honest, string Stale);
 
-/// <summary>Plants one stale read in a linearizable history, so that a checker can be shown to refuse it.</summary>
+/// <summary>Injects one stale read in a linearizable history, so that a checker can be shown to refuse it.</summary>
 /// <remarks>
-/// The argument does not rest on the checker under test. Take a key without appends; a value that one completed write
+/// The argument does not depend on the checker under test. Take a key without appends; a value that one completed write
 /// and no other operation, known or unknown, could set; a completed overwrite by another value that was invoked after
 /// that write returned; and a completed read invoked after the overwrite returned. In every order the write precedes
 /// the overwrite, the overwrite precedes the read, and nothing brings the value back: no order lets the read return it.
 /// </remarks>
 public static class StaleReadPlanter
 {
-    /// <summary>Plants one stale read, chosen by the seed. False with the reason when no read qualifies.</summary>
+    /// <summary>Injects one stale read, chosen by the seed. False with the reason when no read qualifies.</summary>
     public static bool TryPlant(
         IReadOnlyList<HistoryEvent> events,
         ulong seed,
@@ -118,7 +118,7 @@ public static class StaleReadPlanter
         }
 
         /// <summary>
-        /// A value that was surely overwritten before the read was invoked and that nothing brings back.
+        /// A value that was overwritten before the read was invoked and that nothing brings back.
         /// </summary>
         internal string? FindStale(in HistoryOperation read)
         {

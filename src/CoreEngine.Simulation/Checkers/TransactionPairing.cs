@@ -32,7 +32,7 @@ internal static class TransactionPairing
             }
             else if (!open.Remove(e.Process, out int number))
             {
-                reason = "it completes nothing";
+                reason = "it has no matching invocation";
             }
             else
             {

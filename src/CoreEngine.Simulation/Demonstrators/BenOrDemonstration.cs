@@ -102,7 +102,7 @@ internal sealed class BenOrDemonstration : IDemonstration
             + "coins fall alike, once in 2^(n-1) rounds: exponential in n. With a common coin "
             + "a few rounds do, whatever n is. \"Ben-Or takes O(1) expected rounds\" is true of the common coin only.");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "Ending with probability 1 is a theorem; these runs only agree with it, for these schedules; an adversary "
             + "who lets some propose before the common coin is thrown costs it a few rounds more. Agreement "
             + "never depends on the coin (see 'flp': no configuration disagrees). The common coin is taken for granted "

@@ -85,12 +85,12 @@ internal sealed class BoundsDemonstration : IDemonstration
             [
                 ["Paxos, one value, no leader yet", "f crash", "2f+1", "2", "4", "about 4(n-1), O(n)", "not built"],
                 ["Paxos or Raft, stable leader", "f crash", "2f+1", "1", "2", "2(n-1), O(n)", "Raft, measured"],
-                ["PBFT, stable leader", "f Byzantine", "3f+1", "3", "3 to the last vote", "O(n^2)", "not built yet"],
-                ["HotStuff, 2-chain", "f Byzantine", "3f+1", "2", "4", "O(n)", "not built yet"],
+                ["PBFT, stable leader", "f Byzantine", "3f+1", "3", "3 to the last vote", "O(n^2)", "not measured"],
+                ["HotStuff, 2-chain", "f Byzantine", "3f+1", "2", "4", "O(n)", "not measured"],
                 ["any, synchronous, by flooding", "f crash", "f+2", "f+1 rounds", "-", "O(f n^2)", "see 'flooding'"],
             ]);
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "Measured counts are never below the bounds and grow linearly. With a stable leader Paxos and Raft cost "
             + "the same: one trip between leader and quorum, plus the client's own way; a table that says O(n^2) for "
             + "Paxos, or two trips for Raft, is wrong for that case. Two majorities never exist at the same time. "

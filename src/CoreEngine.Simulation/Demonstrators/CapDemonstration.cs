@@ -68,28 +68,28 @@ internal sealed class CapDemonstration : IDemonstration
     {
         page.Paragraph(
             "Asked",
-            "Five replicas A to E hold one register x by the engine. The network is cut in two, the leader on the "
+            "Five replicas A to E hold one register x by the engine. The network is partitioned, the leader on the "
             + "smaller side; clients on both sides write and read. Then the network heals.");
         page.Section("What happened (virtual ms since the first write)");
         page.Table(["from", "to", "at", "side", "call", "answer"], Timeline());
         page.Gap();
         page.Say(
-            $"During the cut the majority answered {MajoritySuccesses} of {MajorityCalls} calls with success, the "
-            + $"minority {MinoritySuccesses} of {MinorityCalls}. With four replicas cut two by two no side has a "
+            $"While partitioned the majority answered {MajoritySuccesses} of {MajorityCalls} calls with success, the "
+            + $"minority {MinoritySuccesses} of {MinorityCalls}. With four replicas split two and two no side has a "
             + $"majority: {EvenSplitSuccesses} successes.");
-        page.Section("Beside it: two registers that always answer (a toy, not the engine)");
+        page.Section("For comparison: two registers that always answer (a toy, not the engine)");
         page.Table(["step", "call", "answer"], AnswerAlwaysRows);
         page.Section("Verdict of the linearizability checker");
         page.Line($"engine:         {Engine.Verdict}, {Engine.Operations} operations, {Engine.Unknowns} unknown");
         page.Line($"always answers: {AnswerAlways.Verdict}");
         page.Explain(AnswerAlways.Explanation);
         page.Paragraph(
-            "What it proves, and what not",
-            "The engine gives up availability at the side without a majority, never consistency: a refused call surely "
+            "Scope of the result",
+            "The engine gives up availability at the side without a majority, never consistency: a refused call "
             + "had no effect, an Unknown one may take effect later, and the checker was told so. The toy gives up "
             + "consistency. One run proves nothing about all runs: 'coreengine simulate' looks for the others. "
-            + "Histories that diverge on purpose and converge again (DAG groups) are not in the engine yet, so their "
-            + "side of the comparison is this toy.");
+            + "For data that stays writable during a partition and converges afterwards, "
+            + "see 'coreengine demo --crdt'.");
     }
 
     private void RunFive(ulong seed)

@@ -75,12 +75,12 @@ internal sealed class CommitWaitDemonstration : IDemonstration
             ["e (us)", "mean wait (us)", "longest (us)", "out of order with wait", "out of order without"], rows);
         page.Paragraph(
             "Verdict",
-            "A timestamp is the latest time that it may be now; the answer waits until it is surely past, about 2e. "
+            "A timestamp is the latest time that it may be now; the answer waits until it is certainly past, about 2e. "
             + "With the wait nothing is out of order, without it a server whose clock is behind gives a lower "
             + "timestamp to what happened later. The price grows with e, not with the network. "
             + "(Each row draws the same servers, and the gap is far below every e: the counts are equal.)");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "A toy: clocks are steady and truly within e, and a clock outside of its bound breaks it. The engine "
             + "needs no such clock for the order of one history: its order is the log's index. Commit wait is for "
             + "timestamps that must compare across histories.");

@@ -50,7 +50,7 @@ internal sealed record Demonstrator(string Word, string Title, Func<ulong, IDemo
             ElectionStallDemonstration.Run),
         new(
             LockTwiceDemonstration.Word,
-            "Lock held twice: a stopped holder goes on after its lease; only a fence keeps the resource whole",
+            "Lock held twice: a stopped holder continues after its lease; only a fence protects the resource",
             LockTwiceDemonstration.Run),
         new(
             QuorumReadsDemonstration.Word,
@@ -74,7 +74,7 @@ internal sealed record Demonstrator(string Word, string Title, Func<ulong, IDemo
             CommitWaitDemonstration.Run),
         new(
             PaxosDemonstration.Word,
-            "Paxos: single-decree, under faults and monitors, whole and with one rule left out at a time",
+            "Paxos: single-decree, under faults and monitors, complete and with one rule left out at a time",
             PaxosDemonstration.Run),
     ];
 
@@ -102,10 +102,10 @@ internal sealed record Demonstrator(string Word, string Title, Func<ulong, IDemo
         var page = new Page();
         page.Title($"{Word}, seed {seed}", Title);
         demonstration.Describe(page);
-        page.Paragraph("Came out", Verdict(holds));
+        page.Paragraph("Result", Verdict(holds));
         return page.ToString();
     }
 
     private static string Verdict(bool holds) =>
-        holds ? "As the theory says." : "NOT as the theory says: look at the figures above.";
+        holds ? "Matches the theory." : "Does NOT match the theory: see the figures above.";
 }

@@ -88,9 +88,9 @@ internal sealed class ElectionStallDemonstration : IDemonstration
             + "the election's two rounds. A timeout far above it means that votes were split, or that the replica with "
             + "the shorter log was first.");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "Halving the timeout halves the stall; too short a timeout deposes leaders that are merely slow, which "
-            + "these quiet worlds do not show. A real client loses more: it must find the new leader. A leader that "
+            + "these fault-free runs do not show. A real client loses more: it must find the new leader. A leader that "
             + "stops on purpose could hand over at once; that is not measured here. No figure of an anecdote is "
             + "reproduced.");
     }

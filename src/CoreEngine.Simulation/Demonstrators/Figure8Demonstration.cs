@@ -69,7 +69,7 @@ internal sealed class Figure8Demonstration : IDemonstration
             "Asked",
             "May a leader call an entry committed because a majority holds it, when an earlier leader wrote it? "
             + "Five of the engine's Raft cores go through the schedule of Figure 8 (Raft paper, 5.4.2), one entry to a "
-            + "message. A log is shown as the terms of its entries; every leader begins its term with an anchor, an "
+            + "message. A log is shown as the terms of its entries; every leader begins its term with a no-op, an "
             + $"empty entry. The client's command {Command} is entry {CommandIndex}.");
         page.Section("What happened");
         page.Table(Head, Rows(Overwritten));
@@ -83,13 +83,13 @@ internal sealed class Figure8Demonstration : IDemonstration
         page.Section("Verdict");
         page.Line($"naive counting loses a committed entry: {(NaiveLoses ? "yes" : "no")}");
         page.Line($"the engine loses a committed entry:     {(EngineLoses ? "yes" : "no")}");
-        page.Line($"replica 5 wins after the anchor:        {(OldLogWins ? "yes" : "no")}");
+        page.Line($"replica 5 wins after the no-op:        {(OldLogWins ? "yes" : "no")}");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "One schedule refutes the naive rule. It does not prove the engine's rule for all schedules: the "
             + "monitors of 'coreengine simulate' watch it under many. The naive column is computed by this "
             + "demonstrator from the logs; the engine itself carries no such rule. The columns C are what the current "
-            + "leader knows: one that has restarted begins with 0, and learns C again by its own anchor.");
+            + "leader knows: one that has restarted begins with 0, and learns C again by its own no-op.");
     }
 
     private static string[] Head =>
@@ -124,7 +124,7 @@ internal sealed class Figure8Demonstration : IDemonstration
         script[1].Relink(2);
         script[1].Relink(3);
         script.Deliver(static letter => letter.Header.To != 4);
-        Note(Anchored, script, 1, "(e) 1's own anchor reaches 2 and 3");
+        Note(Anchored, script, 1, "(e) 1's own no-op reaches 2 and 3");
         ulong engine = Anchored[^1].Engine;
         script[1].Crash();
         script.Restart(5);
@@ -139,7 +139,7 @@ internal sealed class Figure8Demonstration : IDemonstration
     {
         var script = new CoreScript(5, seed);
         script.Campaign(2, static _ => true);
-        Note(steps, script, 2, "    2 leads, its anchor is everywhere");
+        Note(steps, script, 2, "    2 leads, its no-op is everywhere");
 
         script.Campaign(1, static letter => !CarriesLog(letter) || letter.Header.To == 2);
         script[1].Propose(Command);

@@ -76,10 +76,10 @@ internal sealed class FloodingDemonstration : IDemonstration
             "With f rounds every round may have its crash, and the last one hides a value from some; with f + 1 one "
             + "round is without a crash, and after it all have seen the same.");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "Complete for these sizes. It is a toy in a model that the engine does not assume: the engine waits for no "
             + "round to end, and is safe whatever the delays. That no other protocol does it in f rounds is a theorem; "
-            + "here only flooding is refuted. There is no chance in it: the seed changes nothing.");
+            + "here only flooding is refuted. It uses no randomness: the seed changes nothing.");
     }
 
     private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);

@@ -66,7 +66,7 @@ internal sealed class FlpDemonstration : IDemonstration
             "Can agreement be kept from ever being reached by choosing which message arrives next, although every "
             + "message arrives? Three processes P, Q, R agree on one bit by Ben-Or's protocol, with a coin that always "
             + "falls on 0, which makes it deterministic. One process may be arbitrarily slow. All orders of delivery "
-            + $"are explored, up to {BenOrSystem.LinkMax} messages under way on a link.");
+            + $"are explored, up to {BenOrSystem.LinkMax} messages in flight on a link.");
         page.Section("What was found");
         page.Table(
             ["configurations", "deliveries", "0-valent", "1-valent", "bivalent", "undecidable", "disagree"],
@@ -84,7 +84,7 @@ internal sealed class FlpDemonstration : IDemonstration
         page.Table(["step", "arrives", "afterwards"], _cycleRows);
         page.Say(
             "After the last step everything is as at the beginning, a round later. Every link delivered, so repeated "
-            + "for ever every message arrives and every process goes on, and nobody decides.");
+            + "forever every message arrives and every process continues, and nobody decides.");
         page.Section("The same adversary against the engine");
         page.Say(
             $"Three replicas, {SiegeNs / MillisecondNs} virtual ms. The adversary delays each vote to a candidate by "
@@ -99,7 +99,7 @@ internal sealed class FlpDemonstration : IDemonstration
             $"after the adversary stops: a proposal commits within "
             + $"{(RecoveryNs / MillisecondNs).ToString(CultureInfo.InvariantCulture)} ms");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "The table is complete for this protocol within the bound on the links. FLP says that every deterministic "
             + "protocol has such a run; this is one of them. The engine is no exception: it never depends on time for "
             + "safety, and does for progress. Random timeouts make the adversary's luck improbable on a network that "

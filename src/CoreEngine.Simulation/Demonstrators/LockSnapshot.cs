@@ -62,7 +62,7 @@ internal sealed class LockSnapshot(
         }
 
         return holder > uint.MaxValue || expiresMs > long.MaxValue
-            ? throw new InvalidDataException("the lock's snapshot makes no sense")
+            ? throw new InvalidDataException("the lock's snapshot is malformed")
             : new LockSnapshot(decisions.WrittenMemory, (uint)holder, (long)expiresMs, digest);
     }
 
@@ -81,7 +81,7 @@ internal sealed class LockSnapshot(
             await reader.ReadAtLeastAsync(PairBytes, cancellationToken).ConfigureAwait(false);
         if (read.Buffer.Length < PairBytes)
         {
-            throw new InvalidDataException("the lock's snapshot ends early");
+            throw new InvalidDataException("the lock's snapshot is truncated");
         }
 
         ReadOnlySequence<byte> pair = read.Buffer.Slice(0, PairBytes);

@@ -53,8 +53,8 @@ internal sealed class LockTwiceDemonstration : IDemonstration
         page.Paragraph(
             "Asked",
             $"A lock service runs on the engine as a state machine; a lease lasts {LeaseMs} ms. Client 1 takes the "
-            + "lock, looks at its own clock, finds its lease valid, and is stopped (a collection, a moved machine) "
-            + $"before it writes. May it do harm when it goes on? Two accounts hold {Before}; one takes any write, the "
+            + "lock, looks at its own clock, finds its lease valid, and is stopped (a GC pause, a VM migration) "
+            + $"before it writes. May it do harm on resuming? Two accounts hold {Before}; one takes any write, the "
             + "other one asks for the fence: the index of the writer's grant in the history.");
         page.Section("What happened (virtual ms)");
         page.Table(["at", "who", "what", "outcome"], _rows);
@@ -66,8 +66,8 @@ internal sealed class LockTwiceDemonstration : IDemonstration
                 ["with fence", Text(_fenced.Balance), Text(Before + 50), "kept; client 1 was refused"],
             ]);
         page.Paragraph(
-            "What it proves, and what not",
-            "The lock service was right all the time: it never granted the lock to two clients at one place of the "
+            "Scope of the result",
+            "The lock service was right all the time: it never granted the lock to two clients at one index of the "
             + "history. It cannot reach into a stopped client, so a lease alone protects nothing outside; no lease is "
             + "long enough. The fence works because the engine's index only rises and the resource remembers the "
             + "highest that it saw. The resource must check it: one that cannot is not protected.");
@@ -103,7 +103,7 @@ internal sealed class LockTwiceDemonstration : IDemonstration
         Write(world, 2, SecondFence, _bare, "without fence", _bare.Balance + 50);
         Write(world, 2, SecondFence, _fenced, "with fence", _fenced.Balance + 50);
         world.RunFor(500 * MillisecondNs);
-        Note(world, "client 1", "goes on where it stopped", $"its lease ended {Ms(world.Now - validUntil)} ms ago");
+        Note(world, "client 1", "continues where it stopped", $"its lease ended {Ms(world.Now - validUntil)} ms ago");
         Write(world, 1, FirstFence, _bare, "without fence", seenBare + 10);
         Write(world, 1, FirstFence, _fenced, "with fence", seenFenced + 10);
     }

@@ -65,8 +65,8 @@ internal sealed class MinLatencyDemonstration : IDemonstration
     {
         page.Paragraph(
             "Asked",
-            "How fast can a write be committed at best, given where the replicas stand? A commit needs the leader's "
-            + "message to a majority, their durable write, and their answers; nothing can be faster. The client stands "
+            "How fast can a write be committed at best, given where the replicas are? A commit needs the leader's "
+            + "message to a majority, their durable write, and their answers; nothing can be faster. The client is "
             + "beside the leader, or beside the last replica of the placement, which hands the write to the leader.");
         page.Section("Preset: three regions (round trips in ms; of the order that clouds publish, not of one)");
         var matrix = new List<string[]>();
@@ -83,7 +83,7 @@ internal sealed class MinLatencyDemonstration : IDemonstration
 
         page.Table(["between", .. Regions], matrix);
         page.Line("between two replicas of one region: 0.5; a durable write: 0.5");
-        page.Section("Floor, and the best of the engine in a world with those delays (ms)");
+        page.Section("Floor, and the best of the engine in a simulation with those delays (ms)");
         var rows = new List<string[]>();
         foreach (LatencyRow row in Rows)
         {
@@ -101,7 +101,7 @@ internal sealed class MinLatencyDemonstration : IDemonstration
             $"The engine's best of {Samples} writes is the floor, within one tick ({TickNs / MillisecondNs} ms), for "
             + $"every one of {Rows.Count} placements: one leader-to-quorum trip, the leader's write beside it.");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "The engine adds no trip and no second write to a commit on an idle, healthy cluster. It says nothing of "
             + "load, loss or elections, and real links vary. The disk is modelled as one figure.");
     }

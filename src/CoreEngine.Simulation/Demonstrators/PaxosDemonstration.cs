@@ -77,9 +77,9 @@ internal sealed class PaxosDemonstration : IDemonstration
             $"messages of one decision without competition or loss: {CalmMessages} (4 phases to {PaxosRun.Acceptors} "
             + "acceptors, the last cut short)");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "Every rule is needed, and the whole protocol kept agreement in these runs; that is no proof for all runs. "
-            + "A run that never decides would be proposers at odds for ever, which FLP allows. A toy beside the "
+            + "A run that never decides would be proposers at odds forever, which FLP allows. A toy plus the "
             + "engine, which decides a whole log by Raft: a Raft term is a ballot, its election is phase 1 for all "
             + "later entries at once. Byzantine and leaderless flows (PBFT, EPaxos) are not shown here.");
     }

@@ -58,11 +58,11 @@ internal sealed class QuorumReadsDemonstration : IDemonstration
             + "overlap gives each read the newest FINISHED write, and this write is not finished. With write-back a "
             + "reader first brings what it returns to a quorum, and no schedule is left that the checker refuses.");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "\"R + W > N is consistent\" is refuted by one schedule. That write-back helps is shown for all schedules "
             + "of one write and two reads here, and proven in the paper for any number of one writer's operations; "
             + "several writers need a round more to choose versions. This register is a toy: the engine's reads go "
-            + "through a leader whom a quorum has confirmed. There is no chance in it: the seed changes nothing.");
+            + "through a leader whom a quorum has confirmed. It uses no randomness: the seed changes nothing.");
     }
 
     private static string[] Row(string name, QuorumSearch search) =>

@@ -62,7 +62,7 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
         page.Paragraph(
             "Asked",
             "General A decides to attack. How often must A and B send word to each other, over a link that may lose "
-            + "any message, until both know, both know that both know, and so on for ever (common knowledge)? All "
+            + "any message, until both know, both know that both know, and so on forever (common knowledge)? All "
             + "protocols with so many messages are tried: any order of senders, every message tells all that its "
             + "sender knows, every pattern of losses.");
         page.Section("What was found");
@@ -93,13 +93,13 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
         page.Section("What a commit gives instead");
         page.Say(
             $"Five replicas of the engine, 15 % of all messages lost, {Certificates} committed proposals. At the "
-            + "instant at which the client was told, with the media read as after a crash:");
+            + "instant at which the client was told, with the disks read as after a crash:");
         page.Line($"a majority held the entry durably (a quorum knows):        {KnownByQuorum} of {Certificates}");
         page.Line($"a voter named by the certificate did not hold it:          {FalseVoters}");
         page.Line(
             $"a majority knew that it was committed (one level deeper):  {CommitKnownByQuorum} of {Certificates}");
         page.Paragraph(
-            "What it proves, and what not",
+            "Scope of the result",
             "The table is complete up to its number of messages; the chain is the proof for any number. The engine "
             + "needs no common knowledge: one replica's certificate says that a quorum holds the entry, and every "
             + "later leader needs a vote from that quorum. Here whoever cannot know for sure is told Unknown.");

@@ -57,7 +57,7 @@ internal static class DocumentCalm
         // One whose clock was ahead may carry out changes again that the others take later.
         _ = Comes(
             world, core, () => AreEqual(world, Members(world, core)) && IsSilent(world, Members(world, core)),
-            Monitor.DocumentsSilent, "equal documents go on talking");
+            Monitor.DocumentsSilent, "equal documents keep exchanging messages");
         CheckEqual(world, Members(world, core));
     }
 
@@ -223,7 +223,7 @@ internal static class DocumentCalm
                     + $"{(part.State.HasStrayed ? ", strayed" : "")}, sent {part.Replication!.Counters}, "
                     + $"{part.Replication.Counters.Refused} refused, "
                     + $"{part.Replication.Counters.Early} early; log {part.Log.Core.Status.Role} "
-                    + $"{part.Log.Frontiers.Values}; it said: {replica.LastWord}; control {Reports(part)}");
+                    + $"{part.Log.Frontiers.Values}; last log line: {replica.LastWord}; control {Reports(part)}");
             _ = text.Append(CultureInfo.InvariantCulture, $" [{replica.Number}: {shown}]");
         }
 

@@ -122,7 +122,7 @@ internal sealed class DocumentPart
             world.Check(
                 Monitor.Recovery,
                 mishaps.WasHarmed || mishaps.HasFailedReads,
-                $"replica {loop.Replica} gives up a document on a sound disk: {damage.Message}");
+                $"replica {loop.Replica} discards a document on an intact disk: {damage.Message}");
             return GroupOpening.Create(
                 loop, recovered, request with { Options = local with { BeginsAnew = true } }, membership);
         }

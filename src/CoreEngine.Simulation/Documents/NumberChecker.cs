@@ -26,7 +26,7 @@ internal sealed class NumberChecker(World world)
             world.Check(
                 Monitor.NumberKept,
                 _isExcused || actor.Reason == RetireReason.None,
-                $"number {number} of replica {actor.Replica} is retired as {actor.Reason}, as replica "
+                $"actor ID {number} of replica {actor.Replica} is retired as {actor.Reason}, as replica "
                 + $"{replica.Number} hears, though nothing has happened to anybody");
         }
     }

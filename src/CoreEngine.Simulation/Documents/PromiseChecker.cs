@@ -76,7 +76,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
             world.Check(
                 Monitor.DocumentHeld,
                 !asked.Dot.IsValid || holders >= asked.Count,
-                $"replica {replica.Number} said that {asked.Count} media hold {asked.Dot}; {holders} do");
+                $"replica {replica.Number} said that {asked.Count} disks hold {asked.Dot}; {holders} do");
             world.Monitors.Documents.Receipts.Copied(replica, asked.Before, asked.Count);
         }
     }

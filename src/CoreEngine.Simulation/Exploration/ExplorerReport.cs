@@ -72,14 +72,14 @@ internal sealed record ExplorerReport
         if (StatesChanged + StatesJoint + StatesRestoring > 0)
         {
             yield return Text($"states with other members committed {StatesChanged:N0}, with a leader in a joint ")
-                + Text($"configuration {StatesJoint:N0}, with a machine that takes in a snapshot {StatesRestoring:N0}");
+                + Text($"configuration {StatesJoint:N0}, with a machine that restores a snapshot {StatesRestoring:N0}");
         }
 
         yield return "bounds: " + BoundsText();
         yield return Text($"odds that a hash of 64 bits hid a state: {CollisionOdds:E1}");
         if (Crowded > 0)
         {
-            yield return Text($"not taken: {Crowded:N0} steps to more than {Bounds.InFlightMax} messages on their way");
+            yield return Text($"not taken: {Crowded:N0} steps to more than {Bounds.InFlightMax} messages in flight");
         }
 
         if (Violation is not null)
@@ -111,11 +111,11 @@ internal sealed record ExplorerReport
             ? string.Empty
             : Text($"{b.Snapshots} snapshots with trim, {b.Transfers} of them sent, ");
         return Text($"{b.Members.Replicas} replicas, {members}{snapshots}")
-            + Text($"terms to {b.TermMax}, {b.Timeouts} timeouts, {b.Entries} commands beside the ")
-            + Text($"anchors, {b.Crashes} crashes, {b.Duplicates} duplicates, loss without limit (never delivered), ")
-            + drops + Text($"{b.Heartbeats} heartbeats, {b.Resends} resends, {b.InFlightMax} messages on their way, ")
+            + Text($"terms to {b.TermMax}, {b.Timeouts} timeouts, {b.Entries} commands plus the ")
+            + Text($"no-ops, {b.Crashes} crashes, {b.Duplicates} duplicates, loss without limit (never delivered), ")
+            + drops + Text($"{b.Heartbeats} heartbeats, {b.Resends} resends, {b.InFlightMax} messages in flight, ")
             + Text($"{b.AppendEntriesMax} entries a message, ")
-            + (b.WritesApart ? "writes complete apart, " : "writes complete within their step or are lost by a crash, ")
+            + (b.WritesApart ? "writes complete separately, " : "writes complete within their step or are lost, ")
             + (b.PreVotes ? "pre-votes explored, " : "pre-votes always granted, ") + depth;
     }
 

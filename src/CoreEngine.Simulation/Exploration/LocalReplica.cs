@@ -332,7 +332,7 @@ internal sealed partial class LocalReplica
     {
         if (IsClaimedTooEarly(header, body))
         {
-            Violation = $"replica {Number} says what its medium does not hold: {header.Type} in term {header.Term}";
+            Violation = $"replica {Number} says what its disk does not hold: {header.Type} in term {header.Term}";
         }
 
         Sent.Add(_messages.Find(header, body));

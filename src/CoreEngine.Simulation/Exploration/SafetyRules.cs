@@ -148,7 +148,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
             : deciders.Epoch == (ulong)later;
         if (!isInEffect || !ConfigurationCode.Decides(deciders.Configuration, deciders.Replicas))
         {
-            return Text($"certificate: the voters {deciders.Replicas:b} are no quorum of ")
+            return Text($"certificate: the voters {deciders.Replicas:b} are not a quorum of ")
                 + Text($"{ConfigurationCode.Describe(deciders.Configuration)} for {logs.Describe(step.Committed)}");
         }
 
@@ -159,7 +159,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
             if (isNamed && !logs.IsPrefix(step.Committed, voter.Durable))
             {
                 return Text($"certificate: replica {voter.Replica} is named for {logs.Describe(step.Committed)} ")
-                    + Text($"and holds {logs.Describe(voter.Durable)} on its medium");
+                    + Text($"and holds {logs.Describe(voter.Durable)} on its disk");
             }
         }
 
@@ -199,7 +199,7 @@ internal sealed class SafetyRules(LocalTable locals, LogTable logs, int first)
 
         return ConfigurationCode.Decides(state.CommitConfiguration, holders)
             ? null
-            : Text($"{logs.Describe(state.Committed)} is committed and only the media {holders:b} hold it");
+            : Text($"{logs.Describe(state.Committed)} is committed and only the disks {holders:b} hold it");
     }
 
     private static string Text(FormattableString text) => text.ToString(CultureInfo.InvariantCulture);

@@ -147,7 +147,7 @@ internal sealed class PlanTextReader
         "core" => TryCore(words),
         "fault" => TryFault(words),
         "operation" => TryOperation(words),
-        _ => Fail($"'{words[0]}' begins no line of a plan"),
+        _ => Fail($"'{words[0]}' is not a plan keyword"),
     } || Fail("the line is not complete");
 
     private bool TryNetwork(string[] words)
@@ -208,7 +208,7 @@ internal sealed class PlanTextReader
 
         if (!Enum.TryParse(words[2], out FaultKind kind) || !Enum.IsDefined(kind))
         {
-            return Fail($"'{words[2]}' is no fault");
+            return Fail($"'{words[2]}' is not a fault");
         }
 
         var fault = new Fault(at, kind, replica, duration);
@@ -239,7 +239,7 @@ internal sealed class PlanTextReader
                 fault = fault with { Site = site };
                 return true;
             default:
-                return Fail($"'{name} {value}' says nothing about a fault");
+                return Fail($"'{name} {value}' is not a fault parameter");
         }
     }
 
@@ -260,7 +260,7 @@ internal sealed class PlanTextReader
         if (!isValued || !TryKind(words[2], out OperationKind kind) || !TryNumber(words[5], out ulong value)
             || (kind == OperationKind.Read && value > (ulong)ReadLevel.AsOf))
         {
-            return Fail($"'{words[2]}' is no operation");
+            return Fail($"'{words[2]}' is not an operation");
         }
 
         _operations.Add(new Operation(at, kind, replica, value));
@@ -298,7 +298,7 @@ internal sealed class PlanTextReader
     {
         bool isNumber = TryNumber(word, out ulong number);
         replica = isNumber && number is >= 1 and <= ReplicasMax ? (uint)number : 0;
-        return replica > 0 || Fail($"'{word}' is no replica");
+        return replica > 0 || Fail($"'{word}' is not a replica ID");
     }
 
     private bool TryInstant(string word, out Instant at)
@@ -307,14 +307,14 @@ internal sealed class PlanTextReader
         at = default;
         if (parts.Length > 2 || !TryTime(parts[0], out long time))
         {
-            return Fail($"'{word}' is no time");
+            return Fail($"'{word}' is not a time");
         }
 
         int pass = 0;
         if (parts.Length == 2
             && !int.TryParse(parts[1], NumberStyles.None, CultureInfo.InvariantCulture, out pass))
         {
-            return Fail($"'{word}' is no time");
+            return Fail($"'{word}' is not a time");
         }
 
         at = new Instant(time, pass);
@@ -327,7 +327,7 @@ internal sealed class PlanTextReader
         if (!decimal.TryParse(word, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out decimal seconds)
             || seconds > SecondsMax)
         {
-            return Fail($"'{word}' is no time in seconds");
+            return Fail($"'{word}' is not a time in seconds");
         }
 
         nanoseconds = (long)(seconds * 1_000_000_000m);
@@ -336,7 +336,7 @@ internal sealed class PlanTextReader
 
     private bool TryNumber(string word, out ulong number) =>
         ulong.TryParse(word, NumberStyles.None, CultureInfo.InvariantCulture, out number)
-        || Fail($"'{word}' is no number");
+        || Fail($"'{word}' is not a number");
 
     private bool TryBound(ulong number, ulong low, ulong high) =>
         (number >= low && number <= high) || Fail($"{number} is not in {low} to {high}");

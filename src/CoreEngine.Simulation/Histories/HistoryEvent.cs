@@ -1,18 +1,18 @@
 namespace CoreEngine.Simulation.Histories;
 
-/// <summary>What an event says about its operation (Jepsen's words).</summary>
+/// <summary>The type of a history event, as in Jepsen.</summary>
 public enum HistoryEventType : byte
 {
     /// <summary>The client is about to send the operation.</summary>
     Invoke,
 
-    /// <summary>The operation surely took effect, between its invocation and this event.</summary>
+    /// <summary>The operation took effect, between its invocation and this event.</summary>
     Ok,
 
-    /// <summary>The operation surely did not and will not take effect.</summary>
+    /// <summary>The operation did not and will not take effect.</summary>
     Fail,
 
-    /// <summary>Nobody knows: it may take effect at any later time, or never. Its process is retired.</summary>
+    /// <summary>Unknown: it may take effect at any later time, or never. Its process is retired.</summary>
     Info,
 }
 
@@ -38,10 +38,10 @@ public enum HistoryFunction : byte
 }
 
 /// <summary>One line of a history file.</summary>
-/// <param name="Index">Place in its history, from 0.</param>
+/// <param name="Index">The index in its history, from 0.</param>
 /// <param name="Time">CLOCK_MONOTONIC in nanoseconds, common to all processes of one machine and one boot.</param>
 /// <param name="Process">The client's logical process: one operation at a time, never used again after an info.</param>
-/// <param name="Type">What the event says.</param>
+/// <param name="Type">The event type.</param>
 /// <param name="Function">What the operation does.</param>
 /// <param name="Key">The key.</param>
 /// <param name="Value">Read: the result, on ok only. Write and append: the argument. Cas: the new value. Delete:

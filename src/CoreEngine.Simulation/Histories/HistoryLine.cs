@@ -49,7 +49,7 @@ internal static class HistoryLine
         }
         catch (Exception exception) when (exception is InvalidOperationException or FormatException)
         {
-            reason = $"a field has the wrong kind: {exception.Message}";
+            reason = $"a field has the wrong type: {exception.Message}";
         }
 
         reason ??= fields.Build(out e);

@@ -8,7 +8,7 @@ namespace CoreEngine.Simulation.Histories;
 public static class HistoryMerge
 {
     /// <summary>
-    /// Merges by time and numbers the events anew. At equal times invocations come first: what may have overlapped,
+    /// Merges by time and renumbers the events. At equal times invocations come first, which preserves possible
     /// overlaps.
     /// </summary>
     /// <returns>False with the reason when a history goes back in time or two of them name the same process.</returns>
@@ -76,7 +76,7 @@ public static class HistoryMerge
                 time = e.Time;
                 if (!owners.TryAdd(e.Process, file) && owners[e.Process] != file)
                 {
-                    return $"process {e.Process} stands in histories {owners[e.Process]} and {file}: " +
+                    return $"process {e.Process} appears in histories {owners[e.Process]} and {file}: " +
                         "process ids must be unique";
                 }
             }

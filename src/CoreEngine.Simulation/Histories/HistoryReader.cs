@@ -7,17 +7,17 @@ namespace CoreEngine.Simulation.Histories;
 
 /// <summary>The events of one file.</summary>
 /// <param name="Events">In the order of the file.</param>
-/// <param name="IsLastLineTorn">The last line broke off and was left out: its writer was killed in mid write.</param>
+/// <param name="IsLastLineTorn">The last line was incomplete and skipped: its writer was killed in mid write.</param>
 public sealed record RecordedHistory(IReadOnlyList<HistoryEvent> Events, bool IsLastLineTorn);
 
 /// <summary>Reads history files: ours, and any other in the same format.</summary>
 public static class HistoryReader
 {
-    /// <summary>Bytes of one line. More is not a history.</summary>
+    /// <summary>The maximum length of a line in bytes.</summary>
     public const int LineBytesMax = 16 * 1024 * 1024;
 
     /// <summary>
-    /// Reads a file. False, with line number and reason, when a line that is complete makes no sense.
+    /// Reads a file. False, with line number and reason, when a complete line is malformed.
     /// </summary>
     /// <exception cref="IOException">The file could not be read.</exception>
     public static bool TryRead(
@@ -28,7 +28,7 @@ public static class HistoryReader
     }
 
     /// <summary>
-    /// Reads a stream to its end. False, with line number and reason, when a complete line makes no sense.
+    /// Reads a stream to its end. False, with line number and reason, when a complete line is malformed.
     /// </summary>
     public static bool TryRead(
         Stream stream, [NotNullWhen(true)] out RecordedHistory? history, [NotNullWhen(false)] out string? reason)

@@ -36,7 +36,7 @@ public sealed class HistoryWriter : IDisposable
     /// </summary>
     private bool _isBroken;
 
-    /// <summary>Creates the file, replacing one that is there.</summary>
+    /// <summary>Creates the file, replacing an existing one.</summary>
     public HistoryWriter(string path)
         : this(
             new FileStream(path, FileMode.Create, FileAccess.Write, FileShare.Read, bufferSize: 0),

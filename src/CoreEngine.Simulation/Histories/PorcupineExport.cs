@@ -22,7 +22,7 @@ public static class PorcupineExport
 {
     private static readonly JsonWriterOptions Format = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>Writes to a stream, which stays open. False with the reason when the events are no history.</summary>
+    /// <summary>Writes to a stream, which stays open. False with the reason if the history is invalid.</summary>
     public static bool TryWrite(
         Stream stream, IReadOnlyList<HistoryEvent> events, [NotNullWhen(false)] out string? reason)
     {

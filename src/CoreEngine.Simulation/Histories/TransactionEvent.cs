@@ -13,7 +13,7 @@ public enum TransactionFunction : byte
 }
 
 /// <summary>One step of a list-append transaction.</summary>
-/// <param name="Function">What it does.</param>
+/// <param name="Function">The kind of operation.</param>
 /// <param name="Key">The key. A number as key is kept as its decimal text.</param>
 /// <param name="Element">Append: the element. Read: 0.</param>
 /// <param name="List">Read that is ok: the list, first element first. Else null.</param>
@@ -28,11 +28,11 @@ public readonly record struct TransactionStep(
 }
 
 /// <summary>One line of a history of transactions.</summary>
-/// <param name="Index">Place in its history, from 0.</param>
-/// <param name="Time">Nanoseconds; only for the reader.</param>
+/// <param name="Index">The index in its history, from 0.</param>
+/// <param name="Time">Nanoseconds; informational only.</param>
 /// <param name="Process">The client's logical process: one transaction at a time, never used again after an
 /// info.</param>
-/// <param name="Type">What the event says; fail: surely aborted.</param>
+/// <param name="Type">The event type; fail: aborted.</param>
 /// <param name="Steps">The steps in their order; reads are filled in on ok.</param>
 public sealed record TransactionEvent(
     long Index, long Time, int Process, HistoryEventType Type, IReadOnlyList<TransactionStep> Steps);

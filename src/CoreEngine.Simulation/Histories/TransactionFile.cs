@@ -10,8 +10,8 @@ namespace CoreEngine.Simulation.Histories;
 public static class TransactionFile
 {
     /// <summary>
-    /// Reads a stream to its end; a last line that broke off is left out. False, with line number and reason, when a
-    /// complete line makes no sense.
+    /// Reads a stream to its end; an incomplete last line is skipped. False, with line number and reason, when a
+    /// complete line is malformed.
     /// </summary>
     public static bool TryRead(
         Stream stream,

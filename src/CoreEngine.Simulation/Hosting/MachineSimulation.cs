@@ -5,40 +5,40 @@ using CoreEngine.Model;
 namespace CoreEngine.Simulation;
 
 /// <summary>
-/// Puts a host's own state machine into simulated clusters: real loops, logs, recovery and consensus, in virtual time,
+/// Runs your state machine in simulated clusters: real loops, logs, recovery and consensus, in virtual time,
 /// under crashes, power cuts, partitions, pauses and failing disks drawn from each seed; checked at every step.
 /// </summary>
 /// <remarks>
-/// What it finds in a machine: another state on another replica (clock, chance, hash order in <c>Apply</c>), an
-/// exception, a broken invariant; each with the seed that shows it again. Immutable; <see cref="Run"/> may be called
+/// It detects diverging replicas (from clocks, randomness or hash order in <c>Apply</c>), an
+/// exception or a broken invariant, and reports the seed to replay. Immutable; <see cref="Run"/> may be called
 /// from several threads.
 /// </remarks>
-/// <typeparam name="TMachine">The host's machine.</typeparam>
+/// <typeparam name="TMachine">The application's state machine.</typeparam>
 public sealed record MachineSimulation<TMachine>
     where TMachine : class, IStateMachine
 {
-    /// <summary>Makes an empty machine: called at every start of a replica, from several threads when
+    /// <summary>Creates an empty state machine: called at every start of a replica, from several threads when
     /// <see cref="Jobs"/> is above 1.</summary>
     public required Func<TMachine> Machine { get; init; }
 
     /// <summary>
-    /// Makes the next command of the load. All chance must come from the argument, or a seed does not replay.
+    /// Generates the next command. All randomness must come from the argument, or a seed does not replay.
     /// </summary>
     public required Func<Prng, byte[]> Command { get; init; }
 
-    /// <summary>Asked after each batch that a machine took in: what is wrong, or null.</summary>
+    /// <summary>Called after each applied batch. Returns a description of the violation, or null.</summary>
     public Func<TMachine, string?>? Invariant { get; init; }
 
     /// <summary>The first seed.</summary>
     public ulong FirstSeed { get; init; } = 1;
 
-    /// <summary>How many seeds, each a cluster of its own.</summary>
+    /// <summary>The number of seeds. Each runs a separate cluster.</summary>
     public int Seeds { get; init; } = 100;
 
     /// <summary>Virtual time under faults for each seed; then a quorum is healed and must make progress.</summary>
     public TimeSpan Faults { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Seeds at a time, a thread each.</summary>
+    /// <summary>The number of seeds to run in parallel.</summary>
     public int Jobs { get; init; } = 1;
 
     /// <summary>Runs every seed, or until one fails.</summary>

@@ -4,14 +4,14 @@ using System.Globalization;
 
 namespace CoreEngine.Simulation;
 
-/// <summary>What a simulation of a host's machine has done and found. Immutable.</summary>
+/// <summary>The result of simulating a state machine. Immutable.</summary>
 /// <param name="Seeds">Clusters that ran to their end, the failed one included.</param>
 /// <param name="Simulated">Virtual time of all of them together.</param>
 /// <param name="Operations">Proposals and reads of the load.</param>
 /// <param name="Acknowledged">Commands that were answered Committed.</param>
-/// <param name="Faults">Crashes, partitions, pauses, disk faults and the like that were done.</param>
+/// <param name="Faults">Crashes, partitions, pauses, disk faults and other injected faults.</param>
 /// <param name="FailedSeed">The lowest seed that failed; null when none did.</param>
-/// <param name="Failure">What was wrong in that seed; null when none failed.</param>
+/// <param name="Failure">The failure in that seed; null when none failed.</param>
 public sealed record SimulationReport(
     int Seeds,
     TimeSpan Simulated,
@@ -21,7 +21,7 @@ public sealed record SimulationReport(
     ulong? FailedSeed,
     string? Failure)
 {
-    /// <summary>Nothing was found wrong.</summary>
+    /// <summary>Whether every seed passed.</summary>
     public bool IsSound => FailedSeed is null;
 
     /// <summary>One line for a test's message.</summary>
@@ -32,7 +32,7 @@ public sealed record SimulationReport(
             $"{Seeds} seeds, {Simulated.TotalSeconds:F0} simulated seconds, {Operations} operations "
             + $"({Acknowledged} acknowledged), {Faults} faults");
         return FailedSeed is null
-            ? done + ": sound"
+            ? done + ": passed"
             : string.Create(CultureInfo.InvariantCulture, $"{done}; seed {FailedSeed} failed: {Failure}");
     }
 

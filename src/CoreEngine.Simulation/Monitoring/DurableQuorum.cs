@@ -108,7 +108,7 @@ internal sealed class DurableQuorum(World world)
             world.Check(
                 Monitor.Recovery,
                 medium.Complaint is null,
-                $"the medium of replica {replica.Number} says: {medium.Complaint}");
+                $"the disk of replica {replica.Number} says: {medium.Complaint}");
             elections.CheckMedium(replica.Number, medium.Term, medium.Vote);
             int place = newest.PlaceOf(replica.Number);
             for (int i = 0; i < lacking.Length && place >= 0; i++)
@@ -126,8 +126,8 @@ internal sealed class DurableQuorum(World world)
             world.Check(
                 Monitor.AnswerOnMedia,
                 !Majorities.Elect(newest, lacking[i]),
-                $"index {index} of term {term} was acknowledged and stands on "
-                + $"{newest.Members.Length - BitOperations.PopCount(lacking[i])} media");
+                $"index {index} of term {term} was acknowledged and is stored on "
+                + $"{newest.Members.Length - BitOperations.PopCount(lacking[i])} disks");
         }
     }
 
@@ -143,7 +143,7 @@ internal sealed class DurableQuorum(World world)
             Monitor.DurableOnMedium,
             medium.Suffix.LastIndex >= durable
             && medium.Suffix.IsAt(durable, replica.Core.Log.TermAt(durable)),
-            $"replica {replica.Number} says that it holds {durable} durably, its medium ends at "
+            $"replica {replica.Number} says that it holds {durable} durably, its disk ends at "
             + $"{medium.Suffix.LastIndex} of term {medium.Suffix.LastTerm}");
     }
 

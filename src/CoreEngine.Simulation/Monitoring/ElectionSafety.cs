@@ -67,6 +67,6 @@ internal sealed class ElectionSafety(World world)
             Monitor.VoteDurable,
             term > promised || (term == promised && (vote == candidate || promised == 0)),
             $"replica {voter} voted for {candidate} in term {promised}, "
-            + $"its medium says {vote} in term {term}");
+            + $"its disk says {vote} in term {term}");
     }
 }

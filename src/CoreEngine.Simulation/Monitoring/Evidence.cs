@@ -81,7 +81,7 @@ internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationO
         configuration.Members.Length == 64 || (voters >> configuration.Members.Length) == 0;
 
     private static string NoQuorum(ulong voters, ulong epoch) => string.Create(
-        CultureInfo.InvariantCulture, $"its voters {voters:b} are no quorum of configuration {epoch}");
+        CultureInfo.InvariantCulture, $"its voters {voters:b} form no quorum of configuration {epoch}");
 
     private static void Raise(Dictionary<(ulong, uint, ulong), ulong> values, (ulong, uint, ulong) key, ulong value)
     {

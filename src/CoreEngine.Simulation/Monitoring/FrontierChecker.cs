@@ -23,11 +23,11 @@ internal sealed class FrontierChecker(World world)
         world.Check(
             Monitor.AppliedCommitted,
             ulong.Max(taken, now.Applied) <= now.Committed,
-            $"replica {replica.Number}'s machine was given index {taken}, it stands at {now}");
+            $"replica {replica.Number}'s machine was given index {taken}, it is at {now}");
         world.Check(
             Monitor.BoundaryOrder,
             now.Trimmed <= now.Committed && now.Durable <= now.Appended && now.Committed <= now.Appended,
-            $"replica {replica.Number} stands at {now}");
+            $"replica {replica.Number} is at {now}");
         if (life != replica.Life)
         {
             return false;

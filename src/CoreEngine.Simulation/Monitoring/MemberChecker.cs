@@ -38,7 +38,7 @@ internal sealed class MemberChecker(World world)
         world.Check(
             Monitor.LeaderIsVoter,
             row is null || row.Incarnation == 0 || row.Incarnation == core.Incarnation,
-            $"replica {leader.Number} leads term {core.Term} in another life than its configuration names");
+            $"replica {leader.Number} leads term {core.Term} in another incarnation than its configuration names");
         world.Monitors.Rare.Sometimes(RareState.ElectedInJoint, counted is { IsJoint: true });
     }
 

@@ -25,7 +25,7 @@ internal static class MemoryChecker
         RaftState core = replica.Core;
         Check(world, replica, core.Reads.Count, core.Options.ReadsMax, "reads to confirm");
         Check(world, replica, core.Asked.Count, core.Options.ReadsMax, "reads asked of a leader");
-        Check(world, replica, replica.FramesUnderWay, FramesMax, "frames under way");
+        Check(world, replica, replica.FramesUnderWay, FramesMax, "frames in flight");
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

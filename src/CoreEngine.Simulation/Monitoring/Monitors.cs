@@ -302,7 +302,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
             Monitor.AnswerDurable,
             receipt.Durability == Model.Durability.Memory || Certificates.Evidence.IsHeldDurably(term, index)
                 || IsFlushed(term, index),
-            $"value {value} is acknowledged at index {index} of term {term}, and no medium holds it");
+            $"value {value} is acknowledged at index {index} of term {term}, and no disk holds it");
         Rare.Sometimes(RareState.AcknowledgedInMemory, receipt.Durability == Model.Durability.Memory);
         Rare.Sometimes(RareState.AcknowledgedLocally, receipt.Durability == Model.Durability.LocalDurable);
     }

@@ -84,7 +84,7 @@ internal sealed class OtherGroups(World world)
             world.Check(
                 Monitor.AcknowledgedStays,
                 stands,
-                $"group {group.Number}: value {value} was acknowledged at {receipt.Coordinate.Index} and stands at "
+                $"group {group.Number}: value {value} was acknowledged at {receipt.Coordinate.Index} and is at "
                 + $"{index}");
         }
     }

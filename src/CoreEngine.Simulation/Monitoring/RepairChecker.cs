@@ -81,7 +81,7 @@ internal sealed class RepairChecker(World world)
             world.Check(
                 Monitor.Recovery,
                 mishaps.WasHarmed || mishaps.HasFailedReads || replica.Disk.IsRotten,
-                $"replica {replica.Number} looked for rot and found some on a sound disk");
+                $"replica {replica.Number} reported corruption on an intact disk");
         }
     }
 

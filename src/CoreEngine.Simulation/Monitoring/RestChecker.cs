@@ -32,7 +32,7 @@ internal sealed class RestChecker(World world)
         world.Check(
             Monitor.RestSilence,
             !restsAndLeads || !_leads[number] || _count[number] == 0,
-            $"replica {number} leads term {core.Term} at rest, and has sent {_count[number]} messages");
+            $"replica {number} leads term {core.Term} while quiescent, and has sent {_count[number]} messages");
         _count[number] = 0;
         _leads[number] = restsAndLeads;
         if (!rests)
@@ -94,7 +94,7 @@ internal sealed class RestChecker(World world)
         world.Check(
             Monitor.RestTrust,
             silence < BoundNs,
-            $"replica {replica.Number} rests and trusts {leader}, whose node it has not heard for {silence} ns");
+            $"replica {replica.Number} is quiescent and trusts {leader}, unreachable for {silence} ns");
     }
 
     private void CheckLeader(SimulatedReplica replica)
@@ -118,12 +118,12 @@ internal sealed class RestChecker(World world)
         world.Check(
             Monitor.RestTrust,
             Majorities.GoOn(core.Configuration, alive),
-            $"replica {replica.Number} leads term {core.Term} at rest, and hears {BitOperations.PopCount(alive) - 1} "
+            $"replica {replica.Number} leads term {core.Term}, quiescent, and reaches {BitOperations.PopCount(alive) - 1} "
             + $"other nodes");
         world.Check(
             Monitor.RestComplete,
             lagging == 0 && core.CommitIndex == core.LastIndex,
-            $"replica {replica.Number} leads term {core.Term} at rest, and {lagging} followers lag");
+            $"replica {replica.Number} leads term {core.Term} while quiescent, and {lagging} followers lag");
     }
 
     private ulong LifeOf(uint replica) => (1UL << 32) | world[replica].Loop!.Life;

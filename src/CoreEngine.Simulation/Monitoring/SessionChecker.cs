@@ -93,7 +93,7 @@ internal sealed class SessionChecker(World world)
         world.Check(
             Monitor.Once,
             known.Index == receipt.Coordinate.Index && known.Term == receipt.Coordinate.LeaderEpoch,
-            $"{name} took effect at {known.Index} of term {known.Term}, and is told as {receipt.Coordinate}");
+            $"{name} took effect at {known.Index} of term {known.Term}, and is reported as {receipt.Coordinate}");
         bool isComparable = known.HasReply && !receipt.IsReplyEvicted;
         world.Check(
             Monitor.SessionAnswer,

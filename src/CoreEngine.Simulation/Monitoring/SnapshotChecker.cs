@@ -72,7 +72,7 @@ internal sealed class SnapshotChecker(World world)
         world.Check(
             Monitor.TrimProof,
             held >= trimmed,
-            $"replica {replica.Number} has given up its log to {trimmed}, its medium holds a snapshot of {held}");
+            $"replica {replica.Number} has trimmed its log to {trimmed}, its disk holds a snapshot of {held}");
     }
 
     private void CheckTaken(SimulatedReplica replica)

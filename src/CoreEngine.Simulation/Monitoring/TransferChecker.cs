@@ -80,7 +80,7 @@ internal sealed class TransferChecker(World world)
         world.Check(
             Monitor.TransferBounded,
             transfer.IsOpen || !LeaderTransfer.IsHolding(core),
-            $"replica {replica.Number} takes no proposals, and no transfer is under way");
+            $"replica {replica.Number} takes no proposals, and no transfer is in flight");
         bool isGivenUp = _open[replica.Number] && !transfer.IsOpen && replica.IsLeader && transfer.Term == core.Term;
         world.Monitors.Rare.Sometimes(RareState.TransferGivenUp, isGivenUp);
         bool isOwnWish = transfer.IsOpen && transfer.Id == 0 && transfer.Asker == 0;

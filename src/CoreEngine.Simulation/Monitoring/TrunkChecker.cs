@@ -44,7 +44,7 @@ internal sealed class TrunkChecker(World world)
             world.Check(
                 Monitor.StateDigest,
                 _digests.TryAdd(last, digest) || _digests[last] == digest,
-                $"replica {replica.Number} has another state after index {last}");
+                $"replica {replica.Number} has a different state after index {last}");
         }
     }
 
@@ -62,7 +62,7 @@ internal sealed class TrunkChecker(World world)
         world.Check(
             Monitor.ReceiptEvidence,
             !_trunk.TryGetValue(receipt.Coordinate.Index, out (ulong Value, ulong Before) at) || at.Value == value,
-            $"value {value} was acknowledged at index {receipt.Coordinate.Index}, where {at.Value} stands");
+            $"value {value} was acknowledged at index {receipt.Coordinate.Index}, where {at.Value} is stored");
         world.Check(
             Monitor.Once,
             Acknowledged.TryAdd(value, receipt.Coordinate.Index),
@@ -103,7 +103,7 @@ internal sealed class TrunkChecker(World world)
             world.Check(
                 Monitor.Once,
                 _placed.TryAdd(value, index),
-                $"value {value} stands twice: at {_placed[value]} and at {index}");
+                $"value {value} appears twice: at {_placed[value]} and at {index}");
             return;
         }
 

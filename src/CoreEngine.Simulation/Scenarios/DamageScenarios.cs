@@ -270,7 +270,7 @@ internal static class DamageScenarios
         {
             RepairStatus status = replica.Runtime.Core.Status.Repair;
             bool isNamed = status.IsStuck && status.First <= index && index <= status.Last && status.Damaged == 2
-                && status.ToString().Contains("no other replica can give them", StringComparison.Ordinal);
+                && status.ToString().Contains("no other replica can supply them", StringComparison.Ordinal);
             script.Holds(isNamed, $"replica {replica.Number} does not name index {index}: {status}");
         }
 

@@ -2,21 +2,21 @@ using System;
 
 namespace CoreEngine.Simulation.Scripting;
 
-/// <summary>A scripted world did not do what its scenario expects; the message names what did not hold.</summary>
+/// <summary>A scripted simulation failed the expectation named in the message.</summary>
 public sealed class ScenarioException : Exception
 {
-    /// <summary>Makes one without a message.</summary>
+    /// <summary>Creates an exception without a message.</summary>
     public ScenarioException()
     {
     }
 
-    /// <summary>Makes one.</summary>
+    /// <summary>Creates an exception with a message.</summary>
     public ScenarioException(string message)
         : base(message)
     {
     }
 
-    /// <summary>Makes one with its cause.</summary>
+    /// <summary>Creates an exception with a message and its cause.</summary>
     public ScenarioException(string message, Exception innerException)
         : base(message, innerException)
     {

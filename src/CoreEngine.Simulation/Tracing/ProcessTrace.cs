@@ -73,7 +73,7 @@ internal sealed class ProcessTrace : IDisposable
         file.ReadExactly(rest);
         return ProtocolTraceWriter.Start.StartsWith(rest)
             ? end
-            : throw new IOException($"{file.Name} is no trace, and is left as it is: name another file");
+            : throw new IOException($"{file.Name} is not a trace and was not changed: choose another file");
     }
 
     public void Dispose() => _writer.Dispose();

@@ -23,7 +23,7 @@ internal static class ProtocolTraceReader
         catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException
             or FormatException or OverflowException)
         {
-            reason = $"no event of a protocol trace: {error.Message}";
+            reason = $"not a protocol trace event: {error.Message}";
             return false;
         }
     }

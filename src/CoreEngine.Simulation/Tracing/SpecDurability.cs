@@ -38,24 +38,24 @@ internal static class SpecDurability
     {
         if (e.Term < replica.DurableTerm)
         {
-            return ("recovery", Text($"term {e.Term} came back, {replica.DurableTerm} was durable"));
+            return ("recovery", Text($"term {e.Term} recovered, {replica.DurableTerm} was durable"));
         }
 
         if (e.Term == replica.DurableTerm && replica.DurableVote != 0 && e.Vote != replica.DurableVote)
         {
-            return ("recovery", Text($"vote {e.Vote} came back, {replica.DurableVote} was durable in term {e.Term}"));
+            return ("recovery", Text($"vote {e.Vote} recovered, {replica.DurableVote} was durable in term {e.Term}"));
         }
 
         if ((ulong)e.Terms.Count < replica.DurableIndex)
         {
-            return ("recovery", Text($"{e.Terms.Count} entries came back, {replica.DurableIndex} were durable"));
+            return ("recovery", Text($"{e.Terms.Count} entries recovered, {replica.DurableIndex} were durable"));
         }
 
         for (int i = 0; i < (int)replica.DurableIndex; i++)
         {
             if (e.Terms[i] != replica.Log[i])
             {
-                return ("recovery", Text($"entry {i + 1} came back with term {e.Terms[i]}, not {replica.Log[i]}"));
+                return ("recovery", Text($"entry {i + 1} recovered with term {e.Terms[i]}, not {replica.Log[i]}"));
             }
         }
 

@@ -68,7 +68,7 @@ internal sealed class SpecMonitor
     {
         if (!e.Conf.Contains(e.Replica))
         {
-            return ("format", "the replica is no voter");
+            return ("format", "the replica is not a voter");
         }
 
         if (e.Name == EventNames.InitState)

@@ -40,7 +40,7 @@ internal static class SpecReplication
         ulong kept = Conflict(replica, message.Index, cause.Terms);
         if (kept < before && kept < replica.Commit)
         {
-            return ("committed-stays", Text($"takes back entry {kept + 1} of {replica.Commit} committed"));
+            return ("committed-stays", Text($"truncates entry {kept + 1} of {replica.Commit} committed"));
         }
 
         if (kept < before)

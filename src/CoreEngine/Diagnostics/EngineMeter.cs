@@ -90,7 +90,7 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
         Gauge(
             "coreengine.quorum.silence",
             "ms",
-            "How long ago a quorum was last heard, of the groups led here: time in a partition.",
+            "Time since the last contact with a quorum, of the groups led here: time in a partition.",
             () => Max((n, s) => s.Role == Role.Leader && !n.Core.IsResting ? Since(n.Core.QuorumHeardNs) : 0));
         Gauge(
             "coreengine.leaderless",

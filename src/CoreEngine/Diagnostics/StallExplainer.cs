@@ -114,7 +114,7 @@ internal static class StallExplainer
             ProgressCondition.Authority =>
                 $"no replica leads (term {status.Term}) though a quorum is reachable; check timeouts and disks",
             ProgressCondition.Quorum =>
-                "no quorum of voters is heard from here; start replicas or mend the network",
+                "no quorum of voters is reachable; start replicas or repair the network",
             ProgressCondition.Medium =>
                 $"this replica's disk is stalled ({at.Durable} of {at.Appended} entries durable); check the disk",
             ProgressCondition.Apply =>

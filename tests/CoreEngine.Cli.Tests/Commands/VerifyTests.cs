@@ -27,7 +27,7 @@ public sealed class VerifyTests
             (int code, string output, string complaint) = await ShowTests.Run(command, directory);
             Assert.True(code == ExitCode.Ok, $"{output}{complaint}");
             Assert.Matches(@"snap-\S+: group 1 index \d+ term \d+, configuration \d+, \d+ bytes for \d+", output);
-            Assert.Matches(@"\d+ chunks, \d+ by LZ4: sound", output);
+            Assert.Matches(@"\d+ chunks, \d+ by LZ4: intact", output);
         }
 
         string file = Assert.Single(Directory.GetFiles(directory, "snap-*"));
@@ -46,7 +46,7 @@ public sealed class VerifyTests
             {
                 (int code, string output, _) = await ShowTests.Run(command, directory);
                 Assert.Equal(ExitCode.Fault, code);
-                Assert.Contains("DAMAGED", output, StringComparison.Ordinal);
+                Assert.Contains("CORRUPT", output, StringComparison.Ordinal);
                 Assert.Contains(word, output, StringComparison.Ordinal);
                 Assert.Contains("repairable from peers", output, StringComparison.Ordinal);
             }

@@ -193,7 +193,7 @@ public abstract class FabricFencing(string provider)
         side.Until(
             () => peer.Poll() && !side.Transport.TryReceive(out _, out _) && !side.Connected(1), "link given up");
         Assert.Equal(1, side.Counters.Bad(FrameFault.BodyChecksum));
-        Assert.Contains(side.Lines, line => line.Contains("only in part, or damaged", StringComparison.Ordinal));
+        Assert.Contains(side.Lines, line => line.Contains("incomplete or corrupt", StringComparison.Ordinal));
     }
 
     [ConformanceFact]

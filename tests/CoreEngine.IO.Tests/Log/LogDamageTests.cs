@@ -244,7 +244,7 @@ public class LogDamageTests
         using var text = new System.IO.StringWriter();
         LogInspector.Dump(written.Ring, text);
         string dump = text.ToString();
-        Assert.Contains("superblock copy 3: Sound, version 1", dump, StringComparison.Ordinal);
+        Assert.Contains("superblock copy 3: Intact, version 1", dump, StringComparison.Ordinal);
         Assert.Contains("Entry group 7 index 6 term 1: 300 bytes", dump, StringComparison.Ordinal);
         Assert.Contains("DAMAGED seg-0000000000000001", dump, StringComparison.Ordinal);
         Assert.Contains("Seal", dump, StringComparison.Ordinal);

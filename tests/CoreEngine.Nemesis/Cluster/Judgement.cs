@@ -60,9 +60,9 @@ internal static class Judgement
         return string.Create(
             CultureInfo.InvariantCulture,
             $"linearizable: {verdict.Operations} operations ({verdict.Unknowns} unknown); "
-            + $"{load.Book.Acknowledged.Count} acknowledged unique writes there, "
+            + $"{load.Book.Acknowledged.Count} acknowledged unique writes present, "
             + $"{load.Book.Refused.Count} refused ones absent, {load.Book.Unknown} unknown; "
-            + $"longest silence {load.Book.LongestSilence.TotalMilliseconds:0} ms; "
+            + $"longest outage {load.Book.LongestSilence.TotalMilliseconds:0} ms; "
             + $"all {views.Length} at index {views[0].Applied}");
     }
 

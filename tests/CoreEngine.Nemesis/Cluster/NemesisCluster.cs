@@ -178,7 +178,7 @@ internal sealed class NemesisCluster : IDisposable
                         && view.Durable == view.Appended && view.Appended == view.Committed
                         && view.StateIndex == views[0]?.StateIndex);
             },
-            "the replicas did not come to rest at one index");
+            "the replicas did not converge on one index");
         return [.. Pick(found).Select(static view => view!)];
     }
 

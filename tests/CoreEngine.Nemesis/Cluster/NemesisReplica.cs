@@ -89,7 +89,7 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
         int code = await ExitAsync();
         if (code != 0)
         {
-            throw new NemesisException($"replica {Number} was asked to end and ended with {code}:\n{Tail()}");
+            throw new NemesisException($"replica {Number} was stopped and exited with {code}:\n{Tail()}");
         }
     }
 

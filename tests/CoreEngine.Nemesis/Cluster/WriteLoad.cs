@@ -92,7 +92,7 @@ internal sealed class WriteLoad : IDisposable
         int more = Book.Acknowledged.Count - acknowledged;
         if (more > 0)
         {
-            throw new NemesisException($"{more} writes were acknowledged where no quorum could be");
+            throw new NemesisException($"{more} writes were acknowledged without a quorum");
         }
     }
 

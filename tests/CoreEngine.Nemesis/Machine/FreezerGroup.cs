@@ -75,7 +75,7 @@ internal sealed class FreezerGroup : IDisposable
             () => File.ReadAllText(events).Contains(state, StringComparison.Ordinal), Patience);
         if (!reached)
         {
-            throw new NemesisException($"{path} did not come to \"{state}\" within {Patience.TotalSeconds:0} s");
+            throw new NemesisException($"{path} did not reach \"{state}\" within {Patience.TotalSeconds:0} s");
         }
     }
 }

@@ -43,7 +43,7 @@ internal static class Needs
         disk.RestorePower();
     });
 
-    private static readonly Lazy<string?> MemoryDisk = Probe("a tmpfs of one's own (root)", static scratch =>
+    private static readonly Lazy<string?> MemoryDisk = Probe("a private tmpfs (root)", static scratch =>
     {
         using var disk = new MemoryDisk(scratch, "probe", 1);
         disk.Grow(2);
@@ -101,7 +101,7 @@ internal static class Needs
         }
         catch (Exception error) when (error is NemesisException or IOException or UnauthorizedAccessException)
         {
-            return $"{what}: not here: {error.Message}";
+            return $"{what}: unavailable: {error.Message}";
         }
     });
 }

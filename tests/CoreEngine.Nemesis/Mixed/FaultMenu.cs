@@ -39,11 +39,13 @@ internal sealed class FaultMenu(
             new("SIGSTOP of one", Need.None, () => PauseAsync(AnyoneAsync)),
             new("freezer on the leader", Need.Freezer, FreezeAsync),
             new("leader isolated", Need.Network, () => CutAsync(static (lab, one, _) => lab.Isolate(one))),
-            new("leader mute", Need.Network, () => CutAsync(static (lab, one, other) => lab.DropOneWay(one, other))),
-            new("leader deaf", Need.Network, () => CutAsync(static (lab, one, other) => lab.DropOneWay(other, one))),
-            new("one pair cut", Need.Network, CutPairAsync),
-            new("all apart", Need.Network, AllApartAsync),
-            new("leader's cable pulled", Need.Network, PullCableAsync),
+            new("leader cannot send", Need.Network,
+                () => CutAsync(static (lab, one, other) => lab.DropOneWay(one, other))),
+            new("leader cannot receive", Need.Network,
+                () => CutAsync(static (lab, one, other) => lab.DropOneWay(other, one))),
+            new("one pair partitioned", Need.Network, CutPairAsync),
+            new("all partitioned", Need.Network, AllApartAsync),
+            new("leader's interface down", Need.Network, PullCableAsync),
             new("power cut of one", Need.PowerCut, () => CutPowerAsync(all: false), Restarts: true),
             new("power cut of all", Need.PowerCut, () => CutPowerAsync(all: true), Restarts: true),
             new(DiskFull, Need.PowerCut, FillAsync),
@@ -189,7 +191,7 @@ internal sealed class FaultMenu(
         {
             await Cluster.WaitAsync(
                 views => Refusals() > before || views[(int)victim.Number - 1] is { IsLeader: false },
-                $"{Name(victim)} leads with a full disk and has refused nothing for that");
+                $"{Name(victim)} leads with a full disk and has refused no write");
         }
 
         return Name(victim);

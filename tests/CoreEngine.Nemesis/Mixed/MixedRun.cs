@@ -80,7 +80,7 @@ internal static class MixedRun
 
         say(string.Create(
             CultureInfo.InvariantCulture,
-            $"  {fault.Name} ({victim}): over and all caught up after "
+            $"  {fault.Name} ({victim}): recovered after "
             + $"{Stopwatch.GetElapsedTime(start).TotalMilliseconds:0} ms"));
     }
 }

@@ -69,7 +69,7 @@ public sealed class ExportTests
         HistoryEvent end = new(0, 0, 0, HistoryEventType.Ok, HistoryFunction.Read, "x", null);
         using var stream = new MemoryStream();
         Assert.False(PorcupineExport.TryWrite(stream, [end], out string? reason));
-        Assert.Contains("completes nothing", reason, StringComparison.Ordinal);
+        Assert.Contains("no matching invocation", reason, StringComparison.Ordinal);
         Assert.Equal(0, stream.Length);
     }
 

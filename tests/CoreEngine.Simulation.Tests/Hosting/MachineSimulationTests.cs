@@ -49,7 +49,7 @@ public sealed class MachineSimulationTests
         int instances = 0;
         SimulationReport report =
             Simulation(() => new Ledger { Salt = (ulong)Interlocked.Increment(ref instances) }).Run();
-        Assert.Contains("has another state", report.Failure, StringComparison.Ordinal);
+        Assert.Contains("has a different state", report.Failure, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -2,7 +2,8 @@
 # Builds, demonstrates, tests and measures CoreEngine.
 #   ./build.sh                  builds everything, leaves the tool at out/coreengine
 #   ./build.sh demo [args]      builds the tool, then runs the demonstration
-#   ./build.sh test [args]      builds, then runs all tests; args go to "dotnet test" (such as --filter Raft_S1)
+#   ./build.sh test [args]      builds, then runs the tests; args go to "dotnet test" (such as --filter Raft_S1)
+#   ./build.sh test-long        builds, then runs the tests of category Long, which "test" leaves out
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh bench [args]     builds, then runs the load tool
 #   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
@@ -266,23 +267,6 @@ run_project() {
     return "$status"
 }
 
-# The tool as a Debug build too: a seed of the simulator must be the same run in both. It is built while other tests run,
-# and waited for before those that need it.
-debug_build=
-begin_debug_tool() {
-    (cd "$root" && env "${compiler_settings[@]}" dotnet build src/CoreEngine.Cli -c Debug --nologo -v q \
-        -p:RunAnalyzers=false) >/dev/null 2>&1 &
-    debug_build=$!
-}
-
-await_debug_tool() {
-    if wait "$debug_build"; then
-        export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
-    else
-        say "build.sh: the Debug build of the tool failed, so the test that compares it is skipped"
-    fi
-}
-
 # Tests that know no clock but a simulated one: they take what time the others leave.
 is_patient() {
     case $(basename "$1" .csproj) in
@@ -291,8 +275,6 @@ is_patient() {
     esac
 }
 
-needs_debug_tool() { [ "$(basename "$1" .csproj)" = CoreEngine.Cli.Tests ]; }
-
 # Projects one after the other; the file "sums" takes a line "passed failed skipped" of each.
 run_lane() {
     local sums=$1 projects=$2 project log broken failed
@@ -300,7 +282,6 @@ run_lane() {
     log=$(mktemp)
     for project in $projects; do
         broken=0
-        ! needs_debug_tool "$project" || await_debug_tool
         run_project "$project" "$log" "$@" || broken=1
         failed=$(count Failed "$log")
         # A run that broke off without counting a failure is a failure all the same.
@@ -312,20 +293,16 @@ run_lane() {
 
 # Two lanes side by side, the patient one behind at every turn; what it says comes at its end. The last line is the sum.
 run_tests() {
-    local place timed="" last="" patient="" project lane passed failed skipped
+    local place timed="" patient="" project lane passed failed skipped
     place=$(mktemp -d)
-    begin_debug_tool
     for project in $(test_projects); do
         # The simulator's come first of theirs: they take longest.
         if is_patient "$project"; then
             patient="$project $patient"
-        elif needs_debug_tool "$project"; then
-            last="$last $project"
         else
             timed="$timed $project"
         fi
     done
-    timed="$timed $last"
     (renice -n 19 -p "$BASHPID" >/dev/null 2>&1 || true
         run_lane "$place/patient" "$patient" "$@") >"$place/said" 2>&1 &
     lane=$!
@@ -354,7 +331,16 @@ main() {
         test)
             want_test_tools
             build
+            [[ " $*" == *" --filter"* ]] || set -- --filter 'Category!=Long' "$@"
             run_tests "$@"
+            ;;
+        test-long)
+            want_test_tools
+            build
+            # A simulator seed must give the same run in a Debug build.
+            configuration=Debug build_project src/CoreEngine.Cli
+            export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
+            run_tests --filter Category=Long "$@"
             ;;
         bench)
             build
@@ -387,7 +373,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test pack bench types mutants nemesis soak upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long pack bench types mutants nemesis soak upgrade fuzz lint check" ;;
     esac
 }
 

@@ -5,13 +5,14 @@ using Xunit;
 namespace CoreEngine.Simulation.Tests;
 
 /// <summary>
-/// Goal: what every commit must hold up against: 2,000 seeds and 30 simulated hours without a violation, in which every
+/// Goal: 2,000 seeds and 30 simulated hours without a violation, in which every
 /// rare state was reached. Method: the same seeds each time, on all cores, alone; a longer search is the soak's.
 /// </summary>
 /// <remarks>A slow machine runs the first of them, for a minute, and an eighth of them at least; how many
-/// it ran is told behind the test's result. To leave it out: <c>--filter Category!=CommitRun</c>.</remarks>
+/// it ran is told behind the test's result. It runs in <c>./build.sh test-long</c>.</remarks>
 [Collection(nameof(Alone))]
 [Trait("Category", "CommitRun")]
+[Trait("Category", "Long")]
 public sealed class CommitRunTests
 {
     private const int Seeds = 2000;
@@ -34,7 +35,7 @@ public sealed class CommitRunTests
         });
         SimulationTotals totals = runs.Run();
 
-        // A runner swallows what tests print; ./build.sh test shows this file.
+        // A runner swallows what tests print; ./build.sh shows this file.
         File.WriteAllText(
             Path.Combine(AppContext.BaseDirectory, "commit-run.txt"), runs.Describe() + Environment.NewLine);
         Assert.True(

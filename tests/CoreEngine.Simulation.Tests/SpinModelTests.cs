@@ -12,6 +12,7 @@ namespace CoreEngine.Simulation.Tests;
 public static class SpinModelTests
 {
     [SpinFact]
+    [Trait("Category", "Long")]
     public static async Task Model_HoldsAndFindsPlantedBugs()
     {
         var start = new ProcessStartInfo("/bin/sh", [Path.Combine(ModelsDirectory(), "check.sh")])

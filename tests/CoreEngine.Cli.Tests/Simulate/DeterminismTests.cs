@@ -9,7 +9,7 @@ using Xunit;
 
 namespace CoreEngine.Cli.Tests.Simulate;
 
-/// <summary>A test that needs the tool as a Debug build, which <c>./build.sh test</c> makes.</summary>
+/// <summary>A test that needs the tool as a Debug build, which <c>./build.sh test-long</c> makes.</summary>
 [AttributeUsage(AttributeTargets.Method)]
 internal sealed class DebugBuildFactAttribute : FactAttribute
 {
@@ -19,7 +19,7 @@ internal sealed class DebugBuildFactAttribute : FactAttribute
     {
         if (!File.Exists(Environment.GetEnvironmentVariable(Variable)))
         {
-            Skip = $"{Variable} names no CoreEngine.Cli.dll (./build.sh test builds one)";
+            Skip = $"{Variable} names no CoreEngine.Cli.dll (./build.sh test-long builds one)";
         }
     }
 }
@@ -38,6 +38,7 @@ public sealed class DeterminismTests
     ];
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(3)]
     [InlineData(11)]
     public async Task Simulate_GivesTheSameHashes_UnderAnySettingsOfTheRuntime(int seed)
@@ -59,6 +60,7 @@ public sealed class DeterminismTests
     }
 
     [DebugBuildFact]
+    [Trait("Category", "Long")]
     public async Task Simulate_GivesTheSameHashes_InDebugAndRelease()
     {
         string debug = Environment.GetEnvironmentVariable(DebugBuildFactAttribute.Variable)!;

@@ -11,6 +11,7 @@ namespace CoreEngine.IO.Tests.Fabric;
 
 /// <summary>What libfabric makes of an end in the middle of its work.</summary>
 [Collection(FabricCollection.Name)]
+[Trait("Category", "Long")]
 public sealed class FabricTurnoverTests
 {
     private const int Rounds = 200;

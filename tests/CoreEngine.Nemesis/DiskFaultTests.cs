@@ -99,8 +99,8 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
         stage.Cluster.Format(wiped);
         await wiped.StartAsync();
         await stage.Cluster.WaitAsync(
-            _ => leader.Tail().Contains("Forgotten", StringComparison.Ordinal)
-                && others[1].Tail().Contains("Forgotten", StringComparison.Ordinal),
+            _ => File.ReadAllText(leader.LogFile).Contains("Forgotten", StringComparison.Ordinal)
+                && File.ReadAllText(others[1].LogFile).Contains("Forgotten", StringComparison.Ordinal),
             $"the peers did not say that replica {wiped.Number} is refused as Forgotten");
         await stage.Load.GoesOnAsync();
 

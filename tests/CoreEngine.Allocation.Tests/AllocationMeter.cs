@@ -50,14 +50,21 @@ internal static class AllocationMeter
         await using var cluster = new LocalCluster();
         await cluster.OpenAsync(newMachine);
 
+        // Large batches fill the caches with far fewer fsyncs.
+        var filler = new Workload(
+            cluster.Leader, new WorkloadShape(CallForm.Ticket, Payload, 8 * Outstanding, Run: 1, Quorum));
+        filler.Start();
+        filler.WaitFor(WarmOperations, Patience);
+        await filler.StopAsync();
+
         // More are not resumed on the shard's thread.
         int outstanding = form == CallForm.Inline ? Outstanding / 8 : Outstanding;
-        var workload = new Workload(cluster.Leader, new WorkloadShape(form, Payload, outstanding, Run: 1, Quorum));
+        var workload = new Workload(cluster.Leader, new WorkloadShape(form, Payload, outstanding, Run: 2, Quorum));
         workload.Start();
-        workload.WaitFor(WarmOperations, Patience);
+        workload.WaitFor(Operations / 2, Patience);
         AllocationCost cost = Measure(workload.Read, workload.WaitFor);
         await workload.StopAsync();
-        return cost with { Tally = workload.Read(), Violation = workload.Violation };
+        return cost with { Tally = workload.Read(), Violation = filler.Violation ?? workload.Violation };
     }
 
     /// <summary>The same of linearizable reads, while nobody writes.</summary>
@@ -79,6 +86,8 @@ internal static class AllocationMeter
         var stretches = new AllocationCost[Stretches];
         for (int i = 0; i < Stretches; i++)
         {
+            // Resets the allocation budget. If the set-up has nearly used it, the runner's own few bytes trigger a GC.
+            GC.Collect(0);
             Tally first = count();
             Counters before = Counters.AtStart();
             waitFor(Operations, Patience);

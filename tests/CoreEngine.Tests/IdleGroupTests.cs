@@ -57,6 +57,32 @@ public sealed class IdleGroupTests
     }
 
     [Fact]
+    public async Task Heartbeats_allocate_nothing_on_the_shard_thread()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3);
+        EngineLoop loop = cluster.Engine(await cluster.LeaderAsync()).Host.Loop;
+        using var pace = new PeriodicTimer(TimeSpan.FromTicks(6 * HeartbeatNs / 100));
+
+        // Early rounds may include one-time work, such as the group going idle.
+        long least = long.MaxValue;
+        for (int round = 0; round < 20 && least > 0; round++)
+        {
+            long before = await AllocatedAsync();
+            await pace.WaitForNextTickAsync();
+            least = long.Min(least, await AllocatedAsync() - before);
+        }
+
+        Assert.Equal(0, least);
+
+        Task<long> AllocatedAsync()
+        {
+            var bytes = new TaskCompletionSource<long>(TaskCreationOptions.RunContinuationsAsynchronously);
+            loop.Post(() => bytes.SetResult(GC.GetAllocatedBytesForCurrentThread()));
+            return bytes.Task;
+        }
+    }
+
+    [Fact]
     public async Task A_group_that_stops_at_rest_is_led_elsewhere_though_its_node_lives_on()
     {
         await using Cluster cluster = await Cluster.OpenAsync(

@@ -143,7 +143,7 @@ internal sealed class NodeLiveness
         }
 
         // Of an incarnation that we do not admit nothing counts, least of all that it is alive.
-        Node? node = _nodes.Find(known => known.Replica == replica);
+        Node? node = Find(replica);
         if (node is null || !_loop.Peers.Knows(replica, body.Incarnation))
         {
             return ReceiveResult.Stranger;
@@ -175,6 +175,19 @@ internal sealed class NodeLiveness
 
         Judge(node, isReborn);
         return ReceiveResult.Accepted;
+    }
+
+    private Node? Find(uint replica)
+    {
+        foreach (Node known in _nodes)
+        {
+            if (known.Replica == replica)
+            {
+                return known;
+            }
+        }
+
+        return null;
     }
 
     private void Beat()

@@ -30,9 +30,12 @@ internal sealed class PeerPlaces
             return _peers.Length - 1;
         }
 
-        place = Array.FindIndex(_peers, peer => current.PlaceOf(peer) < 0);
+        place = FindRemoved(current);
         Invariant.Holds(place >= 0);
         _peers[place] = replica;
         return place;
     }
+
+    /// <summary>A separate method, because a closure is allocated on entry to the method that contains it.</summary>
+    private int FindRemoved(Configuration current) => Array.FindIndex(_peers, peer => current.PlaceOf(peer) < 0);
 }

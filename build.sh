@@ -2,16 +2,17 @@
 # Builds, demonstrates, tests and measures CoreEngine.
 #   ./build.sh                  builds everything, leaves the tool at out/coreengine
 #   ./build.sh demo [args]      builds the tool, then runs the demonstration
-#   ./build.sh test [args]      builds, then runs all tests; args go to "dotnet test" (such as --filter Raft_S1)
+#   ./build.sh test [args]      builds, then runs the tests; args go to "dotnet test" (such as --filter Raft_S1)
+#   ./build.sh test-long        builds, then runs the tests of category Long, which "test" leaves out
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh bench [args]     builds, then runs the load tool
-#   ./build.sh types [args]     builds, then measures single types of the hot path; such as --filter '*Page*'
+#   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
 #   ./build.sh nemesis [--minutes M] [--seed S]
-#                               builds, then breaks real replicas by all means of this machine, and judges them
+#                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
-#   ./build.sh mutants [args]   builds, then plants one bug after another: each must be found; --search, --only Name
+#   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
 #   ./build.sh fuzz [targets]   builds, then gives hostile bytes to 25 decoders; --seconds S, --seed N
 #   ./build.sh lint             checks the C# formatting and the shell scripts; the analyzers run in the build
 #   ./build.sh check            lint, then build
@@ -95,7 +96,7 @@ want() {
     # shellcheck disable=SC2086
     install $packages || true
     packages=$(missing "$@" | xargs)
-    [ -z "$packages" ] || say "build.sh: install $packages (apt-get install $packages); without: $consequence"
+    [ -z "$packages" ] || say "build.sh: install $packages (apt-get install $packages); otherwise: $consequence"
 }
 
 want_compiler() {
@@ -112,7 +113,7 @@ want_test_tools() {
 }
 
 want_nemesis_tools() {
-    want "the faults that need them are left out: cut networks, power cuts, failing disk calls" \
+    want "the faults that need them are skipped: partitions, power loss, failing disk calls" \
         ip:iproute2 nft:nftables nsenter:util-linux mkfs.ext4:e2fsprogs fallocate:util-linux strace:strace \
         faketime:faketime
 }
@@ -131,7 +132,7 @@ compile() {
         | tee "$log" | sed -un 's/^ *\([A-Za-z.]*\) -> .*/  built \1/p' >&2 || status=1
     base=$(cd "$root" && dotnet --info | sed -n 's/^ *Base Path: *//p')
     timeout 30 dotnet "$base/Roslyn/bincore/VBCSCompiler.dll" "-pipename:$id" -shutdown >/dev/null 2>&1 \
-        || say "build.sh: the build's compiler did not end; it goes by itself after ten idle minutes"
+        || say "build.sh: the compiler server did not stop; it exits after ten idle minutes"
     if [ "$status" = 0 ]; then
         rm -f "$log"
         return 0
@@ -262,25 +263,8 @@ run_project() {
         | grep -v -e '^Test run for' -e '^A total of' -e '^$' -e '^Additionally, path' -e "^Data collector 'Blame'"
     local status=${PIPESTATUS[0]}
     set -e
-    [ ! -f "$totals" ] || printf '  %s\n' "a commit's run: $(cat "$totals")"
+    [ ! -f "$totals" ] || printf '  %s\n' "simulation: $(cat "$totals")"
     return "$status"
-}
-
-# The tool as a Debug build too: a seed of the simulator must be the same run in both. It is built while other tests run,
-# and waited for before those that need it.
-debug_build=
-begin_debug_tool() {
-    (cd "$root" && env "${compiler_settings[@]}" dotnet build src/CoreEngine.Cli -c Debug --nologo -v q \
-        -p:RunAnalyzers=false) >/dev/null 2>&1 &
-    debug_build=$!
-}
-
-await_debug_tool() {
-    if wait "$debug_build"; then
-        export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
-    else
-        say "build.sh: the Debug build of the tool failed; without: the test that compares it is skipped"
-    fi
 }
 
 # Tests that know no clock but a simulated one: they take what time the others leave.
@@ -291,8 +275,6 @@ is_patient() {
     esac
 }
 
-needs_debug_tool() { [ "$(basename "$1" .csproj)" = CoreEngine.Cli.Tests ]; }
-
 # Projects one after the other; the file "sums" takes a line "passed failed skipped" of each.
 run_lane() {
     local sums=$1 projects=$2 project log broken failed
@@ -300,7 +282,6 @@ run_lane() {
     log=$(mktemp)
     for project in $projects; do
         broken=0
-        ! needs_debug_tool "$project" || await_debug_tool
         run_project "$project" "$log" "$@" || broken=1
         failed=$(count Failed "$log")
         # A run that broke off without counting a failure is a failure all the same.
@@ -312,25 +293,21 @@ run_lane() {
 
 # Two lanes side by side, the patient one behind at every turn; what it says comes at its end. The last line is the sum.
 run_tests() {
-    local place timed="" last="" patient="" project lane passed failed skipped
+    local place timed="" patient="" project lane passed failed skipped
     place=$(mktemp -d)
-    begin_debug_tool
     for project in $(test_projects); do
         # The simulator's come first of theirs: they take longest.
         if is_patient "$project"; then
             patient="$project $patient"
-        elif needs_debug_tool "$project"; then
-            last="$last $project"
         else
             timed="$timed $project"
         fi
     done
-    timed="$timed $last"
     (renice -n 19 -p "$BASHPID" >/dev/null 2>&1 || true
         run_lane "$place/patient" "$patient" "$@") >"$place/said" 2>&1 &
     lane=$!
     run_lane "$place/timed" "$timed" "$@"
-    wait "$lane" || say "build.sh: tests broke off"
+    wait "$lane" || say "build.sh: the tests were aborted"
     cat "$place/said"
     read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$place"/timed "$place"/patient)
     [ "$(cat "$place/timed" "$place/patient" | wc -l)" = "$(test_projects | wc -l)" ] || failed=$((failed + 1))
@@ -354,7 +331,16 @@ main() {
         test)
             want_test_tools
             build
+            [[ " $*" == *" --filter"* ]] || set -- --filter 'Category!=Long' "$@"
             run_tests "$@"
+            ;;
+        test-long)
+            want_test_tools
+            build
+            # A simulator seed must give the same run in a Debug build.
+            configuration=Debug build_project src/CoreEngine.Cli
+            export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
+            run_tests --filter Category=Long "$@"
             ;;
         bench)
             build
@@ -387,7 +373,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test pack bench types mutants nemesis soak upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long pack bench types mutants nemesis soak upgrade fuzz lint check" ;;
     esac
 }
 

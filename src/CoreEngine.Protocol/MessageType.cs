@@ -70,4 +70,13 @@ internal enum MessageType : byte
 
     /// <summary>How far the member has come with it.</summary>
     InstallReply = 31,
+
+    HotStuffProposal = 64,
+    HotStuffVote = 65,
+    HotStuffTimeout = 66,
+    HotStuffCertificates = 67,
+    HotStuffBatch = 68,
+    HotStuffFetch = 69,
+    HotStuffBlock = 70,
+    HotStuffEvidence = 71,
 }

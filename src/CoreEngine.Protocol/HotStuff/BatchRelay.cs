@@ -1,0 +1,95 @@
+using System;
+
+namespace CoreEngine.Protocol.HotStuff;
+
+/// <summary>Gets batches to the leader, and notices when the leader leaves one out.</summary>
+/// <remarks>An origin sends to the leader alone. If its next batch does not commit, it sends that batch to everyone.
+/// They forward it and time the leader, so an origin cannot depose a leader by hiding a batch from it.</remarks>
+internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
+{
+    private ulong _term;
+    private ulong _sent;
+
+    private bool IsRotating => state.Options.RoundsPerLeader > 0;
+
+    internal void Tick()
+    {
+        bool isNewTerm = _term != state.Term;
+        _term = state.Term;
+        _sent = isNewTerm && !IsRotating ? 0 : _sent;
+        for (int origin = 0; origin < state.Committee.Count; origin++)
+        {
+            BatchQueue queue = pool[origin];
+            bool isOwn = origin == state.Committee.Self;
+            ReadOnlySpan<byte> next = queue.Following(state.Root.Sequences[origin]);
+            if (next.IsEmpty || (isOwn && !state.Safety.EnsureDurable()))
+            {
+                continue;
+            }
+
+            if (IsRetryDue(queue, isNewTerm))
+            {
+                Retransmit(next, isOwn);
+            }
+
+            if (isOwn)
+            {
+                SendNew(queue);
+            }
+        }
+    }
+
+    /// <summary>Whether a batch has waited for a given time while every origin could have had a full block.</summary>
+    internal bool IsCensored(long waitNs)
+    {
+        for (int origin = 0; origin < state.Committee.Count; origin++)
+        {
+            (long time, ulong height) = pool[origin].WaitingSince;
+            if (pool[origin].RetryAt != 0 && state.Now - time >= waitNs
+                && state.Root.Height > height + (ulong)state.Committee.Count + 4)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool IsRetryDue(BatchQueue queue, bool isNewTerm)
+    {
+        if (queue.RetryAt == 0 || isNewTerm)
+        {
+            queue.WaitingSince = (state.Now, state.Root.Height);
+        }
+
+        if (queue.RetryAt == 0)
+        {
+            queue.RetryAt = state.Now + state.Options.RetryNs;
+        }
+
+        return state.IsDue(ref queue.RetryAt, state.Options.RetryNs);
+    }
+
+    private void Retransmit(ReadOnlySpan<byte> next, bool isOwn)
+    {
+        if (isOwn)
+        {
+            state.Outbox.Broadcast(MessageType.HotStuffBatch, next);
+            _sent = new BatchHeader(next).Sequence;
+        }
+        else
+        {
+            state.Outbox.Send(state.Leader, MessageType.HotStuffBatch, next);
+        }
+    }
+
+    private void SendNew(BatchQueue own)
+    {
+        ulong except = IsRotating ? 0 : ~(1UL << state.Leader);
+        for (ReadOnlySpan<byte> batch = own.After(_sent); !batch.IsEmpty; batch = own.After(_sent))
+        {
+            state.Outbox.Broadcast(MessageType.HotStuffBatch, batch, except);
+            _sent = new BatchHeader(batch).Sequence;
+        }
+    }
+}

@@ -1,0 +1,36 @@
+using System;
+
+namespace CoreEngine.Protocol.HotStuff;
+
+/// <summary>The I/O that a <see cref="HotStuffCore"/> needs.</summary>
+/// <remarks>Spans are valid during the call only. A callback must not call the core unless it says so.</remarks>
+internal interface IHotStuffHost
+{
+    /// <summary>Back pressure: while false, no block is delivered. Tick the core when it becomes true.</summary>
+    bool CanCommit { get; }
+
+    /// <summary>Sends to the core of the same epoch on another replica. The message may be lost.</summary>
+    void Send(uint to, MessageType type, ReadOnlySpan<byte> body);
+
+    /// <summary>Stores a block until its height is committed. A height can have several blocks.</summary>
+    void SaveBlock(ulong height, ReadOnlySpan<byte> block);
+
+    /// <summary>Replaces the safety record.</summary>
+    /// <returns>A positive, increasing ticket. Pass it to <see cref="HotStuffCore.Persisted"/> when the record and all
+    /// blocks saved or committed before it are durable.</returns>
+    ulong SaveSafety(ReadOnlySpan<byte> record);
+
+    /// <summary>Validates a batch before it gets a vote. The result must depend on the bytes alone.</summary>
+    bool IsValidBatch(ReadOnlySpan<byte> body);
+
+    /// <summary>Delivers each committed block once, oldest first.</summary>
+    /// <returns>False to end the epoch with this block.</returns>
+    bool Commit(in CommittedBlock block);
+
+    /// <summary>Reports proof for <see cref="Equivocation.Verify"/>, once per replica and kind.</summary>
+    void Evidence(uint replica, EvidenceKind kind, ReadOnlySpan<byte> evidence);
+
+    /// <summary>Reports that this replica's key signed something that its safety record lacks. The host should call
+    /// <see cref="HotStuffCore.StopVoting"/> and treat the outcome of its open batches as unknown.</summary>
+    void RollbackDetected();
+}

@@ -1,0 +1,36 @@
+namespace CoreEngine.Model;
+
+/// <summary>The texts of the refusals that concern HotStuff groups.</summary>
+internal static class HotStuffRefusalText
+{
+    internal static RefusalText Of(RefusalCode code) => code switch
+    {
+        RefusalCode.NotSupportedByProtocol => new(
+            "a protocol that offers the operation",
+            "nothing: the protocol is fixed when a group is created",
+            "the group's fault model",
+            "the group's protocol does not support this; leases, durability below quorum, leadership transfer, forced "
+            + "recovery and ChangeMembersAsync need Raft, and ReconfigureAsync needs HotStuff"),
+        RefusalCode.NotSigningMember => new(
+            "a usable key of the current configuration",
+            "whether the other members would accept this replica's signature",
+            "authenticity",
+            "this replica is not a member or cannot use its member key; use another replica, or reconfigure the group "
+            + "with a new key for this one"),
+        RefusalCode.TooFewMembersKept => new(
+            "an honest member of both configurations",
+            "whether the new members can obtain the group's state",
+            "durability",
+            "the change keeps {0} of the current members, but {1} must stay; make it in several steps"),
+        RefusalCode.InvalidCommand => new(
+            "the approval of the command validator",
+            "whether the state machine can apply the command",
+            "availability",
+            "HotStuffOptions.ValidateCommand rejected the command or threw an exception; correct the command"),
+        _ => new(
+            "the signature of the replica that opened the session",
+            "whether the request comes from the session's client",
+            "session isolation",
+            "session {0} is pinned to the replica that opened it; use that replica, or open a new session"),
+    };
+}

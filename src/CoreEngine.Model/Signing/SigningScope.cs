@@ -16,6 +16,7 @@ internal enum SignatureDomain : byte
     Membership = 8,
     Session = 9,
     Handover = 10,
+    KeyGeneration = 11,
 }
 
 /// <summary>Where a signature is valid. Every signed message starts with its domain and scope.</summary>

@@ -22,6 +22,7 @@ internal sealed class HealedCore
     private readonly bool[] _candidates;
     private readonly ulong[] _heard;
     private readonly Configuration?[] _agreed;
+    private readonly Dictionary<uint, Recovery.RecoveredGroup> _disks = [];
 
     private HealedCore(World world)
     {
@@ -237,9 +238,9 @@ internal sealed class HealedCore
     }
 
     /// <summary>The newest configuration that it knows to be committed; null when it knows of none.</summary>
-    private static Configuration? AgreedBy(SimulatedReplica replica)
+    private Configuration? AgreedBy(SimulatedReplica replica)
     {
-        ConfigurationLog log = (replica.IsSound ? replica.Core.Log : replica.ReadMedium().Suffix).Configurations;
+        ConfigurationLog log = (replica.IsSound ? replica.Core.Log : DiskOf(replica).Suffix).Configurations;
         ulong committed = replica.IsSound ? replica.Core.CommitIndex : 0;
         Configuration agreed = log.At(ulong.Max(committed, log.Base.Epoch));
         return agreed.Epoch == 0 ? null : agreed;
@@ -363,16 +364,20 @@ internal sealed class HealedCore
         return false;
     }
 
-    private static bool IsDamaged(SimulatedReplica replica) =>
-        replica.IsSound ? Claims.IsDamaged(replica.Core) : replica.ReadMedium().IsDamaged;
+    private bool IsDamaged(SimulatedReplica replica) =>
+        replica.IsSound ? Claims.IsDamaged(replica.Core) : DiskOf(replica).IsDamaged;
 
     private ulong PlacesOf(Configuration configuration, ulong term, ulong index) =>
         _world.Monitors.Configurations.PlacesOf(configuration, (replica, row) =>
             _core[replica.Number] && !IsLost(replica, row) && LastOf(replica).CompareTo((term, index)) <= 0);
 
-    private static (ulong Term, ulong Index) LastOf(SimulatedReplica replica)
+    private (ulong Term, ulong Index) LastOf(SimulatedReplica replica)
     {
-        LogSuffix log = replica.IsSound ? replica.Core.Log : replica.ReadMedium().Suffix;
+        LogSuffix log = replica.IsSound ? replica.Core.Log : DiskOf(replica).Suffix;
         return (log.LastTerm, log.LastIndex);
     }
+
+    /// <summary>Recovers each disk once. No replica runs during the lifetime of this object.</summary>
+    private Recovery.RecoveredGroup DiskOf(SimulatedReplica replica) =>
+        _disks.GetValueOrDefault(replica.Number) ?? (_disks[replica.Number] = replica.ReadMedium());
 }

@@ -109,6 +109,7 @@ want_test_tools() {
     want "tests of the transport through libfabric are skipped" \
         "/usr/lib/$(uname -m)-linux-gnu/libfabric.so.1:libfabric1"
     want "tests that need them are skipped" strace:strace spin:spin redis-cli:redis-tools redis-benchmark:redis-tools
+    want "the key interoperability tests are skipped" openssl:openssl
     want_nemesis_tools
 }
 

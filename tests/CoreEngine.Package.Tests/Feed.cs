@@ -16,9 +16,13 @@ namespace CoreEngine.Package.Tests;
 public sealed class Feed : IDisposable
 {
     private static readonly string[] Projects =
-        ["CoreEngine.Model", "CoreEngine.Protocol", "CoreEngine.IO", "CoreEngine", "CoreEngine.Simulation"];
+    [
+        "CoreEngine.Model", "CoreEngine.Protocol", "CoreEngine.IO", "CoreEngine", "CoreEngine.Simulation",
+        "CoreEngine.Crypto",
+    ];
 
     /// <summary>The packages that ours depend on. They are copied into the feed.</summary>
+    /// <remarks>NSec is left out, so every consumer shows that it builds without it.</remarks>
     internal static readonly string[] Dependencies = ["K4os.Compression.LZ4", "Microsoft.Extensions.ObjectPool"];
 
     private static readonly string[] Settings =

@@ -20,7 +20,8 @@ public class PackageContentTests(Feed feed)
     [InlineData("CoreEngine.IO")]
     [InlineData("CoreEngine")]
     [InlineData("CoreEngine.Simulation")]
-    public async Task A_package_holds_assembly_documentation_and_readme(string project)
+    [InlineData("CoreEngine.Crypto", "NSec.Cryptography")]
+    public async Task A_package_holds_assembly_documentation_and_readme(string project, string extra = "CoreEngine")
     {
         await feed.PackAsync();
         PackageFile package = PackageFile.Open(feed.PackageOf(project));
@@ -33,8 +34,8 @@ public class PackageContentTests(Feed feed)
         XElement metadata = XDocument.Load(manifest).Root!.Elements().Single();
         Assert.All(
             metadata.Descendants().Where(static element => element.Name.LocalName == "dependency"),
-            static dependency => Assert.True(
-                Feed.Dependencies.Append("CoreEngine").Contains(dependency.Attribute("id")!.Value)
+            dependency => Assert.True(
+                Feed.Dependencies.Append(extra).Contains(dependency.Attribute("id")!.Value)
                 || dependency.Attribute("id")!.Value.StartsWith("CoreEngine.", StringComparison.Ordinal)));
         XElement description = metadata.Elements().Single(static element => element.Name.LocalName == "description");
         Assert.Contains("CoreEngine", description.Value, StringComparison.Ordinal);

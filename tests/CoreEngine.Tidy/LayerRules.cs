@@ -19,9 +19,9 @@ internal static class LayerRules
         ["CoreEngine.Protocol"] = ["CoreEngine.Model"],
         ["CoreEngine.IO"] = ["CoreEngine.Model"],
         ["CoreEngine.Crypto"] = ["CoreEngine.Model"],
-        ["CoreEngine"] = ["CoreEngine.Protocol", "CoreEngine.IO", "CoreEngine.Crypto"],
+        ["CoreEngine"] = ["CoreEngine.Protocol", "CoreEngine.IO"],
         ["CoreEngine.Simulation"] = ["CoreEngine"],
-        ["CoreEngine.Cli"] = ["CoreEngine.Simulation", "CoreEngine"],
+        ["CoreEngine.Cli"] = ["CoreEngine.Simulation", "CoreEngine", "CoreEngine.Crypto"],
     };
 
     private static readonly string[] PureNamespaces = ["System.IO", "System.Net", "System.Threading", "System.Linq"];

@@ -1,0 +1,132 @@
+using System;
+using System.Diagnostics;
+using System.IO;
+using System.Runtime.Versioning;
+using System.Text;
+using CoreEngine.Crypto.Frost;
+using CoreEngine.Model.Signing;
+using Xunit;
+
+namespace CoreEngine.Crypto.Tests;
+
+[UnsupportedOSPlatform("windows")]
+public sealed class KeyFileTests : IDisposable
+{
+    private readonly string _path = Directory.CreateTempSubdirectory("coreengine-keys-").FullName;
+    private readonly FrostShare[] _shares = FrostShare.Deal([1, 2]);
+
+    public KeyFileTests()
+    {
+        PemFile.Create(At("members.pem"), isSecret: false, File.ReadAllText(AddKey(1)) + File.ReadAllText(AddKey(2)));
+        Array.ForEach(_shares, share => new KeyDirectory(_path).Add(share));
+    }
+
+    public void Dispose() => Directory.Delete(_path, recursive: true);
+
+    [OpenSslFact]
+    public void OpenSsl_reads_our_keys_and_verifies_a_threshold_signature()
+    {
+        Assert.Equal(OpenSsl("pkey -in replica-1.key -pubout"), OpenSsl("pkey -pubin -in replica-1.pub"));
+        var network = new SigningNetwork(_shares);
+        network.Run();
+        File.WriteAllBytes(At("message"), SigningNetwork.Message);
+        File.WriteAllBytes(At("signature"), network.Signatures[2]);
+        Assert.Matches(
+            "Success", OpenSsl("pkeyutl -verify -pubin -inkey threshold.pub -rawin -in message -sigfile signature"));
+    }
+
+    [OpenSslFact]
+    public void We_read_the_keys_of_OpenSsl_or_say_why_not()
+    {
+        OpenSsl("genpkey -algorithm ed25519 -text -out replica-1.key");
+        Assert.Equal(Pem.ReadPublicKey(OpenSsl("pkey -in replica-1.key -pubout")), KeyFiles.Load(_path, 1).Member.Key);
+        OpenSsl("genpkey -algorithm x25519 -out replica-1.key");
+        AssertFails<InvalidDataException>("replica-1.key: .*not an Ed25519 key");
+        OpenSsl("genpkey -algorithm ed25519 -aes128 -pass pass:example -out replica-1.key");
+        AssertFails<InvalidDataException>("replica-1.key: .*encrypted");
+        OpenSsl("pkey -in replica-2.key -pubout -out members.pem");
+        AssertFails<InvalidDataException>("members.pem: .*--import");
+    }
+
+    [Theory]
+    [InlineData("replica-1.key", UnixFileMode.GroupRead, 600)]
+    [InlineData("replica-1.share", UnixFileMode.OtherRead, 600)]
+    [InlineData("members.pem", UnixFileMode.OtherWrite, 644)]
+    public void Unsafe_permissions_are_refused(string file, UnixFileMode extra, int remedy)
+    {
+        File.SetUnixFileMode(At(file), UnixFileMode.UserRead | extra);
+        AssertFails<IOException>($"{file}: .*chmod {remedy}");
+    }
+
+    [Theory]
+    [InlineData("members.pem")]
+    [InlineData("threshold.pub")]
+    [InlineData("replica-1.key")]
+    [InlineData("replica-1.share")]
+    public void Other_encodings_load_but_a_truncated_file_does_not(string file)
+    {
+        string text = File.ReadAllText(At(file));
+        foreach (Encoding encoding in new[] { Encoding.UTF8, Encoding.Unicode })
+        {
+            File.WriteAllText(At(file), text.TrimEnd().ReplaceLineEndings("\r\n"), encoding);
+            Assert.Equal(2, KeyFiles.Load(_path, 1).Trusted.Members.Count);
+        }
+
+        File.WriteAllText(At(file), text[..^10]);
+        AssertFails<InvalidDataException>($"{file}: .*truncated");
+    }
+
+    [Fact]
+    public void The_share_of_another_replica_is_refused()
+    {
+        File.Copy(At("replica-2.share"), At("replica-1.share"), overwrite: true);
+        AssertFails<InvalidDataException>("share of replica 2");
+    }
+
+    [Fact]
+    public void Reloading_adds_a_new_key_and_keeps_the_old_one()
+    {
+        GroupKeys keys = KeyFiles.Load(_path, 1);
+        KeyRing before = keys.Trusted.CreateRing(default);
+        AddKey(11);
+        Assert.Equal(At("replica-1.2.pub"), AddKey(1));
+        KeyRing after = KeyFiles.LoadMembers(At("replica-1.2.pub"));
+        Assert.Null(keys.SignerFor(after));
+
+        KeyFiles.Reload(_path, keys);
+        Assert.Equal(after[0], keys.Member);
+        Assert.All([before, after], ring => Assert.Equal(ring[0].Key, keys.SignerFor(ring)!.Key));
+        Assert.Equal(Assert.Single(keys.Trusted.ThresholdKeys), keys.ShareFor(before)!.GroupKey);
+        Assert.Null(keys.ShareFor(after));
+    }
+
+    private string At(string name) => Path.Combine(_path, name);
+
+    private string AddKey(uint replica)
+    {
+        using SigningKey key = SigningKey.Generate();
+        return new KeyDirectory(_path).Add(replica, key);
+    }
+
+    private void AssertFails<T>(string pattern)
+        where T : Exception => Assert.Matches(pattern, Assert.Throws<T>(() => KeyFiles.Load(_path, 1)).Message);
+
+    private string OpenSsl(string arguments)
+    {
+        using Process process = Process.Start(
+            new ProcessStartInfo("openssl", arguments) { WorkingDirectory = _path, RedirectStandardOutput = true })!;
+        string output = process.StandardOutput.ReadToEnd();
+        process.WaitForExit();
+        Assert.Equal(0, process.ExitCode);
+        return output;
+    }
+}
+
+public sealed class OpenSslFactAttribute : FactAttribute
+{
+    public OpenSslFactAttribute()
+    {
+        string[] folders = (Environment.GetEnvironmentVariable("PATH") ?? string.Empty).Split(Path.PathSeparator);
+        Skip = Array.Exists(folders, folder => File.Exists(Path.Combine(folder, "openssl"))) ? null : "needs openssl";
+    }
+}

@@ -1,6 +1,6 @@
 using BenchmarkDotNet.Attributes;
-using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 
 namespace CoreEngine.Bench;
 
@@ -11,7 +11,7 @@ public class QueueBenchmarks
     private const int QueueBytes = 4 * 1024 * 1024;
 
     private readonly ProposalQueue _queue = new(QueueBytes, new RingMemory());
-    private readonly ProposalSlots _slots = new(null!, new ProposalPlaces(), Limits.ProposalsMax);
+    private readonly ProposalSlots _slots = new(null!, new ProposalSlotPool(), Limits.ProposalsMax);
     private readonly PendingEntries _pending;
     private readonly byte[] _command = new byte[16];
     private ulong _index;

@@ -1,6 +1,6 @@
 using System.Linq;
 using BenchmarkDotNet.Attributes;
-using CoreEngine.Protocol.Quorums;
+using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Bench;
 

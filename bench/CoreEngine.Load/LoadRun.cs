@@ -8,7 +8,7 @@ using CoreEngine.Load.Cluster;
 using CoreEngine.Load.Log;
 using CoreEngine.Load.Raw;
 using CoreEngine.Load.Resp;
-using CoreEngine.Loop;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Load;
 

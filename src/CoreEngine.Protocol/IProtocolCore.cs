@@ -2,8 +2,7 @@ using System;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Modes;
-using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Time;
+using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Protocol;
 
@@ -64,20 +63,8 @@ internal interface IProtocolCore
     /// <summary>What progress rests on, for whoever explains why there is none.</summary>
     CoreProgress Progress { get; }
 
-    /// <summary>The group rests: it wants no tick, sends nothing, and relies on <see cref="PeerChanged"/>.</summary>
-    bool IsQuiescent { get; }
-
     /// <summary>Time moves: elections, heartbeats, step-down.</summary>
     void Tick(long monotonicNs, long wallNs, Outputs outputs);
-
-    /// <summary>The next <see cref="Tick"/> at this time would begin an election that others take part in.</summary>
-    bool IsCampaignDue(long monotonicNs);
-
-    /// <summary>The shard has no time for one now: another election timeout passes first.</summary>
-    void HoldCampaign(long monotonicNs);
-
-    /// <summary>Appends a prefix of the batch, if this replica leads.</summary>
-    ProposeResult Propose(ProposalReader proposals, Outputs outputs);
 
     /// <summary>A message arrived.</summary>
     ReceiveResult Receive(in Message message, Outputs outputs);
@@ -102,19 +89,6 @@ internal interface IProtocolCore
     void Read(ulong readId, Outputs outputs, ReadKind kind = ReadKind.Barrier);
 
     /// <summary>
-    /// True when this replica may answer a read by its lease at a time of its own clock, not before the turn's.
-    /// </summary>
-    bool HoldsLease(long nowNs);
-
-    /// <summary>Asks the leader to change the members. The change is decided when its entry is committed and, where
-    /// it goes through a joint configuration that ends by itself, the one after it.</summary>
-    ChangeResult ChangeMembers(MemberChange change, Outputs outputs);
-
-    /// <summary>An operator's word that a quorum is lost for good: begins again with this replica alone. What only the
-    /// lost ones held is lost.</summary>
-    ChangeResult ForceRecovery(Outputs outputs);
-
-    /// <summary>
     /// The loop has read entries for a peer from the log, as <see cref="Outputs.Loads"/> asked: they lie in the
     /// peer's window.
     /// </summary>
@@ -127,46 +101,6 @@ internal interface IProtocolCore
     /// <returns>False when no peer can give it back: the group must stop.</returns>
     bool Unreadable(ulong first, ulong last, Outputs outputs);
 
-    /// <summary>Entries cannot be read on the medium any more and are still in memory: copies of them are written, as
-    /// many as go at once.</summary>
-    /// <returns>The last of them; below <paramref name="first"/> when none can be written now.</returns>
-    ulong Rewrite(ulong first, ulong last, Outputs outputs);
-
-    /// <summary>Copies of entries are on their way to the medium.</summary>
-    bool IsCopying { get; }
-
-    /// <summary>
-    /// Asks for another leader; the answer is a <see cref="TransferOutcome"/> with the same id, within the time.
-    /// </summary>
-    /// <param name="transferId">Not 0.</param>
-    /// <param name="target">Who is to lead; 0: whoever is fittest.</param>
-    /// <param name="withinNs">Afterwards the old leader goes on. Positive.</param>
-    void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs);
-
-    /// <summary>What is known of another replica's node has changed, or is told again.</summary>
-    /// <param name="peer">The replica, member of this group or not.</param>
-    /// <param name="level">What is known now.</param>
-    /// <param name="wasLost">It was silent in between, or has begun another life.</param>
-    void PeerChanged(uint peer, Raft.PeerLiveness level, bool wasLost);
-    /// <summary>Members that need what the log has given up, by place, as this leader knows them; none when it does not
-    /// lead.</summary>
-    ulong SnapshotPeers { get; }
-
-    /// <summary>The time that entries appended in this turn are stamped with.</summary>
-    LogTime Time { get; }
-
-    /// <summary>Asks for an on-demand feature level. The leader enters it once all members support it.</summary>
-    void RequestLevel(int level);
-
-    /// <summary>The place of a member in the configuration in effect; -1 for who is none.</summary>
-    int PlaceOf(uint replica);
-
-    /// <summary>The member at a place.</summary>
-    uint ReplicaAt(int place);
-
-    /// <summary>What every member has certified to hold, as this leader knows it; 0 when it does not lead.</summary>
-    ulong SlowestNeed();
-
     /// <summary>The configuration in effect at an applied index, as a section of a snapshot.</summary>
     /// <returns>False when it is not known any more: the index must be newer.</returns>
     bool TryConfigurationAt(ulong index, out ReadOnlyMemory<byte> section);
@@ -174,12 +108,6 @@ internal interface IProtocolCore
     /// <summary>A durable snapshot allows to give up the log's beginning. Comes when the turn's messages have been
     /// gathered.</summary>
     void Trim(in TrimCertificate proof, Outputs outputs);
-
-    /// <summary>A snapshot from elsewhere is durable here. When the log holds its last entry, C rises to it and the
-    /// entries are applied as always.</summary>
-    /// <returns>False when the log does not hold it: the machine must be restored, then <see
-    /// cref="Install"/>.</returns>
-    bool TryFastForward(in TrimCertificate proof, Outputs outputs);
 
     /// <summary>The machine holds a snapshot's state: A stands there, and when the log ends before it, or differs, E,
     /// D, C and T stand there too.</summary>
@@ -202,7 +130,7 @@ internal interface IProtocolCore
 /// has not.</param>
 /// <param name="Repair">What the medium has lost and is asked of the others; default when it is whole.</param>
 internal readonly record struct CoreStatus(
-    Role Role, ulong Term, uint Leader, Mode Mode, ulong RemovedAt = 0, Raft.RepairStatus Repair = default)
+    Role Role, ulong Term, uint Leader, Mode Mode, ulong RemovedAt = 0, RepairStatus Repair = default)
 {
     internal bool IsRemoved => RemovedAt != 0;
 }

@@ -19,7 +19,7 @@ internal enum PersistKind : byte
     /// <summary>The group's first configuration: the base of those in the log.</summary>
     Founding,
 
-    /// <summary>Copies of the lost entries <c>First..Last</c>: <see cref="Raft.LogSuffix.Copies"/>.</summary>
+    /// <summary>Copies of the lost entries <c>First..Last</c>: <see cref="Log.LogSuffix.Copies"/>.</summary>
     Copies,
 
     /// <summary>Nothing that was lost before is missing any more.</summary>
@@ -30,6 +30,9 @@ internal enum PersistKind : byte
 
     /// <summary>Entries up to <c>Last</c>, which has <c>Term</c>, may be gone.</summary>
     Trim,
+
+    /// <summary>A record that the group's driver encodes. The driver defines the item's other fields.</summary>
+    Record,
 }
 
 /// <summary>

@@ -1,7 +1,6 @@
 using System;
 using System.Buffers.Binary;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol;

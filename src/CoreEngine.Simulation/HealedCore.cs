@@ -1,6 +1,7 @@
 using System.Collections.Generic;
-using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Peers;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Simulation.Monitoring;
@@ -226,7 +227,7 @@ internal sealed class HealedCore
 
     private ulong HeardBy(SimulatedReplica replica)
     {
-        PeerMemory met = replica.PeersMet;
+        PeerIncarnations met = replica.PeersMet;
         ulong heard = 0;
         foreach (SimulatedReplica other in _world.Replicas)
         {

@@ -1,6 +1,6 @@
 using System.Collections.Generic;
 using System.Threading;
-using CoreEngine.Loop;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Simulation;
 

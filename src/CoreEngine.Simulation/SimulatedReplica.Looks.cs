@@ -5,6 +5,8 @@ using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Peers;
+using CoreEngine.Raft;
 using CoreEngine.Recovery;
 using CoreEngine.Simulation.Monitoring;
 
@@ -51,14 +53,14 @@ internal sealed partial class SimulatedReplica
         : RecoverMedium().Find(1) is { First: not null } or { Trimmed.Index: > 0 } or { Suffix.LastIndex: > 0 };
 
     /// <summary>Which lives of others it has met, or has noted on its medium.</summary>
-    internal PeerMemory PeersMet => IsSound ? Loop!.Peers : RecoverMedium().Peers;
+    internal PeerIncarnations PeersMet => IsSound ? Loop!.Peers : RecoverMedium().Peers;
 
     /// <summary>Who was refused is admitted now, for somebody has told: the transports try again.</summary>
     private void RedialIfLearned()
     {
-        if (Loop!.Strangers.Openings != _openings)
+        if (Loop!.Service<IncarnationResolver>().Openings != _openings)
         {
-            _openings = Loop.Strangers.Openings;
+            _openings = Loop.Service<IncarnationResolver>().Openings;
             world.Network.Redial(number);
         }
     }
@@ -79,7 +81,7 @@ internal sealed partial class SimulatedReplica
     {
         // Chance of its own: looking must not change what happens.
         using SimulatedRing ring = RingOverMedium();
-        var recovery = new GroupRecovery(ChunkBytes, world.Options.SuffixBytes);
+        var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
         result = SegmentedLog.Open(ring, LogOptionsOf(1), number, world.Cluster, recovery);
         using SegmentedLog? log = result.Log;
         using SnapshotStore snapshots = SnapshotStore.Open(ring, world.Memory.Slabs);

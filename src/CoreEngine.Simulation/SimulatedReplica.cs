@@ -170,7 +170,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         // Chance of its own for each life: what the disk did before does not decide what comes.
         var chances = new Prng(unchecked(world.Options.Seed + ((ulong)Life << 32) + number));
         _ring = new SimulatedRing(Disk, chance, () => world.Now, Timing);
-        var recovery = new GroupRecovery(ChunkBytes, world.Options.SuffixBytes);
+        var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
         LogOpenResult result = SegmentedLog.Open(_ring, LogOptionsOf(chances.Next()), number, world.Cluster, recovery);
         Report = result.Report;
         if (result.Log is null)
@@ -198,15 +198,15 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
             RareState.WipedRefused, Disk.Mishaps.Harm == DiskHarm.Wiped && world.Network.Refused > refused);
         EngineOptions options = OptionsOf();
         uint life = unchecked((uint)chances.Next());
+        options = options with { Taps = new EngineTaps(Tap, static transport => transport) };
         var setup = new LoopSetup(options, life, _ring, _transport, _log, _workers, recovery.Peers)
         {
             Scratch = world.Memory.ScratchOf(number),
-            CoreTap = Tap,
             Clock = () => Clock.Local(world.Now),
             Snapshots = snapshots,
             Recovery = recovery,
         };
-        Loop = new EngineLoop(setup);
+        Loop = ShardBuilder.Create(setup);
         Machine = MachineMaker();
         uint[] members = [.. Founders()];
         GroupRuntime runtime = GroupOpening.Create(
@@ -348,7 +348,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     internal Task<TransferResult> TransferAsync(uint target, long withinNs)
     {
         _again = true;
-        return Runtime.TransferAsync(target, withinNs).AsTask();
+        return Runtime.Driver.TransferAsync(target, withinNs).AsTask();
     }
 
     /// <summary>Proposes one value to a group beside the watched one; the world's checker hears of the
@@ -410,7 +410,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         return result;
     }
 
-    private IProtocolCore Tap(RaftCore core)
+    private IRaftCore Tap(RaftCore core)
     {
         if (core.State.Options.Group != 1)
         {
@@ -418,7 +418,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         }
 
         _core = core;
-        return world.Tracer?.Tap(core) ?? (IProtocolCore)core;
+        return world.Tracer?.Tap(core) ?? (IRaftCore)core;
     }
 
     private void Leave()

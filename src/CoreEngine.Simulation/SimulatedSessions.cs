@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Threading.Tasks;
-using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Sessions;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Simulation;
 
@@ -78,7 +78,8 @@ internal sealed class SimulatedSessions(World world)
         SimulatedReplica replica, SessionControl control, ulong session, ulong argument)
     {
         var identity = EntryIdentity.OfControl(control, session, argument);
-        ValueTask<Receipt> pending = replica.Runtime.AskAsync(new ProposalTerms(identity), default, default, default);
+        ValueTask<Receipt> pending =
+            replica.Runtime.Inbox.AskAsync(new ProposalTerms(identity), default, default, default);
         replica.Nudge();
         return pending;
     }
@@ -121,7 +122,7 @@ internal sealed class SimulatedSessions(World world)
     {
         EntryIdentity identity = terms.Identity;
         byte[] reply = new byte[sizeof(ulong)];
-        ValueTask<Receipt> pending = replica.Runtime.AskAsync(terms, command, reply, default);
+        ValueTask<Receipt> pending = replica.Runtime.Inbox.AskAsync(terms, command, reply, default);
         replica.Nudge();
         Receipt receipt = await pending.ConfigureAwait(false);
         world.Trace.Add(world.Now, TraceKind.Answered, replica.Number, value, (ulong)receipt.Outcome);

@@ -433,7 +433,7 @@ internal sealed class Simulator : IDisposable
         return values.Applied == committed && values.Appended == committed && values.Durable == committed
             && replica.Runtime.Slots.InUse == 0
             && replica.Core.Reads.Count + replica.Core.Asked.Count == 0
-            && !replica.Runtime.HasReadsQueued;
+            && !replica.Runtime.Reads.Inbox.HasQueued;
     }
 
     /// <summary>Who is behind, and what it waits for.</summary>

@@ -4,7 +4,8 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
+using CoreEngine.Raft;
 using CoreEngine.Simulation.Documents;
 using CoreEngine.Simulation.Faults;
 using CoreEngine.Simulation.Hosting;
@@ -41,7 +42,7 @@ internal sealed record WorldOptions
     public int SuffixBytes { get; init; } = LogSuffix.DefaultCapacityBytes;
 
     /// <summary>Windows of the cores.</summary>
-    public RaftWindows Windows { get; init; } = new();
+    public ReplicationWindows Windows { get; init; } = new();
 
     /// <summary>Bytes of a group's queue of proposals.</summary>
     public int QueueBytes { get; init; } = 4 * 1024 * 1024;
@@ -343,7 +344,7 @@ internal sealed class World : IDisposable
         {
             if (replica.IsRunning)
             {
-                replica.Runtime.MemberChanges.EndAll();
+                RaftDriver.Of(replica.Runtime).MemberChanges.EndAll();
             }
         }
 

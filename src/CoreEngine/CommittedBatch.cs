@@ -1,8 +1,9 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
-using CoreEngine.Loop;
+using CoreEngine.Apply;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine;
@@ -136,7 +137,7 @@ public readonly ref struct CommittedEntry
 /// <summary>How far a machine has come in a batch: names the entry when it throws.</summary>
 internal sealed class BatchProgress
 {
-    private RestoredCommands? _restored;
+    private DecompressedCommands? _restored;
     private bool _isInterrupted;
 
     /// <summary>Knows what the machine has seen before; null where there are no sessions.</summary>
@@ -145,9 +146,9 @@ internal sealed class BatchProgress
     internal ulong Index { get; set; }
 
     /// <summary>What was compressed, as it was proposed.</summary>
-    internal RestoredCommands Restored
+    internal DecompressedCommands Restored
     {
-        get => _restored ??= new RestoredCommands();
+        get => _restored ??= new DecompressedCommands();
         set => _restored = value;
     }
 

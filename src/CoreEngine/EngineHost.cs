@@ -7,6 +7,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
 using CoreEngine.IO.Ring;
@@ -182,7 +183,7 @@ internal sealed class EngineHost
     {
         ControlGroup control = await ControlGroup.OpenAsync(
             machine => OpenGroupAsync(ControlGroup.Name, machine, ControlGroup.Options, default)).ConfigureAwait(false);
-        Loop.Post(() => Loop.Documents.Serve(Loop, control.Group.Runtime));
+        Loop.Post(() => Loop.Service<DocumentTurns>().Serve(Loop, control.Group.Runtime));
         return control;
     }
 

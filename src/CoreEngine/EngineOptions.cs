@@ -3,7 +3,9 @@ using System.Collections.Generic;
 using System.Net;
 using CoreEngine.Diagnostics;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol;
+using CoreEngine.Raft;
+using CoreEngine.Recovery;
 
 namespace CoreEngine;
 
@@ -232,7 +234,10 @@ public sealed record GroupOptions
     internal bool BeginsAnew { get; init; }
 
     /// <summary>How much may be under way; other than the limits only to make rare states frequent.</summary>
-    internal RaftWindows Windows { get; init; } = new();
+    internal ReplicationWindows Windows { get; init; } = new();
+
+    /// <summary>Selects the group's protocol.</summary>
+    internal IProtocolFactory Factory { get; init; } = RaftFactory.Instance;
 
     /// <summary>Returns the default options for a Raft group.</summary>
     public static GroupOptions Raft() => new();

@@ -3,12 +3,15 @@ using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Diagnostics;
+using CoreEngine.Documents;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Time;
 using CoreEngine.Recovery;
+using CoreEngine.Threading;
 
 namespace CoreEngine;
 
@@ -31,12 +34,11 @@ internal sealed class EngineShard
         var setup = new LoopSetup(
             options, life, storage.Ring, transport, storage.Log, PoolWorkers.Instance, storage.Recovery.Peers)
         {
-            CoreTap = options.Taps?.Core,
             Recovery = storage.Recovery,
             Medium = storage.Medium,
             Snapshots = storage.Snapshots,
         };
-        Loop = new EngineLoop(setup);
+        Loop = ShardBuilder.Create(setup);
         RecoveryText = storage.Report;
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
         _meter = new EngineMeter(Loop, Number, storage);
@@ -60,7 +62,7 @@ internal sealed class EngineShard
 
     /// <summary>The caller is on this shard's thread, or on a worker inside one of its machines.</summary>
     internal bool IsInside =>
-        (Thread.CurrentThread == _thread && Loop.Completions.InlineSince == 0) || Applier.IsInside(Loop);
+        (Thread.CurrentThread == _thread && Loop.Completions.InlineSince == 0) || Applier.IsInside(Loop.Shard);
 
     internal void Start() => _thread.Start();
 
@@ -153,7 +155,7 @@ internal sealed class EngineShard
         }
 
         Guard(Loop.Requests.Close);
-        Guard(Loop.Documents.End);
+        Guard(Loop.Service<DocumentTurns>().End);
         _meter.Dispose();
 
         // A worker that is still in application code has its own copy of the batch and needs nothing released below.

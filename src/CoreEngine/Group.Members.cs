@@ -3,8 +3,8 @@ using System.Collections.Generic;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine;
@@ -71,8 +71,7 @@ public sealed partial class Group
             IsLeave = change.Leave,
             MayLag = change.AllowLagging,
         };
-        return AskAsync(
-            (loop, done) => _runtime.MemberChanges.Add(loop, _runtime, wanted, done), cancellationToken);
+        return AskAsync(done => _runtime.Driver.ChangeMembers(wanted, done), cancellationToken);
     }
 
     /// <summary>Adds a non-voting member. Its engine must be running with <see cref="EngineOptions.Join"/> and be
@@ -134,7 +133,7 @@ public sealed partial class Group
                 "forced recovery may lose acknowledged commands; pass true to confirm", nameof(acceptDataLoss));
         }
 
-        return AskAsync((loop, done) => _runtime.MemberChanges.Force(loop, _runtime, done), cancellationToken);
+        return AskAsync(_runtime.Driver.ForceRecovery, cancellationToken);
     }
 
     private static IEnumerable<ConfigurationMember> RowsOf(IReadOnlyList<Member> members)
@@ -165,11 +164,11 @@ public sealed partial class Group
     }
 
     private Task<MembershipOutcome> AskAsync(
-        Action<EngineLoop, TaskCompletionSource<MembershipOutcome>> start, CancellationToken cancellationToken)
+        Action<TaskCompletionSource<MembershipOutcome>> start, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         var done = new TaskCompletionSource<MembershipOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-        _runtime.AskShard(start, done);
+        _runtime.Inbox.AskShard(start, done);
         return done.Task.WaitAsync(cancellationToken);
     }
 }

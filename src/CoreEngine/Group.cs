@@ -8,7 +8,10 @@ using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Modes;
-using CoreEngine.Protocol.Sessions;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol.Log;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Reads;
 
 namespace CoreEngine;
 
@@ -96,7 +99,7 @@ public sealed partial class Group
         ReadOnlySpan<byte> command, Memory<byte> reply, CancellationToken cancellationToken = default)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        return _runtime.ProposeAsync(command, reply, default, out _, cancellationToken);
+        return _runtime.Inbox.ProposeAsync(command, reply, default, out _, cancellationToken);
     }
 
     /// <summary>Proposes a command and chooses the thread on which the caller continues.</summary>
@@ -113,7 +116,7 @@ public sealed partial class Group
     {
         cancellationToken.ThrowIfCancellationRequested();
         var terms = new ProposalTerms(default, Resumption: resumption);
-        return _runtime.ProposeAsync(command, reply, terms, out _, cancellationToken);
+        return _runtime.Inbox.ProposeAsync(command, reply, terms, out _, cancellationToken);
     }
 
     /// <summary>Proposes a command with a specific durability level.</summary>
@@ -133,7 +136,7 @@ public sealed partial class Group
         OptionsCheck.Verify(durability);
         cancellationToken.ThrowIfCancellationRequested();
         var terms = new ProposalTerms(default, Level: durability);
-        return _runtime.ProposeAsync(command, reply, terms, out _, cancellationToken);
+        return _runtime.Inbox.ProposeAsync(command, reply, terms, out _, cancellationToken);
     }
 
     /// <summary>Proposes a command that takes effect at most once within the key's retention period.</summary>
@@ -158,7 +161,7 @@ public sealed partial class Group
         cancellationToken.ThrowIfCancellationRequested();
         bool sweeps = FeatureLevel >= FeatureLevels.KeyExpiry;
         var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries, sweeps);
-        return _runtime.ProposeAsync(command, reply, new ProposalTerms(identity), out _, cancellationToken);
+        return _runtime.Inbox.ProposeAsync(command, reply, new ProposalTerms(identity), out _, cancellationToken);
     }
 
     /// <summary>Opens a client session, whose commands take effect exactly once.</summary>
@@ -174,7 +177,7 @@ public sealed partial class Group
         OptionsCheck.Verify(options);
         cancellationToken.ThrowIfCancellationRequested();
         var open = EntryIdentity.OfControl(SessionControl.Open, 0, options.TimeoutMs);
-        Receipt receipt = await _runtime.AskAsync(
+        Receipt receipt = await _runtime.Inbox.AskAsync(
             new ProposalTerms(open), default, default, cancellationToken).ConfigureAwait(false);
         return new Session(_runtime, options, receipt, receipt.Coordinate.Index, next: 1);
     }
@@ -203,7 +206,7 @@ public sealed partial class Group
         cancellationToken.ThrowIfCancellationRequested();
         byte[] highest = new byte[sizeof(ulong)];
         var alive = EntryIdentity.OfControl(SessionControl.KeepAlive, number, 0);
-        Receipt receipt = await _runtime.AskAsync(
+        Receipt receipt = await _runtime.Inbox.AskAsync(
             new ProposalTerms(alive, IsRetried: true), default, highest, cancellationToken).ConfigureAwait(false);
         ulong used = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(highest), Session.SequenceLimit - 1);
         ulong next = ulong.Max(nextSequence, used + 1);
@@ -217,7 +220,7 @@ public sealed partial class Group
     /// <param name="refusal">The reason, if the proposal was not queued.</param>
     /// <returns>False when the proposal was refused at once.</returns>
     public bool TryPropose(ReadOnlySpan<byte> command, out ProposalTicket ticket, out Refusal refusal) =>
-        _runtime.TryEnqueue(command, out ticket, out refusal);
+        _runtime.Inbox.TryEnqueue(command, out ticket, out refusal);
 
     /// <summary>Takes the receipt of a ticket, once.</summary>
     /// <param name="reply">Receives as much of the reply as fits.</param>
@@ -318,7 +321,7 @@ public sealed partial class Group
         ArgumentOutOfRangeException.ThrowIfGreaterThan(deadline, TimeSpan.FromHours(1));
         ArgumentOutOfRangeException.ThrowIfEqual(target ?? uint.MaxValue, 0u, nameof(target));
         cancellationToken.ThrowIfCancellationRequested();
-        ValueTask<TransferResult> result = _runtime.TransferAsync(target ?? 0, deadline.Ticks * 100);
+        ValueTask<TransferResult> result = _runtime.Driver.TransferAsync(target ?? 0, deadline.Ticks * 100);
         return cancellationToken.CanBeCanceled
             ? new ValueTask<TransferResult>(result.AsTask().WaitAsync(cancellationToken))
             : result;
@@ -346,7 +349,7 @@ public sealed partial class Group
     /// <param name="refusal"><see cref="RefusalCode.BelowTrim"/> if those entries have been trimmed.</param>
     public bool CanReplayFrom(ulong index, out Refusal refusal)
     {
-        refusal = Protocol.Raft.Cliff.Judge(index, Frontiers.Trimmed);
+        refusal = TrimBoundary.Judge(index, Frontiers.Trimmed);
         return refusal.Code == RefusalCode.None;
     }
 
@@ -358,7 +361,7 @@ public sealed partial class Group
 
     private void Submit(IReadRequest read)
     {
-        if (!_runtime.TryEnqueue(read, out Refusal refusal))
+        if (!_runtime.Inbox.TryEnqueue(read, out Refusal refusal))
         {
             read.Run(_runtime.Machine, ReadResult.Refused(refusal));
             read.Resume();

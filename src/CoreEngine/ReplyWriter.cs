@@ -1,5 +1,5 @@
 using System;
-using CoreEngine.Loop;
+using CoreEngine.Apply;
 using CoreEngine.Model;
 
 namespace CoreEngine;

@@ -4,7 +4,8 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Sessions;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine;
 
@@ -127,7 +128,7 @@ public sealed class Session : IAsyncDisposable
 
         _proposedSinceKept = 1;
         var terms = new ProposalTerms(EntryIdentity.OfSession(Number, sequence), IsRetried: true, this);
-        ValueTask<Receipt> answer = _runtime.ProposeAsync(
+        ValueTask<Receipt> answer = _runtime.Inbox.ProposeAsync(
             command, reply, terms, out bool isQueued, cancellationToken);
         if (!isQueued)
         {
@@ -202,7 +203,7 @@ public sealed class Session : IAsyncDisposable
         if (wasOpen)
         {
             var close = new ProposalTerms(EntryIdentity.OfControl(SessionControl.Close, Number, 0), IsRetried: false);
-            _ = await _runtime.AskAsync(close, default, default, default).ConfigureAwait(false);
+            _ = await _runtime.Inbox.AskAsync(close, default, default, default).ConfigureAwait(false);
         }
     }
 
@@ -306,7 +307,7 @@ public sealed class Session : IAsyncDisposable
         EntryIdentity identity, ReadOnlyMemory<byte> command, Memory<byte> reply, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        return _runtime.AskAsync(
+        return _runtime.Inbox.AskAsync(
             new ProposalTerms(identity, IsRetried: true), command, reply, cancellationToken);
     }
 }

@@ -6,7 +6,7 @@ using CoreEngine.IO.Pools;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Recovery;
 
 namespace CoreEngine;
@@ -45,7 +45,8 @@ internal sealed class ShardStorage : IDisposable
 
     internal SnapshotStore Snapshots => _snapshots!;
 
-    internal GroupRecovery Recovery { get; } = new(capacityBytes: HeapLimit.CacheBytes(LogSuffix.DefaultCapacityBytes));
+    internal GroupRecovery Recovery { get; } =
+        new(ShardBuilder.Recoveries, capacityBytes: HeapLimit.CacheBytes(LogSuffix.DefaultCapacityBytes));
 
     /// <summary>What was found. For people.</summary>
     internal string Report { get; private set; } = string.Empty;

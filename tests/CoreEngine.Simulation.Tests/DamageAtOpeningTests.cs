@@ -2,7 +2,7 @@ using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Recovery;
 using Xunit;
 
@@ -20,7 +20,7 @@ public sealed class DamageAtOpeningTests
     [Fact]
     public void ALostMarkOfASnapshot_IsKnownFromItsNeighbour()
     {
-        var recovery = new GroupRecovery();
+        var recovery = new GroupRecovery(ShardBuilder.Recoveries);
         Show(recovery, 1, 1);
         recovery.OnDamage(Damage(new Run(1, RecordType.Snapshot, 1, First: 10, Term: 2)));
         Show(recovery, 11, 2);
@@ -33,7 +33,7 @@ public sealed class DamageAtOpeningTests
     [Fact]
     public void ALostMarkOfATrim_IsKnownFromItsNeighbour()
     {
-        var recovery = new GroupRecovery();
+        var recovery = new GroupRecovery(ShardBuilder.Recoveries);
         Show(recovery, 1, 1);
         Show(recovery, 2, 1);
         recovery.OnDamage(Damage(new Run(1, RecordType.Trim, 1, First: 2, Term: 1)));
@@ -43,24 +43,24 @@ public sealed class DamageAtOpeningTests
     [Fact]
     public void ALostHardState_IsAtLeastOfTheNewestEntrysTerm_AndItsVoteIsNotKnown()
     {
-        var recovery = new GroupRecovery();
-        GroupRecovery.SetHardState(recovery.Find(1), term: 2, vote: 1, commit: 0);
+        var recovery = new GroupRecovery(ShardBuilder.Recoveries);
+        recovery.Find(1).SetHardState(term: 2, vote: 1, commit: 0);
         Show(recovery, 1, 2);
         recovery.OnDamage(Damage());
         recovery.OnDamage(Damage(new Run(1, RecordType.Snapshot, 1, First: 10, Term: 3)));
         Show(recovery, 11, 3);
         RecoveredGroup found = recovery.Find(1);
         Assert.Null(found.Complaint);
-        Assert.True((found.Doubt & Doubt.Vote) != 0);
+        Assert.True((found.Doubt & StateLoss.Vote) != 0);
         Assert.Equal((3UL, 0U), found.Promise);
-        GroupRecovery.SetHardState(found, term: 3, vote: 2, commit: 0);
+        found.SetHardState(term: 3, vote: 2, commit: 0);
         Assert.Equal((3UL, 2U), found.Promise);
     }
 
     [Fact]
     public void ACutBelowTheOldestSegment_IsWhereTheLineGoesOn()
     {
-        var recovery = new GroupRecovery();
+        var recovery = new GroupRecovery(ShardBuilder.Recoveries);
         Show(recovery, 50, 1);
         byte[] cut = new byte[RecordHeader.SizeOf(0)];
         RecordHeader.Seal(cut, 0, RecordType.Repair, RepairFlags.Cut, 1, 40, ulong.MaxValue);
@@ -95,7 +95,7 @@ public sealed class DamageAtOpeningTests
     public void WhatWasTrimmedBehindASnapshotThatIsGone_StaysInTheLog(ulong snapshot)
     {
         const ulong apart = 25 * LogFormat.StreamBytes;
-        var recovery = new GroupRecovery();
+        var recovery = new GroupRecovery(ShardBuilder.Recoveries);
         var index = new LogIndex();
         for (ulong i = 1; i <= 40; i++)
         {

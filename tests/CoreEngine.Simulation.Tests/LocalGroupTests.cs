@@ -40,12 +40,12 @@ public sealed class LocalGroupTests
 
         // It rests like any group in which nothing happens.
         GroupRuntime local = alone.Loop!.Find(OtherGroups.Local)!;
-        script.Until(() => local.Core.IsQuiescent, "it rests");
+        script.Until(() => local.Driver.IsQuiescent, "it rests");
         script[1].Start();
         script[3].Start();
         script.UntilLeader();
         script.World.RunFor(Script.Second);
-        Assert.True(local.Core.IsQuiescent);
+        Assert.True(local.Driver.IsQuiescent);
         Assert.Equal(0, sent);
     }
 

@@ -1,9 +1,8 @@
+using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.IO.Transport;
-using CoreEngine.Loop;
 using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
 using CoreEngine.Simulation.Scripting;
 using Xunit;
 
@@ -52,7 +51,7 @@ public sealed class StallExplainerTests
     public void AGroupAtRest_HearsNobodyAndIsNotAccused_UntilItsLeaderIsCutOff()
     {
         using Script script = Started(new WorldOptions { Seed = 7, QuiesceAfterMs = 200 });
-        script.Until(() => script[1].Runtime!.Core.IsQuiescent, "it rests");
+        script.Until(() => script[1].Runtime!.Driver.IsQuiescent, "it rests");
         for (int i = 0; i < 50; i++)
         {
             script.World.RunFor(200 * Script.Millisecond);
@@ -103,7 +102,7 @@ public sealed class StallExplainerTests
         using (Script script = Started(new WorldOptions
         {
             Seed = 7,
-            Windows = new RaftWindows { UncommittedEntriesMax = 4 },
+            Windows = new ReplicationWindows { UncommittedEntriesMax = 4 },
         }))
         {
             // Followers live and answer, and take no entry in.
@@ -136,7 +135,7 @@ public sealed class StallExplainerTests
     {
         var patience = new StallPatience(300, 600, 1000);
         var status = new CoreStatus(Role.Leader, 3, 1, Mode.Target);
-        var notes = new ProgressNotes(5000, 0, 0, 0, false, new CoreProgress(5000, 0, 0, 0, 0));
+        var notes = new ProgressSample(5000, 0, 0, 0, false, new CoreProgress(5000, 0, 0, 0, 0));
         Assert.Equal((ProgressCondition.None, 0), StallExplainer.Find(status, notes, 5000, patience, 5200));
         Assert.Equal((ProgressCondition.Apply, 5000), StallExplainer.Find(status, notes, 5000, patience, 6000));
     }

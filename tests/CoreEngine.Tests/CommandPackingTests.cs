@@ -5,8 +5,8 @@ using System.Buffers.Binary;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Tests.Support;
@@ -148,7 +148,7 @@ public sealed class CommandPackingTests
         byte[] reply = new byte[RecordingMachine.ReplyBytesMax];
         for (uint i = 1; !ending.IsCancellationRequested; i++)
         {
-            byte[] command = Text(CommandPacking.BytesMin, (host << 16) + i);
+            byte[] command = Text(CommandCompressor.BytesMin, (host << 16) + i);
             Receipt receipt = await cluster.Group((host % 3) + 1).ProposeAsync(command, reply, CancellationToken.None);
             if (receipt.Outcome == Outcome.Committed)
             {
@@ -162,7 +162,7 @@ public sealed class CommandPackingTests
 
     private static byte[] RecordOf(ulong index, byte[] command)
     {
-        byte[] packed = CommandPacking.TryPack(command, out int length)!;
+        byte[] packed = CommandCompressor.TryPack(command, out int length)!;
         byte[] record = new byte[EntryCodec.RecordSize(EntryFlags.None, length)];
         EntryCodec.Write(record, 1, index, 1, 7, EntryFlags.Packed, default(EntryOrigin), packed.AsSpan(0, length));
         return record;

@@ -1,4 +1,4 @@
-using CoreEngine.Loop;
+using CoreEngine.Raft;
 using Xunit;
 
 namespace CoreEngine.Tests;
@@ -6,7 +6,7 @@ namespace CoreEngine.Tests;
 /// <summary>Frames that hand proposals to a leader, judged by their sender's life and number.</summary>
 public sealed class ForwardsSeenTests
 {
-    private readonly ForwardsSeen _seen = new();
+    private readonly ForwardDeduplicator _seen = new();
 
     [Fact]
     public void RepeatedAndOvertakenFrames_AreDropped()
@@ -33,7 +33,7 @@ public sealed class ForwardsSeenTests
     [Fact]
     public void LongestSilentLife_IsForgotten()
     {
-        for (ulong life = 1; life <= ForwardsSeen.Lives; life++)
+        for (ulong life = 1; life <= ForwardDeduplicator.Lives; life++)
         {
             Assert.True(_seen.IsNew(0, life, 1));
         }

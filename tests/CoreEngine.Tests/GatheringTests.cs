@@ -1,6 +1,6 @@
 using System.Collections.Generic;
 using System.Threading;
-using CoreEngine.Loop;
+using CoreEngine.Threading;
 using Xunit;
 
 namespace CoreEngine.Tests;

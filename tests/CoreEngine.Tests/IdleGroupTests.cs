@@ -191,7 +191,7 @@ public sealed class IdleGroupTests
     {
         using var patience = new CancellationTokenSource(Cluster.Patience);
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!groups.All(static group => group.Runtime.Core.IsQuiescent))
+        while (!groups.All(static group => group.Runtime.Driver.IsQuiescent))
         {
             Assert.True(await pace.WaitForNextTickAsync(patience.Token));
         }

@@ -1,4 +1,4 @@
-using CoreEngine.Loop;
+using CoreEngine.Threading;
 using Xunit;
 
 namespace CoreEngine.Tests;

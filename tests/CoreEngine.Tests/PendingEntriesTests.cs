@@ -3,7 +3,7 @@
 // many times.
 using System.Collections.Generic;
 using System.Linq;
-using CoreEngine.Loop;
+using CoreEngine.Proposals;
 using Xunit;
 
 namespace CoreEngine.Tests;
@@ -16,7 +16,7 @@ public sealed class PendingEntriesTests
     [Fact]
     public void PendingEntries_HoldEachProposalOnce_HoweverOftenItIsAppended()
     {
-        var slots = new ProposalSlots(null!, new ProposalPlaces(), Capacity);
+        var slots = new ProposalSlots(null!, new ProposalSlotPool(), Capacity);
         var pending = new PendingEntries(slots, new UndecidedProposals());
         var sources = new List<ProposalSource>();
         for (int i = 0; i < Capacity; i++)
@@ -61,7 +61,7 @@ public sealed class PendingEntriesTests
     [Fact]
     public void PendingEntries_KeepWhoWaits_WhenOthersHaveEnded()
     {
-        var slots = new ProposalSlots(null!, new ProposalPlaces(), Capacity);
+        var slots = new ProposalSlots(null!, new ProposalSlotPool(), Capacity);
         var pending = new PendingEntries(slots, new UndecidedProposals());
         ProposalSource first = slots.Rent()!;
         first.Rent(default, isTicket: true);
@@ -92,7 +92,7 @@ public sealed class PendingEntriesTests
     public void PendingEntries_GiveUpEachPlainProposalOnce_WhenItsTimeIsOver_AlsoOnesThatStepAside()
     {
         var undecided = new UndecidedProposals();
-        var pending = new PendingEntries(new ProposalSlots(null!, new ProposalPlaces(), Capacity), undecided);
+        var pending = new PendingEntries(new ProposalSlots(null!, new ProposalSlotPool(), Capacity), undecided);
         for (ulong i = 1; i <= 4; i++)
         {
             pending.Add(new PendingEntry(i, Term, i, Deadline: (long)i * 10));
@@ -122,7 +122,7 @@ public sealed class PendingEntriesTests
     public void PendingEntries_AreSeenInOnePiece_UpToTheAppliedIndex_ThroughTheRingsEnd()
     {
         var undecided = new UndecidedProposals();
-        var pending = new PendingEntries(new ProposalSlots(null!, new ProposalPlaces(), Capacity), undecided);
+        var pending = new PendingEntries(new ProposalSlots(null!, new ProposalSlotPool(), Capacity), undecided);
         ulong next = 0;
         ulong seen = 0;
         for (int round = 0; round < 40; round++)

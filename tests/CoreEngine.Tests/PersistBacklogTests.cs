@@ -1,5 +1,5 @@
-using CoreEngine.Loop;
 using CoreEngine.Protocol;
+using CoreEngine.Storage;
 using Xunit;
 
 namespace CoreEngine.Tests;

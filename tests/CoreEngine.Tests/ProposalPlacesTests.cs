@@ -2,8 +2,8 @@
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
-using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 using Xunit;
 
 namespace CoreEngine.Tests;
@@ -14,7 +14,7 @@ public sealed class ProposalPlacesTests
     public void Places_ComeBackInTheirOrder_InWhateverOrderTheyWereLetGo()
     {
         const int Count = 3000;
-        var places = new ProposalPlaces();
+        var places = new ProposalSlotPool();
         var random = new Prng(5);
         for (int round = 0; round < 20; round++)
         {
@@ -35,7 +35,7 @@ public sealed class ProposalPlacesTests
     {
         const int Threads = 4;
         const int Held = 100;
-        var places = new ProposalPlaces();
+        var places = new ProposalSlotPool();
         int[] owners = new int[1 << 16];
         int breaches = 0;
         Thread[] threads = [.. Enumerable.Range(1, Threads).Select(me => new Thread(() =>

@@ -3,8 +3,8 @@
 using System;
 using System.Buffers.Binary;
 using System.Threading;
-using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using Xunit;
 

@@ -9,12 +9,12 @@ using System.Runtime;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO.Fabric;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Transport;
 using CoreEngine.Load.Open;
 using CoreEngine.Load.Raw;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 
 namespace CoreEngine.Load.Cluster;

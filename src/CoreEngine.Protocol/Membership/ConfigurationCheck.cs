@@ -1,5 +1,4 @@
 using CoreEngine.Model;
-using CoreEngine.Protocol.Quorums;
 
 namespace CoreEngine.Protocol.Membership;
 

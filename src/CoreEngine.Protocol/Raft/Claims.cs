@@ -1,21 +1,6 @@
-using System;
+using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Protocol.Raft;
-
-/// <summary>What recovery could not find out.</summary>
-[Flags]
-internal enum Doubt : byte
-{
-    None = 0,
-
-    /// <summary>Entries may have been acknowledged of which not even the indexes are known.</summary>
-    Log = 1,
-
-    /// <summary>A vote may have been given in a term that is not known.</summary>
-    Vote = 2,
-
-    All = Log | Vote,
-}
 
 /// <summary>
 /// What a replica with a damaged medium may do (Protocol-Aware Recovery for Consensus-Based Storage, FAST'18, CTRL):
@@ -30,13 +15,13 @@ internal static class Claims
 {
     /// <summary>Something is missing that peers may have.</summary>
     internal static bool IsDamaged(RaftState state) =>
-        state.Log.Holes.Count > 0 || state.Repair.Doubt != Doubt.None;
+        state.Log.Holes.Count > 0 || state.Repair.Doubt != StateLoss.None;
 
     /// <summary>A leader must be able to send every entry of its log.</summary>
     internal static bool MayLead(RaftState state) => !IsDamaged(state);
 
     /// <summary>A vote says: my log is no newer than yours. Somebody who has forgotten cannot say it.</summary>
-    internal static bool MayVote(RaftState state) => state.Repair.Doubt == Doubt.None;
+    internal static bool MayVote(RaftState state) => state.Repair.Doubt == StateLoss.None;
 
     /// <summary>Up to here entries may be acknowledged: they can be read after a crash.</summary>
     internal static ulong Readable(RaftState state) => state.Log.Holes.ReadableLast;

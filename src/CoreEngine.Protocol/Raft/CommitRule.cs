@@ -1,7 +1,6 @@
 using System;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
-using CoreEngine.Protocol.Reads;
 
 namespace CoreEngine.Protocol.Raft;
 

@@ -1,6 +1,5 @@
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Quorums;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;

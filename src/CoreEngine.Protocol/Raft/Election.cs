@@ -1,6 +1,5 @@
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
-using CoreEngine.Protocol.Reads;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;

@@ -1,6 +1,7 @@
 using System;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
@@ -45,10 +46,10 @@ internal static class Forgetting
         bool isOurs = BinaryPrimitives.ReadUInt64LittleEndian(message.Body) == state.Options.Incarnation;
         bool isNews = isOurs && header.Term == state.Term && header.From == state.Leader
             && state.Role == Role.Follower && header.Sequence > state.LastIndex
-            && state.Repair.Doubt == Doubt.None;
+            && state.Repair.Doubt == StateLoss.None;
         if (isNews)
         {
-            state.Repair.Doubt = Doubt.Log | Doubt.Vote;
+            state.Repair.Doubt = StateLoss.Log | StateLoss.Vote;
             state.Repair.TermsHeard = 0;
             state.Repair.TermMax = 0;
             state.Repair.SettleTerm = 0;

@@ -1,4 +1,5 @@
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Protocol.Raft;
 

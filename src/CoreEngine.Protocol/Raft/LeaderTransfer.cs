@@ -1,5 +1,4 @@
 using CoreEngine.Model;
-using CoreEngine.Protocol.Reads;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;

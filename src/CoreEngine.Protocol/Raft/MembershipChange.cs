@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Quorums;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;

@@ -1,6 +1,5 @@
 using System;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Reads;
 
 namespace CoreEngine.Protocol.Raft;
 

@@ -2,16 +2,17 @@ using System;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Modes;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Reads;
 using CoreEngine.Protocol.Time;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>One replica of one Raft group. Dispatch only: each case is one call into the file named after its
 /// rule.</summary>
 /// <remarks>Owned by the shard's thread. The same events give the same outputs.</remarks>
-internal sealed class RaftCore : IProtocolCore
+internal sealed class RaftCore : IRaftCore
 {
     private readonly RaftState _state;
     private LogTime _time;
@@ -38,7 +39,7 @@ internal sealed class RaftCore : IProtocolCore
 
     /// <inheritdoc/>
     public CoreStatus Status =>
-        new(_state.Role, _state.Term, _state.Leader, ModeNow(), Removal.EpochOf(_state), RepairStatus.Of(_state));
+        new(_state.Role, _state.Term, _state.Leader, ModeNow(), Removal.EpochOf(_state), RepairReport.Of(_state));
 
     /// <inheritdoc/>
     public CoreProgress Progress => ProgressFacts.Of(_state);
@@ -156,7 +157,7 @@ internal sealed class RaftCore : IProtocolCore
 
         // Who may have voted in a term that he has forgotten obeys nobody before that term is bounded.
         bool isRepair = message.Header.Type is MessageType.RepairRequest or MessageType.RepairReply;
-        if ((_state.Repair.Doubt & Doubt.Vote) != 0 && !isRepair)
+        if ((_state.Repair.Doubt & StateLoss.Vote) != 0 && !isRepair)
         {
             return ReceiveResult.Stale;
         }
@@ -291,7 +292,7 @@ internal sealed class RaftCore : IProtocolCore
 
     /// <inheritdoc/>
     public bool TryConfigurationAt(ulong index, out ReadOnlyMemory<byte> section) =>
-        SnapshotRule.TryConfigurationAt(_state, index, out section);
+        ConfigurationSection.TryWrite(_state.Log.Configurations, index, out section);
 
     /// <inheritdoc/>
     public void Trim(in TrimCertificate proof, Outputs outputs) => SnapshotRule.Trim(_state, proof, outputs);

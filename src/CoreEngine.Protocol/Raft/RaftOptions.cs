@@ -1,5 +1,6 @@
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Protocol.Raft;
@@ -118,7 +119,7 @@ internal sealed record RaftOptions
 /// <param name="Log">Filled with every entry on the medium, truncations done.</param>
 /// <param name="Doubt">What damage has hidden.</param>
 internal readonly record struct RaftRecovery(
-    ulong Term, uint Vote, ulong Commit, LogSuffix Log, Doubt Doubt = Doubt.None)
+    ulong Term, uint Vote, ulong Commit, LogSuffix Log, StateLoss Doubt = StateLoss.None)
 {
     /// <summary>Proves the snapshot that the log stands on, and names the log's base; default when there is
     /// none.</summary>

@@ -1,8 +1,7 @@
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Quorums;
-using CoreEngine.Protocol.Reads;
 using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Protocol.Raft;
@@ -169,7 +168,7 @@ internal sealed class RaftState
         Log = recovered.Log;
         Term = recovered.Term;
         Vote = recovered.Vote;
-        bool isDoubted = (recovered.Doubt & Doubt.Log) != 0;
+        bool isDoubted = (recovered.Doubt & StateLoss.Log) != 0;
         CommitFloor = isDoubted ? 0 : ulong.Min(recovered.Commit, Log.LastIndex);
         if (Log.Configurations.Base.Epoch == 0)
         {

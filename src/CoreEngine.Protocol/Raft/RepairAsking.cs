@@ -1,5 +1,6 @@
 using System;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
@@ -21,7 +22,7 @@ internal static class RepairAsking
         RepairState repair = state.Repair;
         repair.DeadlineNs = state.NowNs + state.Options.HeartbeatNs;
         repair.Round++;
-        if (repair.Doubt != Doubt.None)
+        if (repair.Doubt != StateLoss.None)
         {
             for (int place = 0; place < state.Quorum.Count; place++)
             {
@@ -117,7 +118,7 @@ internal static class RepairAsking
     internal static void SettleIfWhole(RaftState state, Outputs outputs)
     {
         RepairState repair = state.Repair;
-        bool isWhole = repair.Doubt == Doubt.Log
+        bool isWhole = repair.Doubt == StateLoss.Log
             && repair.SettleTerm == state.Term
             && state.Role == Role.Follower
             && state.Leader != 0
@@ -125,7 +126,7 @@ internal static class RepairAsking
             && ulong.Min(state.Frontiers.Durable, state.Matched) >= repair.SettleAt;
         if (isWhole)
         {
-            repair.Doubt = Doubt.None;
+            repair.Doubt = StateLoss.None;
             outputs.Write(new PersistItem(PersistKind.Settled, state.NextTicket++, state.Term, 0, 0, 0, 0));
         }
     }
@@ -214,7 +215,7 @@ internal static class RepairAsking
     {
         RepairState repair = state.Repair;
         bool knows = (body.Standing & RepairStanding.KnowsItsTerm) != 0 && body.ConfigEpoch <= state.ConfigEpoch;
-        if ((repair.Doubt & Doubt.Vote) != 0 && knows)
+        if ((repair.Doubt & StateLoss.Vote) != 0 && knows)
         {
             repair.TermsHeard |= 1UL << place;
             repair.TermMax = ulong.Max(repair.TermMax, header.Term);
@@ -222,7 +223,7 @@ internal static class RepairAsking
         }
 
         bool isLeader = (body.Standing & RepairStanding.Leads) != 0 && header.Term == state.Term;
-        if (repair.Doubt == Doubt.Log && isLeader && repair.SettleTerm != state.Term)
+        if (repair.Doubt == StateLoss.Log && isLeader && repair.SettleTerm != state.Term)
         {
             repair.SettleTerm = state.Term;
             repair.SettleAt = body.LastIndex;
@@ -244,7 +245,7 @@ internal static class RepairAsking
             return;
         }
 
-        repair.Doubt &= ~Doubt.Vote;
+        repair.Doubt &= ~StateLoss.Vote;
         if (repair.TermMax > state.Term)
         {
             Election.AdoptTerm(state, repair.TermMax, state.Options.Replica, outputs);

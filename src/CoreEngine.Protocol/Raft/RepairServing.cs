@@ -1,3 +1,4 @@
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
@@ -120,7 +121,7 @@ internal static class RepairServing
         if (verdict != RepairVerdict.Have)
         {
             standing |= state.Role == Role.Leader ? RepairStanding.Leads : RepairStanding.None;
-            standing |= (state.Repair.Doubt & Doubt.Vote) == 0 ? RepairStanding.KnowsItsTerm : RepairStanding.None;
+            standing |= (state.Repair.Doubt & StateLoss.Vote) == 0 ? RepairStanding.KnowsItsTerm : RepairStanding.None;
         }
 
         message.Header = RepairAsking.HeaderTo(state, MessageType.RepairReply, place, round);

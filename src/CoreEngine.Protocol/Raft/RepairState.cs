@@ -1,5 +1,6 @@
 using System;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
@@ -8,7 +9,7 @@ namespace CoreEngine.Protocol.Raft;
 internal sealed class RepairState
 {
     /// <summary>What recovery could not find out. Only falls.</summary>
-    internal Doubt Doubt { get; set; }
+    internal StateLoss Doubt { get; set; }
 
     /// <summary>Numbers the requests of this life; random start, so that answers to an earlier life do not
     /// fit.</summary>
@@ -88,7 +89,7 @@ internal sealed class RepairState
         Silent &= ~(1UL << place);
     }
 
-    internal RepairState(Doubt doubt, ulong firstRound)
+    internal RepairState(StateLoss doubt, ulong firstRound)
     {
         Doubt = doubt;
         FirstRound = firstRound;

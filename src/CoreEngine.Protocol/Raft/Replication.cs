@@ -1,5 +1,5 @@
 using CoreEngine.Model;
-using CoreEngine.Protocol.Reads;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;

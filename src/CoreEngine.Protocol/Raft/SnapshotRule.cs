@@ -1,7 +1,7 @@
 using System;
-using System.Buffers.Binary;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;
 
@@ -11,8 +11,6 @@ namespace CoreEngine.Protocol.Raft;
 /// replaced.</summary>
 internal static class SnapshotRule
 {
-    private const int EpochBytes = 8;
-
     /// <summary>Gives up the beginning of the log.</summary>
     internal static void Trim(RaftState state, in TrimCertificate proof, Outputs outputs)
     {
@@ -55,7 +53,7 @@ internal static class SnapshotRule
         RaftState state, in TrimCertificate proof, ReadOnlyMemory<byte> section, Outputs outputs)
     {
         Invariant.Holds(proof.IsValid);
-        if (!TryReadConfiguration(section.Span, out Configuration? configuration)
+        if (!ConfigurationSection.TryRead(section.Span, out Configuration? configuration)
             || LevelRule.IsBeyond(state, configuration))
         {
             return false;
@@ -104,47 +102,6 @@ internal static class SnapshotRule
         return true;
     }
 
-    /// <summary>The configuration at an index: <c>u64 epoch</c>, then the body of its entry.</summary>
-    internal static bool TryConfigurationAt(RaftState state, ulong index, out ReadOnlyMemory<byte> section)
-    {
-        Configuration configuration = state.Log.Configurations.At(index);
-        section = default;
-        bool isLater = configuration.Epoch > index && configuration.Epoch > Configuration.FirstEpoch;
-        if (isLater || configuration.Epoch == 0)
-        {
-            // Nor does who joins know the members before it has applied an entry that names them.
-            return false;
-        }
-
-        byte[] body = ConfigurationBody.ToBytes(configuration);
-        byte[] bytes = new byte[EpochBytes + body.Length];
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes, configuration.Epoch);
-        body.CopyTo(bytes, EpochBytes);
-        section = bytes;
-        return true;
-    }
-
-    /// <summary>Reads what <see cref="TryConfigurationAt"/> wrote.</summary>
-    /// <param name="configuration">Null when the section is empty.</param>
-    internal static bool TryReadConfiguration(ReadOnlySpan<byte> section, out Configuration? configuration)
-    {
-        configuration = null;
-        if (section.IsEmpty)
-        {
-            return true;
-        }
-
-        if (section.Length < EpochBytes)
-        {
-            return false;
-        }
-
-        ulong epoch = BinaryPrimitives.ReadUInt64LittleEndian(section);
-        bool isSound = ConfigurationBody.TryRead(section[EpochBytes..], epoch, out Configuration read);
-        configuration = read;
-        return isSound;
-    }
-
     /// <summary>What every member, as far as a leader heard, holds durably; 0 for who does not lead.</summary>
     internal static ulong SlowestNeed(RaftState state)
     {
@@ -164,7 +121,7 @@ internal static class SnapshotRule
 
     /// <summary>The entry before the next one that a follower needs is gone: only a snapshot helps.</summary>
     internal static bool IsBelowCliff(RaftState state, Progress peer) =>
-        Cliff.Judge(peer.Next - 1, state.Log.BaseIndex).Code != RefusalCode.None;
+        TrimBoundary.Judge(peer.Next - 1, state.Log.BaseIndex).Code != RefusalCode.None;
 
     /// <summary>A member cannot read entries that our log has given up: as its leader we send it a snapshot, whatever
     /// it acknowledged before.</summary>

@@ -2,7 +2,6 @@ using System;
 using System.Buffers.Binary;
 using System.Numerics;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine.Protocol.Wire;
 

@@ -98,7 +98,7 @@ internal sealed class KeySearch
         {
             if (isNew)
             {
-                PlaceReads();
+                IndexedReads();
                 if (_next[_head] == _head)
                 {
                     return true;
@@ -150,7 +150,7 @@ internal sealed class KeySearch
     }
 
     /// <summary>Places every read that returns the present state, as far as the window reaches.</summary>
-    private void PlaceReads()
+    private void IndexedReads()
     {
         int entry = _next[_head];
         while (IsCall(entry))

@@ -5,8 +5,8 @@ using System.Text;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Raft;
 using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation.Documents;
@@ -105,7 +105,7 @@ internal static class DocumentCalm
     /// <summary>Its log of the control group is damaged in a place that only the others know: it obeys nobody until
     /// every one of them has spoken, and some may be lost.</summary>
     private static bool IsInDoubt(World world, ConfigurationMember row) =>
-        world[row.Replica].Document?.ControlLog.Core.Status.Repair.Doubt is not (null or Doubt.None);
+        world[row.Replica].Document?.ControlLog.Core.Status.Repair.Doubt is not (null or StateLoss.None);
 
     /// <summary>Of the healed ones those who have the document.</summary>
     private static bool[] Members(World world, bool[] core)

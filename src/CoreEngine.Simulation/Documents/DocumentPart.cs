@@ -71,7 +71,7 @@ internal sealed class DocumentPart
             new GroupRequest(ControlGroup.Name, new ControlMachine(), shared),
             membership);
         loop.Add(control);
-        loop.Documents.Serve(loop, control);
+        loop.Service<DocumentTurns>().Serve(loop, control);
         GroupRuntime log = OpenLog(world, loop, recovery.Find(Number), shared, membership);
         loop.Add(log);
         return new DocumentPart(loop, control, log, world.Options, membership.Incarnation);

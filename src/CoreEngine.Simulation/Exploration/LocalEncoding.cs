@@ -1,6 +1,7 @@
 using System.Collections.Generic;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Simulation.Exploration;

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Recovery;
 
@@ -131,7 +132,7 @@ internal sealed class Medium
             found.Suffix.ReleaseThrough(header.Index);
         }
 
-        GroupRecovery.SetHardState(found, Term, Vote, Commit);
+        found.SetHardState(Term, Vote, Commit);
         SnapshotJoin.Join(found);
         Invariant.Holds(found.Complaint is null);
         if (found.IsBehindSnapshot)

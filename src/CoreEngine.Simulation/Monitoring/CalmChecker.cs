@@ -20,14 +20,15 @@ internal static class CalmChecker
             world,
             group.Pending.Count <= group.Slots.Capacity,
             $"replica {replica.Number} waits for {group.Pending.Count} entries");
-        Check(world, group.Forwarded == 0, $"replica {replica.Number} keeps {group.Forwarded} forwarded proposals");
+        int forwarded = group.Proposals.Forwarded;
+        Check(world, forwarded == 0, $"replica {replica.Number} keeps {forwarded} forwarded proposals");
         Check(
             world,
             group.Pending.Undecided == 0 && group.NotedInLog == 0,
             $"replica {replica.Number} counts {group.Pending.Undecided} and {group.NotedInLog} undecided proposals");
         Check(world, group.Queue.Bytes == 0, $"replica {replica.Number} keeps {group.Queue.Bytes} bytes queued");
         Check(world, group.Backlog.IsEmpty, $"replica {replica.Number} has entries that are not staged");
-        Check(world, !group.HasReadsQueued, $"replica {replica.Number} has reads in its queue");
+        Check(world, !group.Reads.Inbox.HasQueued, $"replica {replica.Number} has reads in its queue");
         Check(
             world,
             core.Reads.Count + core.Asked.Count == 0,

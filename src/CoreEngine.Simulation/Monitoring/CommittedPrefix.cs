@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Simulation.Monitoring;

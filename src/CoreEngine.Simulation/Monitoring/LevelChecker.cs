@@ -100,7 +100,7 @@ internal sealed class LevelChecker(World world)
                 && other.Core.Term < leader.Core.Term;
             world.Check(
                 Monitor.LeaseExclusive,
-                !isEarlier || !other.Runtime.Core.HoldsLease(other.Clock.Local(world.Now)),
+                !isEarlier || !other.Runtime.Context.HoldsLease(other.Clock.Local(world.Now)),
                 $"replica {other.Number} holds a lease of term {(isEarlier ? other.Core.Term : 0)}, replica "
                     + $"{leader.Number} has committed in term {leader.Core.Term}");
         }

@@ -21,7 +21,7 @@ internal static class MemoryChecker
         Check(world, replica, group.Slots.InUse, places, "proposals");
         Check(world, replica, group.Queue.Bytes, world.Options.QueueBytes, "bytes of proposals queued");
         Check(world, replica, group.Pending.Count, 2 * places, "entries whose proposers wait");
-        Check(world, replica, group.Forwarded, places, "proposals handed to a leader");
+        Check(world, replica, group.Proposals.Forwarded, places, "proposals handed to a leader");
         RaftState core = replica.Core;
         Check(world, replica, core.Reads.Count, core.Options.ReadsMax, "reads to confirm");
         Check(world, replica, core.Asked.Count, core.Options.ReadsMax, "reads asked of a leader");

@@ -2,7 +2,7 @@ using System;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Recovery;
 using CoreEngine.Simulation.Documents;
@@ -149,7 +149,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         _passed[replica.Number] = (0, replica.Disk.Names.Count);
         Rare.Sometimes(RareState.CommittedTailTorn, replica.Report!.IsTailCut && recovered < Prefix.Length);
         _led[replica.Number] = false;
-        Frontiers.Restarted(replica, recovered, (found.Doubt & Doubt.Log) != 0, found.IsBehindSnapshot);
+        Frontiers.Restarted(replica, recovered, (found.Doubt & StateLoss.Log) != 0, found.IsBehindSnapshot);
         Repairs.Restarted(replica, found);
         Prefix.Restarted(replica);
         Rest.Restarted(replica);

@@ -1,4 +1,5 @@
 using CoreEngine.Protocol;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Recovery;
 
@@ -90,7 +91,7 @@ internal sealed class RepairChecker(World world)
     {
         RareStates rare = world.Monitors.Rare;
         rare.Sometimes(RareState.OpenedWithClaims, found.Suffix.Holes.Count > 0);
-        rare.Sometimes(RareState.OpenedInDoubt, found.Doubt != Doubt.None);
+        rare.Sometimes(RareState.OpenedInDoubt, found.Doubt != StateLoss.None);
         rare.Sometimes(RareState.OpenedWithoutItsSnapshot, found.LostBase > 0);
     }
 

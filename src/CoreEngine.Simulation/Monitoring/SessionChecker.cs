@@ -62,25 +62,25 @@ internal sealed class SessionChecker(World world)
         world.Monitors.Rare.Sometimes(RareState.RepeatAnswered, receipt.IsRepeat);
         if (receipt.Refusal.Code == RefusalCode.SequenceSettled)
         {
-            world.Check(Monitor.SessionAnswer, known.Index == 0, $"{name} was committed, and then without effect");
+            world.Check(Monitor.SessionResult, known.Index == 0, $"{name} was committed, and then without effect");
             _known[(session, sequence)] = known with { IsVoid = true };
         }
 
         world.Check(
-            Monitor.SessionAnswer,
+            Monitor.SessionResult,
             receipt.Outcome != Outcome.Acknowledged,
             $"{name} was acknowledged without a commit");
         if (receipt.Outcome != Outcome.Committed)
         {
             world.Check(
-                Monitor.SessionAnswer,
+                Monitor.SessionResult,
                 receipt.Refusal.Code != RefusalCode.RepeatDiffers,
                 $"{name}: one command was taken for two");
             return;
         }
 
         Repeats += receipt.IsRepeat ? 1 : 0;
-        world.Check(Monitor.SessionAnswer, !known.IsVoid, $"{name} was without effect, and then committed");
+        world.Check(Monitor.SessionResult, !known.IsVoid, $"{name} was without effect, and then committed");
         if (known.Index == 0)
         {
             world.Monitors.Answered(replica, value, receipt);
@@ -96,7 +96,7 @@ internal sealed class SessionChecker(World world)
             $"{name} took effect at {known.Index} of term {known.Term}, and is reported as {receipt.Coordinate}");
         bool isComparable = known.HasReply && !receipt.IsReplyEvicted;
         world.Check(
-            Monitor.SessionAnswer,
+            Monitor.SessionResult,
             !isComparable || known.Reply == reply,
             $"{name} was answered {known.Reply}, its repeat {reply}");
     }

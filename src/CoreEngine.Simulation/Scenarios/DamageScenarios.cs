@@ -6,7 +6,7 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
@@ -67,7 +67,7 @@ internal static class DamageScenarios
             segment.FlipBit(bit);
             LogOpenResult opened = rotten.Recover();
             script.Holds(opened.Log is not null, $"bit {bit} is refused: {opened.Message}");
-            bool isInDoubt = rotten.Core.Repair.Doubt != Doubt.None;
+            bool isInDoubt = rotten.Core.Repair.Doubt != StateLoss.None;
             script.Holds(
                 rotten.Core.LastIndex >= durable || isInDoubt,
                 $"bit {bit}: D was {durable}, recovered {rotten.Core.LastIndex}");
@@ -204,7 +204,7 @@ internal static class DamageScenarios
         LogOpenResult opened = rotten.Recover();
         script.Holds(opened.Log is not null, $"the damaged log is refused: {opened.Message}");
         script.Holds(
-            (rotten.Core.Repair.Doubt & Doubt.Log) != 0, $"page {first} rots, and replica 2 opens without a doubt");
+            (rotten.Core.Repair.Doubt & StateLoss.Log) != 0, $"page {first} rots, and replica 2 opens without a doubt");
     }
 
     /// <summary>The last entries reach replicas 1 and 2 only, and stand in one batch of several pages at 2: everything

@@ -4,7 +4,7 @@ using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Quorums;
+using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Scripting;
 

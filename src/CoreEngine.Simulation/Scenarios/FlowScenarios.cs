@@ -141,7 +141,7 @@ internal static class FlowScenarios
         {
             Seed = seed,
             ProposalTimeoutMs = 2000,
-            Windows = new RaftWindows(UncommittedEntriesMax: Fit),
+            Windows = new ReplicationWindows(UncommittedEntriesMax: Fit),
         });
         RaftState leader = script[1].Core;
         for (int round = 0; round < 3; round++)
@@ -239,7 +239,7 @@ internal static class FlowScenarios
             Seed = seed,
             SuffixBytes = SuffixBytes,
             SegmentBytes = 4 * 1024 * 1024,
-            Windows = new RaftWindows(InflightMessagesMax: WindowMessages, InflightBytesMax: 64 * 1024),
+            Windows = new ReplicationWindows(InflightMessagesMax: WindowMessages, InflightBytesMax: 64 * 1024),
         });
         script[3].Ring.IsHeld = true;
         RaftState leader = script[1].Core;
@@ -268,7 +268,7 @@ internal static class FlowScenarios
     private static WorldOptions Narrow(ulong seed) => new()
     {
         Seed = seed,
-        Windows = new RaftWindows(InflightMessagesMax: WindowMessages, AppendEntriesMax: 1),
+        Windows = new ReplicationWindows(InflightMessagesMax: WindowMessages, AppendEntriesMax: 1),
     };
 
     private static Progress PeerOf(Script script, uint follower) =>

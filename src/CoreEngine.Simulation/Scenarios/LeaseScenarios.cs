@@ -4,7 +4,7 @@ using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Guarantees;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Reads;
+using CoreEngine.Protocol.Raft;
 using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;

@@ -2,7 +2,6 @@ using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Scripting;
 
@@ -151,7 +150,7 @@ internal static class LogScenarios
         {
             Seed = seed,
             Replicas = 5,
-            Windows = new RaftWindows(AppendEntriesMax: 1),
+            Windows = new ReplicationWindows(AppendEntriesMax: 1),
         });
         script.Append(1, 2);
         script.UntilEqual();

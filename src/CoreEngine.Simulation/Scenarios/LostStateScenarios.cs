@@ -6,7 +6,7 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
@@ -63,12 +63,12 @@ internal static class LostStateScenarios
         FrameFilter noHelp = script.Rule(static (in FrameHeader header, ReadOnlySpan<byte> body) =>
             Frames.Is(header, MessageType.RepairReply) ? FrameFate.Drop : FrameFate.Pass);
         rotten.Start();
-        script.Holds((rotten.Core.Repair.Doubt & Doubt.Log) != 0, $"replica 2 opens without a doubt");
+        script.Holds((rotten.Core.Repair.Doubt & StateLoss.Log) != 0, $"replica 2 opens without a doubt");
         GiveUpASegment(script, rotten, leader: 3);
 
-        script.Holds((rotten.Core.Repair.Doubt & Doubt.Log) != 0, $"the doubt has ended without a leader's word");
+        script.Holds((rotten.Core.Repair.Doubt & StateLoss.Log) != 0, $"the doubt has ended without a leader's word");
         script.Restart(2);
-        script.Holds((rotten.Core.Repair.Doubt & Doubt.Log) != 0, $"the doubt went with the segment");
+        script.Holds((rotten.Core.Repair.Doubt & StateLoss.Log) != 0, $"the doubt went with the segment");
         script.Lift(noHelp);
         script.Until(() => !rotten.IsDamaged, "a leader has confirmed what there is");
         _ = script.Commit(3);

@@ -1,6 +1,7 @@
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
+using CoreEngine.Scrubbing;
 using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;
@@ -87,7 +88,7 @@ internal static class ScrubScenarios
         long passes = replica.Loop!.Counters.ScrubPasses;
         script.Until(() => replica.Loop!.Counters.ScrubPasses >= passes + 2, "everything was looked at");
         script.Until(
-            () => replica.Loop!.Scrubber.Open == 0 && !replica.IsDamaged
+            () => replica.Loop!.Service<Scrubber>().Open == 0 && !replica.IsDamaged
                 && replica.Loop.Counters.DamageRepaired == replica.Loop.Counters.DamageFound,
             $"what was lost at replica {replica.Number} is made good");
     }
@@ -99,7 +100,7 @@ internal static class ScrubScenarios
         LogOpenResult opened = replica.Recover();
         script.Holds(opened.Log is not null, $"replica {replica.Number} does not open: {opened.Message}");
         script.Holds(
-            replica.Core.Log.Holes.Count == 0 && replica.Core.Repair.Doubt == Doubt.None,
+            replica.Core.Log.Holes.Count == 0 && replica.Core.Repair.Doubt == StateLoss.None,
             $"replica {replica.Number} opens with {replica.Core.Log.Holes.Count} holes");
     }
 }

@@ -1,6 +1,6 @@
 using System.Threading.Tasks;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Sessions;
+using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Scenarios;

@@ -13,7 +13,7 @@ internal sealed class ProtocolTracer(Action<ProtocolEvent> emit)
     private readonly Dictionary<uint, TracedCore> _cores = [];
 
     /// <summary>Stands between a core and its loop; a later life of the replica replaces it.</summary>
-    internal IProtocolCore Tap(RaftCore core)
+    internal IRaftCore Tap(RaftCore core)
     {
         var traced = new TracedCore(core, emit);
         _cores[core.State.Options.Replica] = traced;

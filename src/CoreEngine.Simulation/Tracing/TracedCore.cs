@@ -11,7 +11,7 @@ namespace CoreEngine.Simulation.Tracing;
 
 /// <summary>A core that tells what happens in it: stands between the loop and the real core, and changes
 /// nothing.</summary>
-internal sealed class TracedCore : IProtocolCore
+internal sealed class TracedCore : IRaftCore
 {
     private readonly RaftCore _core;
     private readonly Action<ProtocolEvent> _emit;

@@ -1,5 +1,6 @@
 using System;
 using System.Threading;
+using CoreEngine.Context;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
 
@@ -18,7 +19,7 @@ internal static class BlockedShard
     internal static string? Describe(EngineLoop loop) =>
         loop.Calls.Inline is { } group ? Describe(group) : loop.Completions.InlineSince != 0 ? ContinuationText : null;
 
-    internal static string Describe(GroupRuntime group) =>
+    internal static string Describe(GroupContext group) =>
         $"Apply, Capture or a query of group '{group.Name}' is blocking the shard's own thread, so no call on this "
         + "shard completes or times out; a state machine that can block must return false from InlineSafe";
 
@@ -31,7 +32,7 @@ internal static class BlockedShard
         void Check(object? state)
         {
             long since = loop.Calls.Inline?.InlineSince ?? loop.Completions.InlineSince;
-            if (since != 0 && MonotonicClock.Now() - since >= EngineLoop.Nanoseconds(Period)
+            if (since != 0 && MonotonicClock.Now() - since >= ShardContext.Nanoseconds(Period)
                 && Interlocked.Exchange(ref reported, since) != since && Describe(loop) is { } text)
             {
                 loop.Options.Log?.Invoke(text);

@@ -4,6 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using System.Globalization;
 using System.Threading;
+using CoreEngine.Context;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
 using CoreEngine.Model.Modes;
@@ -143,9 +144,9 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
             "Such indexes at which no majority held one state: nobody stopped.",
             () => counters.DigestTies);
         Gauge("coreengine.retries", "{proposal}", "Proposals of sessions that are tried again.",
-            () => _loop.Retrying.Count);
+            () => _loop.Proposals.Retrying.Count);
         Gauge("coreengine.undecided", "{proposal}", "Proposals that await an outcome.",
-            () => _loop.Undecided.Count + _loop.Undecided.InLog);
+            () => _loop.Proposals.Undecided.Count + _loop.Proposals.Undecided.InLog);
         Gauge("coreengine.queue.bytes", "By", "Bytes of queued proposals.",
             () => MaxOf(static group => group.Queue.Bytes));
         Count("coreengine.log.segments.compressed", "Files of old segments that were replaced by compressed ones.",
@@ -185,21 +186,21 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
     private static long AgeMs(ulong stamp) =>
         long.Max(0, DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() - (long)HybridClock.MillisecondsOf(stamp));
 
-    private long Sum(Func<ProgressNotes, CoreStatus, long> of)
+    private long Sum(Func<ProgressSample, CoreStatus, long> of)
     {
         long sum = 0;
         foreach (GroupRuntime group in _groups)
         {
-            (_, CoreStatus status, ProgressNotes notes) = group.View.ReadAll();
+            (_, CoreStatus status, ProgressSample notes) = group.View.ReadAll();
             sum += of(notes, status);
         }
 
         return sum;
     }
 
-    private long Max(Func<ProgressNotes, CoreStatus, long> of) => MaxOf(group =>
+    private long Max(Func<ProgressSample, CoreStatus, long> of) => MaxOf(group =>
     {
-        (_, CoreStatus status, ProgressNotes notes) = group.View.ReadAll();
+        (_, CoreStatus status, ProgressSample notes) = group.View.ReadAll();
         return of(notes, status);
     });
 

@@ -1,8 +1,7 @@
 using System;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
-using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Raft;
 
 namespace CoreEngine.Diagnostics;
 
@@ -10,7 +9,7 @@ namespace CoreEngine.Diagnostics;
 /// shard's thread, and by the thread that opens a group.</summary>
 /// <param name="Core">Stands between a group's core and its loop.</param>
 /// <param name="Transport">Stands between the loop and its transport, and owns it.</param>
-internal sealed record EngineTaps(Func<RaftCore, IProtocolCore> Core, Func<ITransport, ITransport> Transport)
+internal sealed record EngineTaps(RaftCoreTap Core, Func<ITransport, ITransport> Transport)
 {
     /// <summary>Stands between a shard and its disk, and owns what it is given.</summary>
     internal Func<int, IIoRing, IIoRing> Ring { get; init; } = static (_, ring) => ring;

@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -35,15 +36,16 @@ internal static class StallExplainer
     internal static ProgressReport Explain(GroupRuntime group, long nowNs)
     {
         EngineFault? fault = group.Fault;
-        (FrontierValues at, CoreStatus status, ProgressNotes notes) = group.View.ReadAll();
+        (FrontierValues at, CoreStatus status, ProgressSample notes) = group.View.ReadAll();
         if (fault is not null)
         {
             return Report(ProgressCondition.Stopped, nowNs - notes.TurnNs, $"the group has stopped: {fault.Reason}");
         }
 
         StallPatience patience = StallPatience.Of(group.EngineOptions);
-        GroupRuntime? inline = group.InlineGroup;
-        long blockedSince = inline?.InlineSince ?? group.HostSince;
+        ShardContext shard = group.Context.Shard;
+        GroupContext? inline = shard.Calls.Inline;
+        long blockedSince = inline?.InlineSince ?? shard.Completions.InlineSince;
         (ProgressCondition failing, long since) = Find(status, notes, blockedSince, patience, nowNs);
         if (IsOver(blockedSince, patience.HearNs, nowNs))
         {
@@ -62,7 +64,7 @@ internal static class StallExplainer
 
     /// <summary>Which condition fails, and since when.</summary>
     internal static (ProgressCondition Failing, long SinceNs) Find(
-        in CoreStatus status, in ProgressNotes notes, long inlineSinceNs, in StallPatience patience, long nowNs)
+        in CoreStatus status, in ProgressSample notes, long inlineSinceNs, in StallPatience patience, long nowNs)
     {
         CoreProgress core = notes.Core;
         if (IsOver(inlineSinceNs, patience.HearNs, nowNs))
@@ -107,7 +109,7 @@ internal static class StallExplainer
         sinceNs != 0 && nowNs - sinceNs >= patienceNs;
 
     private static string Text(
-        ProgressCondition failing, in FrontierValues at, in CoreStatus status, in ProgressNotes notes)
+        ProgressCondition failing, in FrontierValues at, in CoreStatus status, in ProgressSample notes)
     {
         return failing switch
         {

@@ -98,7 +98,7 @@ internal sealed class ControlQuestion(EngineLoop loop, GroupRuntime control)
 
     private void Propose()
     {
-        _asked = control.TryEnqueue(_command, out ProposalTicket ticket, out _) ? ticket : null;
+        _asked = control.Inbox.TryEnqueue(_command, out ProposalTicket ticket, out _) ? ticket : null;
         _lateNs = loop.Now + (2 * loop.Options.ElectionMax.Ticks * 100);
         _againNs = Soon();
     }

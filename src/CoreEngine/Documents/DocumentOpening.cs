@@ -103,7 +103,7 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
             document.Add(peer.Replica);
         }
 
-        loop.Documents.Add(document);
+        loop.Service<DocumentTurns>().Add(document);
         return document;
     }
 

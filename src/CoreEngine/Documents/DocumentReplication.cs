@@ -9,6 +9,7 @@ using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
 using CoreEngine.Protocol.Crdt.Sync;
 using CoreEngine.Protocol.Time;
+using CoreEngine.Raft;
 
 namespace CoreEngine.Documents;
 
@@ -21,6 +22,7 @@ internal sealed class DocumentReplication : ISyncPort
     private const long WarningPeriodNs = 10_000_000_000;
 
     private readonly EngineLoop _loop;
+    private readonly DocumentTurns _turns;
     private readonly GroupRuntime _log;
     private readonly DocumentMachine _machine;
     private readonly AntiEntropy _sync;
@@ -36,6 +38,7 @@ internal sealed class DocumentReplication : ISyncPort
     internal DocumentReplication(EngineLoop loop, GroupRuntime log, SyncOptions options)
     {
         _loop = loop;
+        _turns = loop.Service<DocumentTurns>();
         _log = log;
         _machine = (DocumentMachine)log.Machine;
         _machine.Moved = OnMoved;
@@ -99,7 +102,7 @@ internal sealed class DocumentReplication : ISyncPort
         ulong limit = default(HybridClock).Next(_loop.WallNs + HybridClock.DriftNsDefault);
         return _machine.LatestStamp <= limit
             ? 0
-            : default(HybridClock).Next(_loop.FreshNow() + _loop.Documents.WallOffsetNs);
+            : default(HybridClock).Next(_loop.FreshNow() + _turns.WallOffsetNs);
     }
 
     /// <summary>Its part of a turn.</summary>
@@ -295,7 +298,7 @@ internal sealed class DocumentReplication : ISyncPort
         Span<byte> batch = _batch.AsSpan(0, size);
         ProposalReader.Write(batch, default, command);
         _loop.Activate(_log);
-        return _log.Core.Propose(new ProposalReader(batch), _log.Outputs).Accepted == 1;
+        return RaftDriver.Of(_log).Core.Propose(new ProposalReader(batch), _log.Outputs).Accepted == 1;
     }
 
     void ISyncPort.Refused(RejectReason reason, int actor, uint peer)

@@ -1,14 +1,16 @@
 using System;
 using System.Collections.Generic;
 using System.Threading;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
+using CoreEngine.Protocol;
 
 namespace CoreEngine.Documents;
 
 /// <summary>The documents of a shard, and their part of its turns.</summary>
 /// <remarks>Shard's thread only.</remarks>
-internal sealed class DocumentTurns
+internal sealed class DocumentTurns(LoopCounters counters) : IShardService
 {
     private readonly List<DocumentReplication> _all = [];
     private ControlMembers? _members;
@@ -19,7 +21,7 @@ internal sealed class DocumentTurns
     internal long WallOffsetNs => Volatile.Read(ref _wallOffsetNs);
 
     /// <summary>When some document wants to turn. Monotonic nanoseconds.</summary>
-    internal long NextDeadline { get; private set; } = long.MaxValue;
+    public long NextDeadline { get; private set; } = long.MaxValue;
 
     /// <summary>The documents.</summary>
     internal IReadOnlyList<DocumentReplication> All => _all;
@@ -31,7 +33,7 @@ internal sealed class DocumentTurns
     internal void Serve(EngineLoop loop, GroupRuntime control) => _members = new ControlMembers(loop, control);
 
     /// <summary>Tells others what is new, and takes in what they told.</summary>
-    internal bool Turn()
+    public bool Turn()
     {
         bool any = false;
         if (_all is [var first, ..])
@@ -60,7 +62,7 @@ internal sealed class DocumentTurns
     internal void End() => _all.ForEach(static document => document.Turn());
 
     /// <summary>A link came up or went down.</summary>
-    internal void LinkChanged(in LinkEvent change)
+    public void LinkChanged(in LinkEvent change)
     {
         foreach (DocumentReplication document in _all)
         {
@@ -68,18 +70,20 @@ internal sealed class DocumentTurns
         }
     }
 
-    /// <summary>A message for a document; false when it is not open here.</summary>
-    internal bool Receive(in FrameHeader header, ReadOnlySpan<byte> body)
+    public bool Handles(MessageType type) => type == MessageType.Document;
+
+    public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         foreach (DocumentReplication document in _all)
         {
             if (document.Number == header.Group)
             {
                 document.Receive(header, body);
-                return true;
+                return ReceiveResult.Accepted;
             }
         }
 
-        return false;
+        counters.FramesForUnknownGroup++;
+        return ReceiveResult.Accepted;
     }
 }

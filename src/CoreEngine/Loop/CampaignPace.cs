@@ -1,5 +1,3 @@
-using CoreEngine.Protocol;
-
 namespace CoreEngine.Loop;
 
 /// <summary>How many groups of a shard may campaign, so that thousands that lost their leaders at once, or start at
@@ -63,19 +61,6 @@ internal sealed class CampaignPace
     /// <summary>The turn is over.</summary>
     /// <param name="goesOn">The next one follows at once.</param>
     internal void End(bool goesOn) => _wentOn = goesOn;
-
-    /// <summary>Before a group is told the time: if its election timeout has passed, it may campaign now or must
-    /// wait.</summary>
-    /// <param name="core">The group's.</param>
-    /// <param name="ledAwake">Groups that this shard leads and that are not at rest: they send heartbeats.</param>
-    /// <param name="nowNs">The turn's.</param>
-    internal void Judge(IProtocolCore core, int ledAwake, long nowNs)
-    {
-        if (core.IsCampaignDue(nowNs) && !TryTake(ledAwake, nowNs))
-        {
-            core.HoldCampaign(nowNs);
-        }
-    }
 
     /// <summary>Takes a token; false when there is none.</summary>
     internal bool TryTake(int ledAwake, long nowNs)

@@ -1,6 +1,6 @@
-using CoreEngine.Protocol;
+using CoreEngine.Context;
+using CoreEngine.Proposals;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Quorums;
 
 namespace CoreEngine.Loop;
 
@@ -13,15 +13,12 @@ internal static class Closing
     /// </summary>
     internal static void Begin(EngineLoop loop)
     {
-        long withinNs = loop.Options.CloseTimeout.Ticks * 100;
         foreach (GroupRuntime group in loop.Groups)
         {
-            group.IsClosing = true;
-            bool hasOthers = group.Configuration.Members.Length > 1;
-            if (hasOthers && withinNs > 0 && group.Fault is null && group.Core.Status.Role == Role.Leader)
+            group.Context.IsClosing = true;
+            if (group.Fault is null)
             {
-                _ = group.Transfers.TryAdd(0, withinNs);
-                loop.Schedule.Signal(group);
+                group.Driver.BeginClose();
             }
         }
     }
@@ -34,30 +31,31 @@ internal static class Closing
     {
         foreach (GroupRuntime group in loop.Groups)
         {
-            if (group.Fault is null && (group.IsTransferPending || group.Queue.Bytes > 0) && !IsAlone(loop, group))
+            if (group.Fault is null && (group.Driver.DelaysClose || group.Queue.Bytes > 0)
+                && !IsAlone(loop, group.Context))
             {
                 return false;
             }
         }
 
-        foreach (GroupRuntime group in loop.Proposing.Waiting())
+        foreach (GroupProposals group in loop.Proposals.Proposing.Waiting())
         {
-            if (!IsAlone(loop, group))
+            if (!IsAlone(loop, group.Context))
             {
                 return false;
             }
         }
 
-        return IsHopeless(loop, loop.Undecided) && IsHopeless(loop, loop.Retrying);
+        return IsHopeless(loop, loop.Proposals.Undecided) && IsHopeless(loop, loop.Proposals.Retrying);
     }
 
     private static bool IsHopeless(EngineLoop loop, UndecidedProposals proposals)
     {
-        GroupRuntime? known = null;
+        GroupProposals? known = null;
         for (ProposalSource? waiting = proposals.First; waiting is not null; waiting = waiting.Note.Later)
         {
-            GroupRuntime group = waiting.Owner!.Group;
-            if (group != known && !IsAlone(loop, group))
+            GroupProposals group = waiting.Owner!.Group;
+            if (group != known && !IsAlone(loop, group.Context))
             {
                 return false;
             }
@@ -70,9 +68,9 @@ internal static class Closing
 
     /// <summary>Nobody else has been linked for a while, and the group needs others: the last one of a cluster to end
     /// does not wait for those that have ended before.</summary>
-    private static bool IsAlone(EngineLoop loop, GroupRuntime group)
+    private static bool IsAlone(EngineLoop loop, GroupContext group)
     {
-        if (loop.Now - loop.LinksChangedNs < loop.LeaderlessPatienceNs)
+        if (loop.Now - loop.Shard.LinksChangedNs < loop.LeaderlessPatienceNs)
         {
             return false;
         }
@@ -97,7 +95,7 @@ internal static class Closing
     {
         foreach (GroupRuntime group in loop.Groups)
         {
-            Timers.EndAll(loop, group);
+            loop.Proposals.EndAll(group.Proposals);
         }
 
         if (!loop.Log.Seal())

@@ -1,8 +1,10 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
+using CoreEngine.Storage;
 
 namespace CoreEngine.Loop;
 
@@ -22,7 +24,7 @@ internal static class Egress
         ReadOnlySpan<OutboundMessage> after = group.Outputs.SendAfterDurable;
         for (int i = 0; i < after.Length; i++)
         {
-            group.Held.Add(after[i], group.Outputs.SendAfterDurableTickets[i]);
+            group.Log.Held.Add(after[i], group.Outputs.SendAfterDurableTickets[i]);
         }
 
         return group.Outputs.SendNow.Length > 0;
@@ -46,15 +48,7 @@ internal static class Egress
             GroupIdentity.IsCarriedBy(header.Type) ? group.IdentityHash : header.Correlation);
         ReadOnlySpan<byte> body = message.Body;
         Lane lane = entries.IsEmpty ? Lane.Control : Lane.Bulk;
-        if (loop.Transport.TrySend(header.To, lane, frame, body[..message.BodyLength], entries))
-        {
-            loop.FlushNeeded = true;
-            loop.Counters.FramesSent++;
-        }
-        else
-        {
-            loop.Counters.FramesDropped++;
-        }
+        _ = loop.Shard.TrySend(lane, frame, body[..message.BodyLength], entries);
     }
 
     private static ReadOnlySpan<byte> Gather(GroupRuntime group, in OutboundMessage message)
@@ -72,11 +66,11 @@ internal static class Egress
                 Invariant.Holds(range.Count == message.EntryCount);
                 return group.Suffix.Bytes(range);
             case EntrySource.Window:
-                LogWindow? window = group.PeerWindows[group.PlaceOf(message.Header.To)];
+                LogWindow? window = group.Log.PeerWindows[group.Log.PlaceOf(message.Header.To)];
                 Invariant.Holds(window is not null);
                 return window.Bytes(message.FirstEntry, message.EntryCount);
             case EntrySource.OwnWindow:
-                LogWindow? own = group.PeerWindows[group.PlaceOf(message.Header.From)];
+                LogWindow? own = group.Log.PeerWindows[group.Log.PlaceOf(message.Header.From)];
                 Invariant.Holds(own is not null);
                 return own.Bytes(message.FirstEntry, message.EntryCount);
             default:

@@ -1,57 +1,19 @@
 using System;
 using System.Collections.Generic;
 using System.Threading;
-using CoreEngine.Documents;
+using CoreEngine.Apply;
+using CoreEngine.Context;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
-using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
-using CoreEngine.Recovery;
-using CoreEngine.Space;
+using CoreEngine.Peers;
+using CoreEngine.Proposals;
+using CoreEngine.Storage;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Loop;
-
-/// <summary>What a shard is made of.</summary>
-/// <param name="Options">Checked.</param>
-/// <param name="Life">Random at every start: a replayed entry of an earlier life must not answer for a proposal of
-/// this one.</param>
-/// <param name="Ring">The way to the disk.</param>
-/// <param name="Transport">The way to the other replicas.</param>
-/// <param name="Log">Open.</param>
-/// <param name="Workers">Where work runs that is not the shard's.</param>
-/// <param name="Peers">The incarnations met so far, from the log.</param>
-internal sealed record LoopSetup(
-    EngineOptions Options,
-    uint Life,
-    IIoRing Ring,
-    ITransport Transport,
-    SegmentedLog Log,
-    IWorkers Workers,
-    PeerMemory Peers)
-{
-    /// <summary>The snapshots in the data directory; null: none are there.</summary>
-    internal SnapshotStore? Snapshots { get; init; }
-
-    /// <summary>What recovery found, including the groups that are not open.</summary>
-    internal GroupRecovery Recovery { get; init; } = new();
-
-    /// <summary>What a durable write to this shard's directory survives.</summary>
-    internal MediumClass Medium { get; init; } = MediumClass.Power;
-
-    /// <summary>Room for one frame body, the loop's alone while it lives; null: made.</summary>
-    internal byte[]? Scratch { get; init; }
-
-    /// <summary>The monotonic clock as it is now, which goes on while the machine is suspended. Nanoseconds; what turns
-    /// are given is read from the same one.</summary>
-    internal Func<long> Clock { get; init; } = MonotonicClock.Now;
-
-    /// <summary>Puts something between each new core and the loop, to watch or to trace it; null: nothing, at no
-    /// cost.</summary>
-    internal Func<RaftCore, IProtocolCore>? CoreTap { get; init; }
-}
 
 /// <summary>One shard: one thread, one ring, one log, any number of groups. Reads in the order of a turn.</summary>
 /// <remarks>
@@ -59,7 +21,7 @@ internal sealed record LoopSetup(
 /// between turns.
 /// Nothing locks, awaits or allocates inside a turn.
 /// </remarks>
-internal sealed partial class EngineLoop
+internal sealed class EngineLoop
 {
     private const int EventsMax = 256;
 
@@ -69,144 +31,65 @@ internal sealed partial class EngineLoop
     private bool _stopped;
     private int _eventCount;
     private long _timersAt;
-    private readonly Func<long> _clock;
-    private readonly LogReclaimer _reclaimer;
     private bool _wasLogFull;
 
-    internal EngineLoop(LoopSetup setup)
+    internal EngineLoop(LoopSetup setup, LostRanges unknown, StateLossRecords doubts)
     {
-        Options = setup.Options;
-        Ring = setup.Ring;
+        Parking = new ShardParking(this);
+        Shard = new ShardContext(setup, new Completions(setup.Workers, Parking.CallFromHosts), Stop);
         Requests = new ShardRequests(setup.Ring);
-        Transport = setup.Transport;
-        Log = setup.Log;
-        Snapshots = setup.Snapshots ?? new SnapshotStore(setup.Ring);
-        Workers = setup.Workers;
-        Completions = new Completions(setup.Workers, CallFromHosts);
-        Gathering = new Gathering(this);
+        Proposals = new ProposalTracker(Shard);
+        BatchDelay = new BatchDelay(this);
+        Work = new GroupWork(this);
         Peers = setup.Peers;
-        Unknown = setup.Recovery.Unknown;
-        Doubts = setup.Recovery.Doubts;
-        Life = setup.Life;
-        Places = new ProposalPlaces(Options.CounterStart);
-        CoreTap = setup.CoreTap;
-        _clock = setup.Clock;
-        LinksChangedNs = _clock();
-        Scratch = setup.Scratch ?? new byte[Limits.FrameBytesMax];
-        Invariant.Holds(Scratch.Length >= Limits.FrameBytesMax);
-        ProposalTimeoutNs = Nanoseconds(setup.Options.ProposalTimeout);
-        LeaderlessPatienceNs = 2 * Nanoseconds(setup.Options.ElectionMax);
-        Liveness = new NodeLiveness(this);
-        _reclaimer = new LogReclaimer(this, setup.Recovery);
-        Medium = setup.Medium;
-        Scrubber = new Scrubber(this);
-        Strangers = new UnknownLives(this);
-        Faulted = new FaultedGroups(this);
-        Campaigns = new CampaignPace(Nanoseconds(setup.Options.Heartbeat));
+        PeerConnections = new PeerConnections(Shard, Peers, Services);
+        Identities = new IdentityCheck(Shard);
+        Unknown = unknown;
+        Doubts = doubts;
+        Campaigns = new CampaignPace(ShardContext.Nanoseconds(setup.Options.Heartbeat));
 
         // Before the log is turned for the first time: it may give up a segment then.
         _ = Doubts.TryStage(Log);
     }
 
-    internal EngineOptions Options { get; }
+    internal ShardContext Shard { get; }
 
-    internal IIoRing Ring { get; }
+    internal ShardParking Parking { get; }
+
+    internal GroupWork Work { get; }
+
+    internal ProposalTracker Proposals { get; }
+
+    internal PeerConnections PeerConnections { get; }
+
+    internal IdentityCheck Identities { get; }
+
+    internal ShardServices Services { get; } = new();
 
     /// <summary>Any thread: what is to be done at the start of the next turn.</summary>
     internal ShardRequests Requests { get; }
 
-    internal ITransport Transport { get; }
-
-    internal SegmentedLog Log { get; }
-
-    internal SnapshotStore Snapshots { get; }
-
-    internal MediumClass Medium { get; }
-
-    internal IWorkers Workers { get; }
-
-    internal Completions Completions { get; }
-
     /// <summary>For whom small writes wait.</summary>
-    internal Gathering Gathering { get; }
+    internal BatchDelay BatchDelay { get; }
 
     /// <summary>Takes the times of writes and commits; null: nobody measures.</summary>
     internal LatencyTaps? Latencies { get; set; }
 
-    internal PeerMemory Peers { get; }
+    internal PeerIncarnations Peers { get; }
 
-    internal LostPlaces Unknown { get; }
+    internal LostRanges Unknown { get; }
 
     /// <summary>What recovery doubts and the log does not say yet.</summary>
-    internal DoubtNotes Doubts { get; }
-
-    internal Func<RaftCore, IProtocolCore>? CoreTap { get; }
-
-    internal LoopCounters Counters { get; } = new();
+    internal StateLossRecords Doubts { get; }
 
     /// <summary>The groups, and which of them have something to do.</summary>
     internal GroupSchedule Schedule { get; } = new();
 
-    /// <summary>Who of the other nodes is alive.</summary>
-    internal NodeLiveness Liveness { get; }
-
-    /// <summary>Asks about lives that were refused.</summary>
-    internal UnknownLives Strangers { get; }
-
-    /// <summary>Looks for rot.</summary>
-    internal Scrubber Scrubber { get; }
-
-    /// <summary>Groups that have stopped.</summary>
-    internal FaultedGroups Faulted { get; }
-
-    /// <summary>The documents, whose own logs are groups of this shard.</summary>
-    internal DocumentTurns Documents { get; } = new();
-
     /// <summary>Which of the groups may campaign now.</summary>
     internal CampaignPace Campaigns { get; }
 
-    /// <summary>Proposals that left their queue and are not decided, in all groups, but for the plain ones in the log.
-    /// </summary>
-    internal UndecidedProposals Undecided { get; } = new();
-
-    /// <summary>The groups whose plain proposals stand in the log.</summary>
-    internal ProposingGroups Proposing { get; } = new();
-
-    /// <summary>Proposals of sessions that wait to be queued again.</summary>
-    internal UndecidedProposals Retrying { get; } = new();
-
     /// <summary>Memory of the machines' batches and replies.</summary>
     internal ApplyMemoryPool ApplyMemory { get; } = new();
-
-    /// <summary>Any thread: the places for proposals, of all groups.</summary>
-    internal ProposalPlaces Places { get; }
-
-    /// <summary>Any thread: the memory of the groups' queues.</summary>
-    internal RingMemory RingMemory { get; } = new();
-
-    /// <summary>Room for one frame body that is not made of entries.</summary>
-    internal byte[] Scratch { get; }
-
-    internal uint Replica => Options.Replica;
-
-    /// <summary>Tells the proposals of this life of the process from those of an earlier one.</summary>
-    internal uint Life { get; }
-
-    internal long ProposalTimeoutNs { get; }
-
-    internal long LeaderlessPatienceNs { get; }
-
-    /// <summary>Monotonic nanoseconds, read once per turn.</summary>
-    internal long Now { get; private set; }
-
-    /// <summary>Wall clock of this turn, nanoseconds since 1970: for stamps only.</summary>
-    internal long WallNs { get; private set; }
-
-    /// <summary>Some link holds frames that <see cref="ITransport.Flush"/> has not pushed out.</summary>
-    internal bool FlushNeeded { get; set; }
-
-    /// <summary>Work was started in this turn that no event announces: turn once more before parking.</summary>
-    internal bool TurnAgain { get; set; }
 
     /// <summary>Any thread. Why the shard stopped.</summary>
     internal EngineFault? Fault => Volatile.Read(ref _fault);
@@ -218,25 +101,67 @@ internal sealed partial class EngineLoop
         set => Volatile.Write(ref _stopped, value);
     }
 
-    internal bool IsLogFull => Log.IsFull;
-
     /// <summary>
     /// Largest piece handed to the log at once: half a batch, so that it fits into an empty one with its overheads.
     /// </summary>
     internal int StageBytesMax => Log.Options.BatchBytes / 2;
+
+    internal EngineOptions Options => Shard.Options;
+
+    internal IIoRing Ring => Shard.Ring;
+
+    internal ITransport Transport => Shard.Transport;
+
+    internal SegmentedLog Log => Shard.Log;
+
+    internal SnapshotStore Snapshots => Shard.Snapshots;
+
+    internal IWorkers Workers => Shard.Workers;
+
+    internal Completions Completions => Shard.Completions;
+
+    internal ApplicationCalls Calls => Shard.Calls;
+
+    internal LoopCounters Counters => Shard.Counters;
+
+    internal byte[] Scratch => Shard.Scratch;
+
+    internal uint Replica => Shard.Replica;
+
+    internal uint Life => Shard.Life;
+
+    internal long ProposalTimeoutNs => Shard.ProposalTimeoutNs;
+
+    internal long LeaderlessPatienceNs => Shard.LeaderlessPatienceNs;
+
+    internal long Now => Shard.Now;
+
+    internal long WallNs => Shard.WallNs;
+
+    internal bool IsLogFull => Shard.IsLogFull;
+
+    internal bool FlushNeeded
+    {
+        get => Shard.FlushNeeded;
+        set => Shard.FlushNeeded = value;
+    }
+
+    internal bool TurnAgain
+    {
+        get => Shard.TurnAgain;
+        set => Shard.TurnAgain = value;
+    }
 
     /// <summary>
     /// One round of everything. Returns true when there was something to do: then turn again before parking.
     /// </summary>
     internal bool Turn(long monotonicNs, long wallNs)
     {
-        (Now, WallNs) = (monotonicNs, wallNs);
-        (Log.Now, Log.WallClockNs) = (monotonicNs, wallNs);
-        Counters.Turns++;
+        Shard.BeginTurn(monotonicNs, wallNs);
         Campaigns.Begin(Now);
         bool any = Requests.Run();
         bool hasLogMoved = Reap();
-        Gathering.LogMoved();
+        BatchDelay.LogMoved();
         Latencies?.LogMoved(Log.DurableEnd, Now);
         any |= hasLogMoved;
         bool timersDue = Now >= _timersAt;
@@ -249,16 +174,14 @@ internal sealed partial class EngineLoop
         }
 
         any |= Ingress.Receive(this);
-        any |= Liveness.Turn() | Scrubber.Turn();
-        Strangers.Turn();
-        any |= Documents.Turn();
+        any |= Services.Turn();
         for (int i = 0; i < groups.Count; i++)
         {
             any |= Decide(groups[i]);
         }
 
-        Gathering.TurnTaken();
-        _reclaimer.Turn();
+        BatchDelay.TurnTaken();
+        Services.BeforeWrite();
 
         // Who was answered by this replica alone need not wait for what is sent and written now.
         Completions.Dispatch();
@@ -270,12 +193,13 @@ internal sealed partial class EngineLoop
 
         if (timersDue)
         {
-            Timers.Expire(this);
+            Proposals.Expire();
+            PeerConnections.Turn();
         }
 
         Schedule.Settle(this);
         any |= Completions.EndTurn(Now);
-        _timersAt = timersDue ? Now + Timers.PeriodNs : _timersAt;
+        _timersAt = timersDue ? Now + ProposalTracker.PeriodNs : _timersAt;
         if (Log.Fault is not null)
         {
             Stop(new EngineFault($"{Log.Fault}; the shard has stopped and acknowledges nothing more", null));
@@ -292,9 +216,10 @@ internal sealed partial class EngineLoop
     {
         Invariant.Holds(Find(group.Number) is null);
         Schedule.Add(group);
-        Identities.Add(group);
+        Shard.Groups.Add(group.Context);
+        Identities.Add(group.Context);
         group.Publish(Options);
-        Reaching.Opened(group.Configuration);
+        PeerConnections.Opened(group.Configuration);
     }
 
     internal ReadOnlySpan<GroupRuntime> Groups => Schedule.All;
@@ -321,11 +246,9 @@ internal sealed partial class EngineLoop
             return;
         }
 
-        group.Fail(fault);
-        Faulted.Add(group);
+        group.Context.RecordFault(fault);
         Options.Log?.Invoke($"group {group.Number} '{group.Name}' stopped: {fault.Reason}");
-        Timers.EndAll(this, group);
-        group.MemberChanges.EndAll();
+        Proposals.EndAll(group.Proposals);
         Drain(group);
         group.Snapshots.Stop();
         group.Waiters.Fail(fault);
@@ -349,14 +272,10 @@ internal sealed partial class EngineLoop
     internal void Drain(GroupRuntime group)
     {
         RefusalCode code = group.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted;
-        group.Applier.Abandon(this, code);
-        Ingress.RefuseAll(this, group, new Refusal(code));
-        group.Reads.DrainRefused(group, new Refusal(code), Completions);
-        if (group.IsTransferPending)
-        {
-            group.Transfers.EndAll(new Refusal(code));
-        }
-
+        group.Applier.Abandon(code);
+        Ingress.RefuseAll(group, new Refusal(code));
+        group.Reads.DrainRefused(new Refusal(code), Completions);
+        group.Driver.Stop(new Refusal(code));
         Completions.Flush(Now);
     }
 
@@ -376,6 +295,52 @@ internal sealed partial class EngineLoop
 
     /// <summary>Writes started so far.</summary>
     internal long Submissions { get; private set; }
+
+    /// <summary>Sleeps until something may have happened.</summary>
+    internal void Park() => _eventCount = Parking.Park(_events);
+
+    /// <inheritdoc cref="ShardServices.Get"/>
+    internal T Service<T>()
+        where T : class, IShardService => Services.Get<T>();
+
+    /// <summary>Switches off everything in the shard that acts on a peer's unproven claims.</summary>
+    internal void EnterByzantineMode()
+    {
+        Services.StopTrustingPeers();
+        Peers.AcceptAll();
+    }
+
+    internal long FreshNow() => Shard.FreshNow();
+
+    /// <summary>Any thread: runs an action on the shard's thread at the start of a turn. A cold path.</summary>
+    /// <param name="request">What is to be done.</param>
+    /// <param name="lost">Runs instead when the shard turns no more.</param>
+    internal void Post(Action request, Action? lost = null) => Requests.Add(request, lost);
+
+    /// <summary>When the loop must turn at the latest, if nothing happens before. Monotonic nanoseconds.</summary>
+    internal long NextDeadline()
+    {
+        long deadline = long.Min(Now + 1_000_000_000, long.Min(Schedule.NextDeadline, Services.NextDeadline));
+        deadline = long.Min(deadline, long.Min(Log.Compression.NextDeadline, BatchDelay.Until));
+        bool isTimed = Proposals.HasTimeouts || Schedule.Active.Count > 0;
+        deadline = isTimed ? long.Min(deadline, _timersAt) : deadline;
+        return Completions.IsWaiting ? long.Min(deadline, Now + Completions.RescuePeriodNs) : deadline;
+    }
+
+    /// <summary>Room in the log is every group's business, also of those that have nothing else to do.</summary>
+    private void ActivateAllIfRoomChanged()
+    {
+        if (IsLogFull == _wasLogFull)
+        {
+            return;
+        }
+
+        _wasLogFull = IsLogFull;
+        foreach (GroupRuntime group in Groups)
+        {
+            _ = Schedule.Activate(group);
+        }
+    }
 
     private bool Reap()
     {
@@ -400,12 +365,12 @@ internal sealed partial class EngineLoop
         }
 
         group.Schedule.BegunTurn = Counters.Turns;
-        Campaigns.Judge(group.Core, Schedule.LedAwake, Now);
+        group.Driver.BeginTurn();
         group.Core.Tick(Now, WallNs, group.Outputs);
         group.Core.RoomNoted(!IsLogFull);
         GroupCredits.Give(this, group);
         bool any = Persister.Release(this, group);
-        return LogWindow.FinishLoaded(group) || any;
+        return group.Log.FinishLoaded() || any;
     }
 
     private bool Decide(GroupRuntime group)
@@ -416,13 +381,11 @@ internal sealed partial class EngineLoop
             return false;
         }
 
-        group.MemberChanges.Advance(this, group);
-        bool any = group.Reads.Drain(this, group);
-        any |= SessionKeeper.Expire(this, group);
-        group.ReleaseEarly(this);
-        group.Reads.AskHeld(this, group);
-        any |= group.HasTransferUnasked && group.Transfers.Ask(group);
-        any |= TakeProposals(group);
+        bool any = group.Driver.Step();
+        any |= !group.Applier.IsStalled && group.Reads.Drain();
+        group.Reads.AskHeld();
+        any |= group.Driver.ServeRequests();
+        any |= Work.TakeProposals(group);
         return any;
     }
 
@@ -432,11 +395,12 @@ internal sealed partial class EngineLoop
         bool any = false;
         foreach (GroupRuntime group in groups)
         {
+            any |= group.Fault is null && group.Driver.Flush();
             if (group.Fault is null)
             {
                 Persister.Collect(group);
                 any |= Egress.Send(this, group);
-                LogWindow.StartAsked(this, group);
+                group.Log.StartAsked();
             }
         }
 
@@ -447,7 +411,7 @@ internal sealed partial class EngineLoop
         }
 
         _ = Doubts.TryStage(Log);
-        Peers.Stage(this);
+        Peers.Stage(Log);
         bool more = true;
         Log.InFlightCredit = Schedule.Awake > 1 ? GroupCredits.WritesShared : int.MaxValue;
         while (more && Log.Fault is null)
@@ -483,18 +447,12 @@ internal sealed partial class EngineLoop
         }
 
         Latencies?.Completed(group, Now);
-        group.Reads.Answer(this, group);
-        if (!group.Outputs.Transfers.IsEmpty)
-        {
-            group.Transfers.Answer(group.Outputs);
-        }
-
+        group.Reads.Answer();
+        group.Driver.EndTurn();
         group.Outputs.Clear();
-        bool any = group.Applier.Step(this);
+        bool any = group.Applier.Step();
         any |= group.Snapshots.Step();
         group.Publish(Options);
         return any;
     }
-
-    internal static long Nanoseconds(TimeSpan span) => span.Ticks * 100;
 }

@@ -123,7 +123,7 @@ internal sealed class GroupSchedule
     {
         for (GroupRuntime? group = Volatile.Read(ref _arrivals); group is not null; group = group.Schedule.Earlier)
         {
-            if (loop.HasWork(group))
+            if (loop.Work.HasWork(group))
             {
                 return true;
             }
@@ -142,7 +142,7 @@ internal sealed class GroupSchedule
         }
 
         group.Schedule.IsActive = true;
-        group.Outputs = _outputs.TryPop(out Outputs? outputs) ? outputs : new Outputs();
+        group.Context.Outputs = _outputs.TryPop(out Outputs? outputs) ? outputs : new Outputs();
         _active.Add(group);
         return true;
     }
@@ -169,7 +169,7 @@ internal sealed class GroupSchedule
         for (int i = 0; i < _waiting.Count; i++)
         {
             GroupRuntime group = _waiting[i];
-            if (loop.MayLogServe(group))
+            if (loop.Work.MayLogServe(group))
             {
                 group.Schedule.WaitsForLog = false;
                 _ = Activate(group);
@@ -192,14 +192,14 @@ internal sealed class GroupSchedule
             GroupRuntime group = _active[i];
             _deadlines.Set(group, DeadlineOf(group));
             NoteLed(group);
-            if (loop.HasUnfinished(group))
+            if (loop.Work.HasUnfinished(group))
             {
                 _active[kept++] = group;
                 continue;
             }
 
             group.Schedule.IsActive = false;
-            Keep(group.ReturnOutputs());
+            Keep(group.Context.ReturnOutputs());
             NoteRest(group);
             if (!group.Schedule.WaitsForLog && group.IsAwaitingLog)
             {
@@ -229,7 +229,7 @@ internal sealed class GroupSchedule
 
     private void NoteLed(GroupRuntime group)
     {
-        bool isLedAwake = group.Fault is null && group.IsLeader && !group.Core.IsQuiescent;
+        bool isLedAwake = group.Fault is null && group.IsLeader && !group.Driver.IsQuiescent;
         if (isLedAwake != group.Schedule.IsLedAwake)
         {
             group.Schedule.IsLedAwake = isLedAwake;
@@ -240,7 +240,7 @@ internal sealed class GroupSchedule
     /// <summary>A group that has come to rest gives its memory back, once.</summary>
     private void NoteRest(GroupRuntime group)
     {
-        bool rests = group.Fault is null && group.Core.IsQuiescent;
+        bool rests = group.Fault is null && group.Driver.IsQuiescent;
         if (rests == group.Schedule.IsResting)
         {
             return;
@@ -250,7 +250,7 @@ internal sealed class GroupSchedule
         Resting += rests ? 1 : -1;
         if (rests)
         {
-            group.Rest();
+            group.ReleaseBuffers();
             while (_outputs.Count > int.Max(Awake, OutputsKeptMin))
             {
                 _ = _outputs.Pop();

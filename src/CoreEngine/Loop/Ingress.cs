@@ -1,8 +1,9 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
+using CoreEngine.Proposals;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Loop;
 
@@ -21,7 +22,7 @@ internal static class Ingress
         while (loop.Transport.TryReceiveEvent(out LinkEvent change))
         {
             any = true;
-            loop.LinkChanged(change);
+            LinkChanged(loop, change);
         }
 
         for (int i = 0; i < FramesPerTurnMax; i++)
@@ -39,7 +40,7 @@ internal static class Ingress
     }
 
     /// <summary>
-    /// Takes a group's proposals in, when it is time to: see <see cref="EngineLoop.MayTakeProposals"/>.
+    /// Takes a group's proposals in, when it is time to: see <see cref="GroupWork.MayTakeProposals"/>.
     /// </summary>
     internal static bool Propose(EngineLoop loop, GroupRuntime group)
     {
@@ -56,22 +57,15 @@ internal static class Ingress
             // A follower hands on what it cannot write itself.
             if (loop.IsLogFull && group.Core.Status.Role == Role.Leader)
             {
-                RefuseAll(loop, group, new Refusal(RefusalCode.LogFull));
+                RefuseAll(group, new Refusal(RefusalCode.LogFull));
                 return true;
             }
 
-            ProposeResult result = group.Core.Propose(new ProposalReader(batch), group.Outputs);
-            int taken = Accept(loop, group, batch, result);
+            int taken = group.Driver.Submit(batch, out Refusal refusal);
             any |= taken > 0;
-            if (result.Refusal.Code is RefusalCode.NotLeader && taken == 0)
-            {
-                taken = Forwarding.Send(loop, group, batch, (uint)result.Refusal.First);
-                any |= taken > 0;
-            }
-
             if (taken == 0)
             {
-                Hold(loop, group, result.Refusal);
+                Hold(loop, group, refusal);
                 return any;
             }
 
@@ -84,7 +78,7 @@ internal static class Ingress
     }
 
     /// <summary>Empties the queue: every proposal in it ends as Refused, for it has left no trace.</summary>
-    internal static void RefuseAll(EngineLoop loop, GroupRuntime group, Refusal refusal)
+    internal static void RefuseAll(GroupRuntime group, Refusal refusal)
     {
         group.QueueHeldSince = 0;
         while (true)
@@ -98,30 +92,45 @@ internal static class Ingress
             var reader = new ProposalReader(batch);
             while (reader.TryRead(out Proposal proposal))
             {
-                loop.Decide(group, proposal.Origin.Correlation, Receipts.Refused(refusal), default);
+                group.Proposals.Decide(proposal.Origin.Correlation, Receipts.Refused(refusal), default);
             }
 
             group.Queue.Consume(batch.Length);
         }
     }
 
-    /// <summary>A proposal leaves the queue. Null when nobody waits for it any more: a repeat of one that was decided
-    /// meanwhile.</summary>
-    internal static ProposalSource? Departs(EngineLoop loop, GroupRuntime group, in Proposal proposal)
+    /// <summary>A link came up or went down.</summary>
+    internal static void LinkChanged(EngineLoop loop, in LinkEvent change)
     {
-        ProposalSource? source = group.Slots.Find(proposal.Origin.Correlation);
-        if (source is not { Stage: ProposalStage.Queued })
+        loop.Shard.LinksChangedNs = loop.Now;
+        if (!loop.Peers.Meet(change))
         {
-            Invariant.Holds((proposal.Kind & EntryFlags.Key) != EntryFlags.None);
-            return null;
+            loop.Options.Log?.Invoke(
+                $"ignoring replica {change.Peer}: it is known under another incarnation. If its data directory "
+                + "was reformatted, remove it from each group and add it again. If no group was ever bootstrapped, "
+                + "reformat all data directories");
+            return;
         }
 
-        if (source.Retry is { } note)
+        if (change.Connected)
         {
-            note.Attempts++;
+            loop.Services.PeerAdded(change.Peer);
+        }
+        else
+        {
+            loop.PeerConnections.LinkEnded(change.Peer);
         }
 
-        return source;
+        loop.Services.LinkChanged(change);
+        foreach (GroupRuntime group in loop.Groups)
+        {
+            // A group at rest has nothing under way that could be lost.
+            if (group.Fault is null && !group.Driver.IsQuiescent)
+            {
+                loop.Activate(group);
+                group.Core.LinkChanged(change.Peer, change.Connected, group.Outputs);
+            }
+        }
     }
 
     private static void Dispatch(EngineLoop loop, in FrameHeader header, ReadOnlySpan<byte> body)
@@ -134,141 +143,27 @@ internal static class Ingress
             return;
         }
 
-        switch ((MessageType)header.Type)
+        if (loop.Services.HandlerOf((MessageType)header.Type) is { } service)
         {
-            case MessageType.NodeBeat:
-                loop.Counters.Count(loop.Liveness.Receive(header, body));
-                break;
-            case MessageType.LifeRequest:
-            case MessageType.LifeReply:
-                loop.Counters.Count(loop.Strangers.Receive(header, body));
-                break;
-            case MessageType.Document:
-                loop.Counters.FramesForUnknownGroup += loop.Documents.Receive(header, body) ? 0 : 1;
-                break;
-            default:
-                DispatchToGroup(loop, header, body);
-                break;
+            loop.Counters.Count(service.Receive(header, body));
+        }
+        else
+        {
+            DispatchToGroup(loop, header, body);
         }
     }
 
     private static void DispatchToGroup(EngineLoop loop, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        var type = (MessageType)header.Type;
         GroupRuntime? group = loop.Find(header.Group);
-        if (!loop.Identities.Admits(group, header, body) || group!.IsDeaf)
+        if (!loop.Identities.Admits(group?.Context, header, body) || group!.Context.IsDeaf)
         {
             loop.Counters.FramesForUnknownGroup++;
             return;
         }
 
         loop.Activate(group);
-        if (TryTakeOfHosts(loop, group, type, header, body) || Space.FullDisk.Rejects(loop, group, header, body))
-        {
-            return;
-        }
-
-        var message = new MessageHeader(
-            type, header.Group, header.From, header.To, header.Term, header.Sequence, header.Correlation);
-        ReceiveResult result = group.Core.Receive(new Message(message, body), group.Outputs);
-        loop.Counters.Count(result);
-        if (result == ReceiveResult.Accepted && type is MessageType.InstallSnapshot or MessageType.InstallReply)
-        {
-            group.Snapshots.Receive(header, body);
-        }
-
-        if (result == ReceiveResult.NewerLevel)
-        {
-            loop.Fail(group, new EngineFault(
-                $"replica {header.From} leads group '{group.Name}' at a feature level above "
-                + $"{loop.Options.MaxFeatureLevel}, the newest that this replica supports: install the newer build "
-                + "here, nothing is lost",
-                null));
-        }
-
-        if (result == ReceiveResult.Contradiction)
-        {
-            loop.Fail(group, new EngineFault(
-                $"replica {header.From} sent a {type} of term {header.Term} that contradicts what is proven here; "
-                + "compare the replicas' logs before restarting", null));
-        }
-    }
-
-    /// <summary>What the loops of a group tell each other for their hosts: the core knows nothing of it.</summary>
-    private static bool TryTakeOfHosts(
-        EngineLoop loop, GroupRuntime group, MessageType type, in FrameHeader header, ReadOnlySpan<byte> body)
-    {
-        switch (type)
-        {
-            case MessageType.ForwardAnswer:
-                EarlyAnswers.Take(loop, group, header, body);
-                return true;
-            case MessageType.ForwardReturn:
-                loop.Counters.Count(Returning.Take(loop, group, header, body));
-                return true;
-            case MessageType.Forward or MessageType.ForwardReply:
-                Forwarding.Receive(loop, group, header, body);
-                return true;
-            case MessageType.DigestNotice:
-                loop.Counters.Count(group.Digests.Receive(loop, header, body));
-                return true;
-            case MessageType.MemberRequest or MessageType.MemberReply:
-                group.MemberChanges.Receive(loop, group, header, body);
-                return true;
-            default:
-                return false;
-        }
-    }
-
-    /// <summary>Notes where the accepted ones stand; returns their bytes.</summary>
-    private static int Accept(EngineLoop loop, GroupRuntime group, ReadOnlySpan<byte> batch, in ProposeResult result)
-    {
-        var reader = new ProposalReader(batch);
-        long deadline = loop.Now + loop.ProposalTimeoutNs;
-        for (int i = 0; i < result.Accepted; i++)
-        {
-            ulong index = result.FirstIndex + (ulong)i;
-            if (reader.TryPassPlain(out ulong correlation, out Durability level))
-            {
-                if (level == Durability.QuorumDurable)
-                {
-                    group.Pending.Add(index, result.Term, correlation, deadline);
-                }
-                else
-                {
-                    EarlyAnswers.NotePlain(loop, group, level, new(index, result.Term, correlation, deadline));
-                }
-
-                continue;
-            }
-
-            bool read = reader.TryRead(out Proposal proposal);
-            Invariant.Holds(read);
-            Note(loop, group, proposal, index, result.Term);
-        }
-
-        loop.Proposing.Add(group);
-        loop.Counters.Proposals += result.Accepted;
-        loop.Latencies?.Accepted(group, result, loop.Now);
-        return batch.Length - reader.Left;
-    }
-
-    /// <summary>One of which more is to be kept than where it stands.</summary>
-    private static void Note(EngineLoop loop, GroupRuntime group, in Proposal proposal, ulong index, ulong term)
-    {
-        if (Departs(loop, group, proposal) is not { } source)
-        {
-            return;
-        }
-
-        loop.Leave(source, ProposalStage.InLog);
-        source.Note.LastIndex = index;
-        source.Note.LastTerm = term;
-        group.Pending.Add(new PendingEntry(index, term, proposal.Origin.Correlation));
-        if (proposal.Level != Durability.QuorumDurable)
-        {
-            group.Early.Note(loop, group, proposal.Level, proposal.Origin, index, term);
-        }
+        group.Driver.Receive(header, body);
     }
 
     /// <summary>The head of the queue cannot move. It is kept for a while: leaders come, followers catch up.</summary>
@@ -283,7 +178,7 @@ internal static class Ingress
         long patience = leaderless ? loop.LeaderlessPatienceNs : loop.ProposalTimeoutNs;
         if (loop.Now - group.QueueHeldSince >= patience || !group.Options.Forward && leaderless)
         {
-            RefuseAll(loop, group, Diagnostics.BootstrapWait.Annotate(group, refusal));
+            RefuseAll(group, BootstrapWait.Annotate(group.Context, refusal));
         }
     }
 }

@@ -1,19 +1,14 @@
 using System;
-using System.Buffers.Binary;
 using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
-using CoreEngine.Protocol.Wire;
-using CoreEngine.Recovery;
+using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Loop;
 
 /// <summary>Stages what cores ask to persist, and tells them what has become durable.</summary>
 internal static class Persister
 {
-    private const int HardStateBodyBytes = 16;
-
     /// <summary>Moves the turn's items to the backlog.</summary>
     internal static void Collect(GroupRuntime group)
     {
@@ -59,14 +54,10 @@ internal static class Persister
             bool staged = item.Kind switch
             {
                 PersistKind.Entries => StageEntries(loop, group, ref item),
-                PersistKind.HardState => StageHardState(loop, group, item),
-                PersistKind.Copies => loop.Log.TryAppend(group.Suffix.Copies),
-                PersistKind.Settled => LostState.TryStageSettled(loop.Log, group.Number, loop.Unknown),
-                PersistKind.Founding => StageFounding(loop, group),
                 PersistKind.Truncate => StageMark(loop, group, item, RecordType.Truncate),
                 PersistKind.Snapshot => StageMark(loop, group, item, RecordType.Snapshot),
                 PersistKind.Trim => StageTrim(loop, group, item),
-                _ => throw new InvariantException($"no such persist item: {item.Kind}"),
+                _ => group.Driver.TryStage(item),
             };
             if (!staged)
             {
@@ -74,8 +65,8 @@ internal static class Persister
             }
 
             any = true;
-            group.Backlog.Fence(item.Ticket, loop.Log.StagedEnd, group.SubmissionsSeen == loop.Submissions);
-            group.SubmissionsSeen = loop.Submissions;
+            group.Backlog.Fence(item.Ticket, loop.Log.StagedEnd, group.Log.SubmissionsSeen == loop.Submissions);
+            group.Log.SubmissionsSeen = loop.Submissions;
             group.Backlog.Pop();
         }
 
@@ -91,39 +82,11 @@ internal static class Persister
         }
 
         group.Core.Persisted(ticket, group.Outputs);
-        while (group.Held.TryRelease(ticket, out OutboundMessage message))
+        while (group.Log.Held.TryRelease(ticket, out OutboundMessage message))
         {
             Egress.Send(loop, group, message);
         }
 
-        return true;
-    }
-
-    /// <summary>Writes a hard-state record: <c>u32 vote | u32 zero | u64 commit</c>, its term in the header.</summary>
-    internal static int WriteHardState(Span<byte> target, uint group, ulong term, uint vote, ulong commit)
-    {
-        Span<byte> record = target[..RecordHeader.SizeOf(HardStateBodyBytes)];
-        Span<byte> body = record[RecordHeader.Bytes..];
-        BinaryPrimitives.WriteUInt32LittleEndian(body, vote);
-        BinaryPrimitives.WriteUInt32LittleEndian(body[4..], 0);
-        BinaryPrimitives.WriteUInt64LittleEndian(body[8..], commit);
-        RecordHeader.Seal(record, HardStateBodyBytes, RecordType.HardState, 0, group, commit, term);
-        return record.Length;
-    }
-
-    /// <summary>Reads what <see cref="WriteHardState"/> wrote.</summary>
-    internal static bool TryReadHardState(ReadOnlySpan<byte> record, out uint vote, out ulong commit)
-    {
-        vote = 0;
-        commit = 0;
-        if (record.Length < RecordHeader.Bytes + HardStateBodyBytes)
-        {
-            return false;
-        }
-
-        ReadOnlySpan<byte> body = record[RecordHeader.Bytes..];
-        vote = BinaryPrimitives.ReadUInt32LittleEndian(body);
-        commit = BinaryPrimitives.ReadUInt64LittleEndian(body[8..]);
         return true;
     }
 
@@ -148,22 +111,6 @@ internal static class Persister
         }
 
         return item.First > item.Last;
-    }
-
-    private static bool StageHardState(EngineLoop loop, GroupRuntime group, in PersistItem item)
-    {
-        Span<byte> record = stackalloc byte[64];
-        int length = WriteHardState(record, group.Number, item.Term, item.Vote, item.Commit);
-        return loop.Log.TryAppend(record[..length]);
-    }
-
-    private static bool StageFounding(EngineLoop loop, GroupRuntime group)
-    {
-        byte[] body = ConfigurationBody.ToBytes(group.Suffix.Configurations.Base);
-        byte[] record = new byte[RecordHeader.SizeOf(body.Length)];
-        body.CopyTo(record, RecordHeader.Bytes);
-        RecordHeader.Seal(record, body.Length, RecordType.Founding, 0, group.Number, 0, 0);
-        return loop.Log.TryAppend(record);
     }
 
     private static bool StageTrim(EngineLoop loop, GroupRuntime group, in PersistItem item)

@@ -10,23 +10,26 @@ namespace CoreEngine.Recovery;
 /// under its number is refused.
 /// </summary>
 /// <remarks>
-/// Body, little endian: <c>u64 contract | u32 version (1) | u32 memberCount | u32 member ... | u32 nameLength | name
-/// in UTF-8</c>.
+/// Body, little endian: <c>u64 contract | u32 version | u32 memberCount | u32 member ... | u32 nameLength | name
+/// in UTF-8</c>. Version 1 means Raft. Version 2, which older builds refuse, appends <c>u8 protocol</c>.
 /// </remarks>
-internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Members)
+internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Members, ProtocolKind Protocol =
+    ProtocolKind.Raft)
 {
-    private const uint Version = 1;
+    private const uint RaftVersion = 1;
+    private const uint ProtocolVersion = 2;
     private const int FixedBytes = 20;
 
     /// <summary>Writes the whole record.</summary>
     internal byte[] ToRecord(uint group)
     {
         byte[] name = Encoding.UTF8.GetBytes(Name);
-        int length = FixedBytes + (4 * Members.Length) + name.Length;
+        bool isRaft = Protocol == ProtocolKind.Raft;
+        int length = FixedBytes + (4 * Members.Length) + name.Length + (isRaft ? 0 : 1);
         byte[] record = new byte[RecordHeader.SizeOf(length)];
         Span<byte> body = record.AsSpan(RecordHeader.Bytes);
         BinaryPrimitives.WriteUInt64LittleEndian(body, Contract);
-        BinaryPrimitives.WriteUInt32LittleEndian(body[8..], Version);
+        BinaryPrimitives.WriteUInt32LittleEndian(body[8..], isRaft ? RaftVersion : ProtocolVersion);
         BinaryPrimitives.WriteInt32LittleEndian(body[12..], Members.Length);
         body = body[16..];
         foreach (uint member in Members)
@@ -37,6 +40,11 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
 
         BinaryPrimitives.WriteInt32LittleEndian(body, name.Length);
         name.CopyTo(body[4..]);
+        if (!isRaft)
+        {
+            body[4 + name.Length] = (byte)Protocol;
+        }
+
         RecordHeader.Seal(record, length, RecordType.Configuration, 0, group, 0, 0);
         return record;
     }
@@ -45,7 +53,8 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
     internal static GroupDescriptor? Read(in RecordHeader header, ReadOnlySpan<byte> record)
     {
         ReadOnlySpan<byte> body = record.Slice(RecordHeader.Bytes, header.BodyLength);
-        if (body.Length < FixedBytes || BinaryPrimitives.ReadUInt32LittleEndian(body[8..]) != Version)
+        uint version = body.Length < FixedBytes ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(body[8..]);
+        if (version is not (RaftVersion or ProtocolVersion))
         {
             return null;
         }
@@ -66,8 +75,14 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
 
         body = body[(4 * count)..];
         int nameLength = BinaryPrimitives.ReadInt32LittleEndian(body);
-        return nameLength < 0 || nameLength > body.Length - 4
-            ? null
-            : new GroupDescriptor(Encoding.UTF8.GetString(body.Slice(4, nameLength)), contract, members);
+        if (nameLength < 0 || nameLength > body.Length - (version == RaftVersion ? 4 : 5))
+        {
+            return null;
+        }
+
+        ProtocolKind protocol = version == RaftVersion ? ProtocolKind.Raft : (ProtocolKind)body[4 + nameLength];
+        return Enum.IsDefined(protocol)
+            ? new GroupDescriptor(Encoding.UTF8.GetString(body.Slice(4, nameLength)), contract, members, protocol)
+            : null;
     }
 }

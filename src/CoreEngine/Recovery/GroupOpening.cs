@@ -1,11 +1,12 @@
 using System;
 using System.Linq;
+using CoreEngine.Context;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Protocol;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Storage;
 
 namespace CoreEngine.Recovery;
 
@@ -34,12 +35,6 @@ internal enum OpeningStep
 /// <summary>Joins what the log holds of a group with what the host asks for.</summary>
 internal static class GroupOpening
 {
-    /// <summary>An idle group's followers hear of a commit after this; a busy one's by the next entries.</summary>
-    private const long NoticeDelayNsMax = 1_000_000;
-
-    /// <summary>A shared disk may well be busy with others for most of a second, whatever the timeouts are.</summary>
-    private const long DefaultStallNsMin = 1_000_000_000;
-
     /// <summary>Stages the group's first records and makes it, where the log is known to have room.</summary>
     /// <exception cref="EngineOpenException">It has none, or the group cannot be opened as asked for.</exception>
     internal static GroupRuntime Create(
@@ -104,44 +99,11 @@ internal static class GroupOpening
         GroupMembership membership)
     {
         (string name, IStateMachine machine, GroupOptions options) = request;
-        (_, ulong seed, ulong incarnation) = membership;
-        Contract contract = ContractOf(options);
+        Contract contract = options.Factory.ContractOf(options);
         GroupDescriptor wanted = WantedOf(loop, request, membership);
-        var raft = new RaftOptions
-        {
-            Group = options.Group,
-            Replica = loop.Replica,
-            Level = loop.Options.MaxFeatureLevel,
-            First = recovered.First ?? Configuration.None,
-            Founders = FoundersOf(recovered, wanted, loop.Options.FeatureLevel),
-            HeartbeatNs = Nanoseconds(loop.Options.Heartbeat),
-            NoticeDelayNs = long.Min(NoticeDelayNsMax, Nanoseconds(loop.Options.Heartbeat)),
-            ElectionMinNs = Nanoseconds(loop.Options.ElectionMin),
-            ElectionMaxNs = Nanoseconds(loop.Options.ElectionMax),
-            StallNs = StallNs(loop.Options),
-            QuiesceAfterNs = Nanoseconds(loop.Options.QuiesceAfter),
-            Seed = unchecked(seed + (options.Group * 0x9E3779B97F4A7C15UL) + loop.Replica),
-            Contract = wanted.Contract,
-            LeaseNs = contract.LeaseNs,
-            Clock = contract.Clock,
-            CloseTargetNs = options.CloseTarget is { } target ? Nanoseconds(target) : 0,
-            Incarnation = incarnation,
-            UncommittedBytesMax = options.Windows.UncommittedBytesMax,
-            UncommittedEntriesMax = options.Windows.UncommittedEntriesMax,
-            InflightBytesMax = options.Windows.InflightBytesMax,
-            InflightMessagesMax = options.Windows.InflightMessagesMax,
-            AppendEntriesMax = options.Windows.AppendEntriesMax,
-            AppendBytesMax = options.Windows.AppendBytesMax,
-        };
-        (ulong term, uint vote) = recovered.Promise;
-        var found = new RaftRecovery(term, vote, recovered.Commit, recovered.Suffix, recovered.Doubt)
-        {
-            Base = recovered.Base,
-        };
-        var core = new RaftCore(raft, found);
-        IProtocolCore seen = loop.CoreTap is { } tap ? tap(core) : core;
-        var group = new GroupRuntime(
-            loop, new GroupSetup(name, machine, options, contract, seen, recovered.Suffix, core.Frontiers));
+        ProtocolInstance parts = options.Factory.Open(loop, recovered, options, membership, wanted);
+        var setup = new GroupSetup(name, machine, options, contract, parts.Core, recovered.Suffix, parts.Frontiers);
+        var group = new GroupRuntime(loop, setup, parts.CreateDriver);
         if (recovered.LostBase > 0)
         {
             loop.Options.Log?.Invoke(
@@ -168,16 +130,6 @@ internal static class GroupOpening
         RecordHeader.Seal(marks[..RecordHeader.Bytes], 0, RecordType.Snapshot, 0, group, index, term);
         RecordHeader.Seal(marks[RecordHeader.Bytes..], 0, RecordType.Trim, 0, group, index, term);
         return loop.Log.TryAppend(marks);
-    }
-
-    /// <summary>What the first configuration is to be, while there is none and this replica was not opened to
-    /// join.</summary>
-    private static Configuration? FoundersOf(RecoveredGroup recovered, GroupDescriptor wanted, int level)
-    {
-        bool isFounder = recovered.First is null
-            && wanted.Members.Length > 0
-            && recovered.Descriptor is not { Members.Length: 0 };
-        return isFounder ? Configuration.OfVoters(wanted.Members, int.Min(level, FeatureLevels.Newest)) : null;
     }
 
     /// <summary>What the group has gone on to cannot be taken back: an older build would misread what
@@ -225,6 +177,13 @@ internal static class GroupOpening
             throw new EngineOpenException(
                 $"group {options.Group} of this directory is '{found.Name}', not '{wanted.Name}'; "
                 + "give the group another ID or its original name");
+        }
+
+        if (found.Protocol != wanted.Protocol)
+        {
+            throw new EngineOpenException(
+                $"group '{found.Name}' was created with {found.Protocol} and cannot be opened with {wanted.Protocol}; "
+                + "use the original GroupOptions");
         }
 
         if (found.Contract != wanted.Contract)
@@ -283,15 +242,13 @@ internal static class GroupOpening
     private static GroupDescriptor WantedOf(EngineLoop loop, GroupRequest request, GroupMembership membership)
     {
         uint[] members = loop.Options.Join ? [] : membership.Members;
+        IProtocolFactory factory = request.Options.Factory;
         return new GroupDescriptor(
             request.Name,
-            ContractOf(request.Options).Fingerprint(),
-            request.Options.IsLocal ? [loop.Replica] : members);
+            factory.ContractOf(request.Options).Fingerprint(),
+            request.Options.IsLocal ? [loop.Replica] : members,
+            factory.Kind);
     }
-
-    private static Contract ContractOf(GroupOptions options) => options.Lease is { } lease
-        ? Contract.Raft.WithLease(Nanoseconds(lease.Duration), lease.Clock)
-        : Contract.Raft;
 
     /// <summary>Notes where the log goes on when it cannot be joined, and that a new group has lost nothing.</summary>
     private static bool TryGoOn(SegmentedLog log, RecoveredGroup recovered, uint group)
@@ -319,16 +276,10 @@ internal static class GroupOpening
                 System.Globalization.CultureInfo.InvariantCulture, $"index {hole.First}..{hole.Last}");
         }
 
-        return recovered.Doubt == Doubt.None
+        return recovered.Doubt == StateLoss.None
             ? places.ToString()
             : places.Append(places.Length == 0 ? "" : ", ").Append(
                 System.Globalization.CultureInfo.InvariantCulture,
                 $"whatever followed index {recovered.Suffix.LastIndex}").ToString();
     }
-
-    private static long StallNs(EngineOptions options) => options.DiskStall is { } stall
-        ? Nanoseconds(stall)
-        : long.Max(DefaultStallNsMin, 2 * Nanoseconds(options.ElectionMax));
-
-    private static long Nanoseconds(TimeSpan span) => span.Ticks * 100;
 }

@@ -2,148 +2,13 @@ using System;
 using System.Collections.Generic;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Model.Certificates;
-using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Peers;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Storage;
 
 namespace CoreEngine.Recovery;
-
-/// <summary>What the log holds of one group.</summary>
-internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBytes)
-{
-    /// <summary>The end of the group's log, as found.</summary>
-    internal LogSuffix Suffix { get; } = new(number, capacityBytes, chunkBytes);
-
-    internal ulong Term { get; set; }
-
-    internal uint Vote { get; set; }
-
-    /// <summary>Term and vote with which the group goes on. Where damage has hidden the last of them the log may hold
-    /// entries of a newer term: it was reached, and who got the vote is not known.</summary>
-    internal (ulong Term, uint Vote) Promise => (Doubt & Doubt.Vote) != 0 && Suffix.LastTerm > Term
-        ? (Suffix.LastTerm, 0)
-        : (Term, Vote);
-
-    /// <summary>A commit index that was true when it was written; the truth may be further.</summary>
-    internal ulong Commit { get; set; }
-
-    internal GroupDescriptor? Descriptor { get; set; }
-
-    /// <summary>The first configuration; null while nobody has founded the group here.</summary>
-    internal Configuration? First { get; set; }
-    /// <summary>The newest snapshot; null when there is none.</summary>
-    internal SnapshotFile? Snapshot { get; set; }
-
-    /// <summary>Proves the snapshot and names the log's base; default when there is none.</summary>
-    internal TrimCertificate Base { get; set; }
-
-    /// <summary>What could still be read of the configuration in a snapshot that is damaged; empty for
-    /// nothing.</summary>
-    internal ReadOnlyMemory<byte> Remains { get; set; }
-
-    /// <summary>Where the log began whose snapshot cannot be read; 0 when none is missing.</summary>
-    internal ulong LostBase { get; set; }
-
-    /// <summary>T as the log has it, and the term of the entry there.</summary>
-    internal (ulong Index, ulong Term) Trimmed { get; private set; }
-
-    /// <summary>What the log contradicts itself in; null when sound.</summary>
-    internal string? Complaint { get; set; }
-
-    /// <summary>What damage has hidden.</summary>
-    internal Doubt Doubt { get; set; }
-
-    /// <summary>Records may be missing here: the next one tells, or does not.</summary>
-    internal bool IsGap { get; set; }
-
-    /// <summary>What follows cannot be joined to what came before: it is passed over, until the log says where it
-    /// went on.</summary>
-    internal bool IsCut { get; set; }
-
-    /// <summary>Copies of lost entries that follow their marker.</summary>
-    internal ulong CopiesLeft { get; set; }
-
-    /// <summary>The copies of entries that the scan has found; null if there are none.</summary>
-    internal RecoveredCopies? Copies { get; set; }
-
-    /// <summary>Something of it was promised and cannot be read.</summary>
-    internal bool IsDamaged => Doubt != Doubt.None || Suffix.Holes.Count > 0;
-
-    /// <summary>Nothing of it stands in the log, nor in a snapshot.</summary>
-    internal bool IsUntouched => Descriptor is null && First is null && Snapshot is null && Term == 0
-        && Suffix.LastIndex == 0 && Trimmed.Index == 0 && LostBase == 0 && !IsRestarted;
-
-    /// <summary>The log was replaced by a snapshot at this place; at 0 by nothing.</summary>
-    internal void Restart(ulong index, ulong term)
-    {
-        Copies = null;
-        if (index == 0)
-        {
-            BeginAnew(term);
-            return;
-        }
-
-        IsRestarted = true;
-        IsGap = false;
-        IsCut = false;
-        Suffix.Reset(index, term);
-    }
-
-    /// <summary>What came before is given up (<see cref="FreshStart"/>): the group's name, founders, term and vote
-    /// stay.</summary>
-    /// <param name="term">No entry or snapshot of the time before is of a newer one.</param>
-    internal void BeginAnew(ulong term)
-    {
-        IsRestarted = true;
-        IsGap = false;
-        IsCut = false;
-        IsBehindSnapshot = false;
-        CopiesLeft = 0;
-        Suffix.Reset(0, 0);
-        Suffix.Configurations.Forget();
-        (Term, Vote) = term > Term ? (term, 0) : (Term, Vote);
-        Commit = 0;
-        Doubt = Doubt.None;
-        Complaint = null;
-        Trimmed = default;
-        LostBase = 0;
-        Snapshot = null;
-        Base = default;
-        VoidTerm = term;
-    }
-
-    /// <summary>Snapshots up to this term are of the time before the group began anew; 0: it never did.</summary>
-    internal ulong VoidTerm { get; private set; }
-
-    /// <summary>Entries up to an index may be gone.</summary>
-    internal void NoteTrim(ulong index, ulong term)
-    {
-        Trimmed = index >= Trimmed.Index ? (index, term) : Trimmed;
-        if (Suffix.LastIndex < index)
-        {
-            Suffix.Reset(index, term);
-        }
-    }
-
-    /// <summary>A line that is empty so far goes on at an index. What came before was trimmed; a mark further on, or
-    /// the snapshot, tells where the log begins; an older mark may have been carried forward before that.</summary>
-    internal void BeginAt(ulong index)
-    {
-        if (Suffix.LastIndex == Suffix.BaseIndex && index > Suffix.LastIndex + 1 && !IsRestarted)
-        {
-            Suffix.Reset(index - 1, 0);
-        }
-    }
-
-    /// <summary>The log does not say yet that it goes on behind the snapshot: the group's opening writes it.</summary>
-    internal bool IsBehindSnapshot { get; set; }
-
-    /// <summary>The log holds the place where a snapshot replaced it: what follows must follow without a gap.</summary>
-    internal bool IsRestarted { get; private set; }
-}
 
 /// <summary>
 /// Rebuilds every group from the records of the log, the same code in production and in the simulator.
@@ -151,7 +16,9 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
 /// <param name="chunkBytes">Size of a full chunk of each group's <see cref="LogSuffix"/>.</param>
 /// <param name="capacityBytes">Bound of its memory.</param>
 internal sealed class GroupRecovery(
-    int chunkBytes = LogSuffix.DefaultChunkBytes, int capacityBytes = LogSuffix.DefaultCapacityBytes) : ILogVisitor
+    IReadOnlyList<IProtocolRecovery> protocols,
+    int chunkBytes = LogSuffix.DefaultChunkBytes,
+    int capacityBytes = LogSuffix.DefaultCapacityBytes) : ILogVisitor
 {
     private readonly Dictionary<uint, RecoveredGroup> _groups = [];
 
@@ -180,10 +47,10 @@ internal sealed class GroupRecovery(
     internal IEnumerable<uint> Groups => _groups.Keys;
 
     /// <summary>The places of which nothing tells what stood there.</summary>
-    internal LostPlaces Unknown { get; } = new();
+    internal LostRanges Unknown { get; } = new();
 
     /// <summary>What is doubted of any group, for the log to say.</summary>
-    internal DoubtNotes Doubts { get; } = new();
+    internal StateLossRecords Doubts { get; } = new();
 
     /// <summary>The places that cannot be read.</summary>
     internal List<LogDamage> Damages { get; } = [];
@@ -228,7 +95,7 @@ internal sealed class GroupRecovery(
     internal void Release(uint group) => _groups.Remove(group);
 
     /// <summary>The other replicas' incarnations, as noted when they were met.</summary>
-    internal PeerMemory Peers { get; } = new();
+    internal PeerIncarnations Peers { get; } = new();
 
     public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record)
     {
@@ -243,12 +110,6 @@ internal sealed class GroupRecovery(
         {
             case RecordType.Entry:
                 AddEntry(group, header, record);
-                break;
-            case RecordType.HardState:
-                SetHardState(group, header, record);
-                break;
-            case RecordType.Founding:
-                Found(group, header, record);
                 break;
             case RecordType.Truncate:
                 Truncate(group, header.Index);
@@ -266,13 +127,18 @@ internal sealed class GroupRecovery(
                 group.NoteTrim(header.Index, header.Term);
                 break;
             case RecordType.Doubt:
-                group.Doubt |= (Doubt)header.Index & Doubt.All;
+                group.Doubt |= (StateLoss)header.Index & StateLoss.All;
                 break;
             case RecordType.Configuration:
                 group.Descriptor = GroupDescriptor.Read(header, record);
                 group.Complaint ??= group.Descriptor is null ? "its descriptor is malformed" : null;
                 break;
             default:
+                for (int i = 0; i < protocols.Count; i++)
+                {
+                    protocols[i].OnRecord(group, header, record);
+                }
+
                 break;
         }
     }
@@ -301,6 +167,10 @@ internal sealed class GroupRecovery(
             else
             {
                 LostRecords.OnLost(Of(run.Group), run);
+                foreach (IProtocolRecovery protocol in protocols)
+                {
+                    protocol.OnLost(Of(run.Group), run);
+                }
             }
         }
     }
@@ -331,7 +201,8 @@ internal sealed class GroupRecovery(
 
         bool isOfMembers = (header.Flags & (ushort)EntryFlags.Configuration) != 0;
         if (header.Codec > PackedHead.Codec || (isOfMembers
-            && (!EntryCodec.TryRead(header, record, out Entry entry) || !ConfigurationRule.IsSound(header, entry))))
+            && (!EntryCodec.TryRead(header, record, out Entry entry)
+                || !ConfigurationBody.TryRead(entry.Payload, header.Index, out _))))
         {
             group.Complaint ??= $"entry {header.Index} cannot be read by this build, which speaks feature levels up to "
                 + $"{FeatureLevels.Highest}";
@@ -341,38 +212,6 @@ internal sealed class GroupRecovery(
         bool added = suffix.AppendRecord(header, record);
         Invariant.Holds(added);
         suffix.ReleaseThrough(header.Index);
-    }
-
-    private static void SetHardState(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)
-    {
-        if (header.Term < group.Term || !Persister.TryReadHardState(record, out uint vote, out ulong commit))
-        {
-            group.Complaint ??= $"a hard state of term {header.Term} follows one of term {group.Term}";
-            return;
-        }
-
-        SetHardState(group, header.Term, vote, commit);
-    }
-
-    /// <summary>The last promise counts, whatever came before it.</summary>
-    internal static void SetHardState(RecoveredGroup group, ulong term, uint vote, ulong commit)
-    {
-        group.Term = term;
-        group.Vote = vote;
-        group.Commit = commit;
-        group.Doubt &= ~Doubt.Vote;
-    }
-
-    private static void Found(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)
-    {
-        ReadOnlySpan<byte> body = record.Slice(RecordHeader.Bytes, header.BodyLength);
-        if (!ConfigurationBody.TryRead(body, Configuration.FirstEpoch, out Configuration first))
-        {
-            group.Complaint ??= "its first configuration is malformed";
-            return;
-        }
-
-        group.First = first;
     }
 
     /// <summary>An empty line may be one whose beginning was trimmed.</summary>

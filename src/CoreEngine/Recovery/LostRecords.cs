@@ -1,6 +1,6 @@
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Recovery;
 
@@ -18,9 +18,6 @@ internal static class LostRecords
             case RecordType.Entry when run.First > 0:
                 Lose(group, run);
                 break;
-            case RecordType.HardState when run.Term >= group.Term:
-                GroupRecovery.SetHardState(group, run.Term, run.Detail, run.First);
-                break;
             case RecordType.Truncate:
                 GroupRecovery.Truncate(group, run.First);
                 break;
@@ -31,7 +28,7 @@ internal static class LostRecords
                 group.NoteTrim(run.First, run.Term);
                 break;
             case RecordType.Doubt:
-                group.Doubt |= (Doubt)run.First & Doubt.All;
+                group.Doubt |= (StateLoss)run.First & StateLoss.All;
                 break;
             case RecordType.Repair when run.Term == ulong.MaxValue:
                 OnRepair(group, RepairFlags.Cut, run.First, run.Term);
@@ -48,7 +45,7 @@ internal static class LostRecords
     /// <summary>Nobody knows what stood here.</summary>
     internal static void OnUnknown(RecoveredGroup group)
     {
-        group.Doubt = Doubt.All;
+        group.Doubt = StateLoss.All;
         group.IsGap = true;
         group.Copies?.NoteGap();
     }
@@ -59,7 +56,7 @@ internal static class LostRecords
     {
         if (isAll)
         {
-            group.Doubt = Doubt.None;
+            group.Doubt = StateLoss.None;
             group.IsGap = false;
         }
     }
@@ -69,7 +66,7 @@ internal static class LostRecords
     {
         if (flags == RepairFlags.Begun && group.IsUntouched)
         {
-            group.Doubt = Doubt.None;
+            group.Doubt = StateLoss.None;
             group.IsGap = false;
         }
         else if (flags == RepairFlags.Cut && GroupRecovery.TryTruncate(group, index))
@@ -126,7 +123,7 @@ internal static class LostRecords
             suffix.AppendLost(new Hole(suffix.LastIndex + 1, index - 1, term, 0, IsChecked: false));
         }
 
-        group.Doubt &= ~Doubt.Log;
+        group.Doubt &= ~StateLoss.Log;
         return true;
     }
 }

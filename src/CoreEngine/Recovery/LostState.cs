@@ -1,8 +1,10 @@
 using System;
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Storage;
 
 namespace CoreEngine.Recovery;
 
@@ -27,10 +29,10 @@ internal static class LostState
         group.LostBase = suffix.BaseIndex;
         suffix.Reset(0, 0);
         group.Commit = 0;
-        group.Doubt |= Protocol.Raft.Doubt.Log;
+        group.Doubt |= StateLoss.Log;
         group.IsGap = false;
         group.IsCut = false;
-        if (SnapshotRule.TryReadConfiguration(group.Remains.Span, out Configuration? read) && read is not null
+        if (ConfigurationSection.TryRead(group.Remains.Span, out Configuration? read) && read is not null
             && read.Epoch > members.Epoch)
         {
             members = read;
@@ -44,7 +46,7 @@ internal static class LostState
     }
 
     /// <summary>Stages the records by which the next opening knows all of this, behind the doubt itself
-    /// (<see cref="DoubtNotes"/>).</summary>
+    /// (<see cref="StateLossRecords"/>).</summary>
     /// <returns>False when the log has no room now.</returns>
     internal static bool TryStage(SegmentedLog log, uint group)
     {
@@ -58,11 +60,11 @@ internal static class LostState
     /// <summary>Stages the records of the doubt's end.</summary>
     /// <param name="unknown">The places whose records nothing names: of these it is the end, and of no other.</param>
     /// <returns>False when the log has no room now.</returns>
-    internal static bool TryStageSettled(SegmentedLog log, uint group, LostPlaces unknown)
+    internal static bool TryStageSettled(SegmentedLog log, uint group, LostRanges unknown)
     {
         int bodyBytes = unknown.BodyBytes;
         int settledBytes = RecordHeader.SizeOf(bodyBytes);
-        Span<byte> marks = stackalloc byte[RecordHeader.SizeOf(LostPlaces.BodyBytesMax) + RecordHeader.Bytes];
+        Span<byte> marks = stackalloc byte[RecordHeader.SizeOf(LostRanges.BodyBytesMax) + RecordHeader.Bytes];
         Span<byte> settled = marks[..settledBytes];
         settled.Clear();
         unknown.Write(settled.Slice(RecordHeader.Bytes, bodyBytes));

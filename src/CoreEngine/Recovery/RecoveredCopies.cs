@@ -2,7 +2,7 @@ using System;
 using System.Collections.Generic;
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Recovery;
@@ -88,7 +88,7 @@ internal sealed class RecoveredCopies(RecoveredGroup group)
     internal void Prepend()
     {
         LogSuffix suffix = group.Suffix;
-        group.Doubt |= _skippedThrough > suffix.LastIndex ? Doubt.Log : Doubt.None;
+        group.Doubt |= _skippedThrough > suffix.LastIndex ? StateLoss.Log : StateLoss.None;
         TruncateTo(suffix.BaseIndex);
         ReadOnlySpan<RangeMap<ulong>.Item> terms = _terms.All;
         for (int i = terms.Length - 1; i >= 0 && terms[i].Last == suffix.BaseIndex; i--)

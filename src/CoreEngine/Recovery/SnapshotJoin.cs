@@ -1,6 +1,7 @@
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Recovery;
 
@@ -21,7 +22,7 @@ internal static class SnapshotJoin
         }
 
         SnapshotManifest manifest = group.Snapshot.Manifest;
-        if (!SnapshotRule.TryReadConfiguration(group.Snapshot.Configuration.Span, out Configuration? configuration))
+        if (!ConfigurationSection.TryRead(group.Snapshot.Configuration.Span, out Configuration? configuration))
         {
             group.Complaint ??= $"the snapshot {group.Snapshot.Name} has a malformed configuration";
             return;

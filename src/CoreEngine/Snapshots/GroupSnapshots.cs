@@ -1,19 +1,17 @@
 using System;
 using System.Threading.Tasks;
-using CoreEngine.Diagnostics;
+using CoreEngine.Apply;
+using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.IO.Transport;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
-using CoreEngine.Protocol;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Snapshots;
 
 /// <summary>The snapshots of one group at this replica: when one is due, which one is on its way where.</summary>
 /// <remarks>Plain state of the shard's thread, but <see cref="Ask"/>. An idle group costs a few fields.</remarks>
-internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
+internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, Applier applier) : ISnapshotGate
 {
     /// <summary>More callers at a time are refused: all are answered by one snapshot, operators ask for it.</summary>
     internal const int WaitersMax = 64;
@@ -22,7 +20,6 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     private LoopBell? _bell;
     private SnapshotTaking? _taking;
     private SnapshotRestoring? _restoring;
-    private SnapshotTransfers? _transfers;
     private SnapshotFile? _arrived;
     private bool _isFromElsewhere;
     private bool _hasNone;
@@ -31,6 +28,12 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     private long _sinceNs;
     private SnapshotRetry _retry;
 
+    /// <summary>Set once, when the group is assembled.</summary>
+    internal ISnapshotTransfer Transfer { get; set; } = null!;
+
+    /// <summary>A snapshot is being restored, or is about to be.</summary>
+    internal bool IsInstalling => _arrived is not null || _restoring is not null;
+
     /// <summary>False once the state machine has shown that it has no snapshots.</summary>
     internal bool IsSupported => !_hasNone;
 
@@ -38,18 +41,15 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     internal ulong ReclaimIndex { get; private set; }
 
     /// <summary>Nothing may be applied or asked now: the machine is captured, or replaced.</summary>
-    internal bool HoldsApply => _restoring is not null || _taking is { HoldsApply: true };
+    public bool HoldsApply => _restoring is not null || _taking is { HoldsApply: true };
 
     /// <summary>A snapshot waits for A to be durable: apply must not go beyond D until it is taken.</summary>
-    internal bool IsDue { get; private set; }
+    public bool IsDue { get; private set; }
 
     /// <summary>Something is under way, or waits to be: the group takes part in every turn.</summary>
-    internal bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
-        || _requests.HasNew || IsDue || _transfers is { IsBusy: true }
+    public bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
+        || _requests.HasNew || IsDue || Transfer.IsBusy
         || (ReclaimIndex > 0 && !_isAsked);
-
-    /// <summary>The index of the oldest snapshot that some member is taking in.</summary>
-    internal ulong OldestSent => _transfers?.Oldest ?? ulong.MaxValue;
 
     /// <summary>Snapshots that became durable here.</summary>
     internal long Taken { get; private set; }
@@ -74,45 +74,31 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>When the group wants a turn for the sake of its snapshots.</summary>
-    internal long Deadline => long.Min(long.Min(AgeDeadline, _retry.Deadline), _transfers?.Deadline ?? long.MaxValue);
+    internal long Deadline => long.Min(long.Min(AgeDeadline, _retry.Deadline), Transfer.Deadline);
 
     /// <summary>Any thread: a snapshot is wanted now. Null: nobody waits for it.</summary>
     internal void Ask(TaskCompletionSource<SnapshotResult>? waiter)
     {
         _requests.Add(waiter);
-        loop.RequestArrived(group);
+        group.Control.RequestArrived();
     }
 
     /// <summary>Trims up to an index even if members lag, after a new snapshot if one is needed and allowed.</summary>
     internal void Reclaim(ulong index, bool maySnapshot)
     {
         ReclaimIndex = index;
-        _isAsked |= maySnapshot && index > (loop.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0);
+        _isAsked |= maySnapshot && index > (shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0);
     }
 
     /// <summary>The machine has taken in entries.</summary>
-    internal void Applied(int bytes)
+    public void Applied(int bytes)
     {
         _bytes += bytes;
-        _sinceNs = _sinceNs == 0 ? loop.Now : _sinceNs;
+        _sinceNs = _sinceNs == 0 ? shard.Now : _sinceNs;
     }
 
     /// <summary>Recovery found a snapshot: it goes into the machine before anything is applied.</summary>
-    internal void BeginWith(SnapshotFile file) => _restoring = new SnapshotRestoring(loop, group, Bell(), file);
-
-    /// <summary>A frame of a snapshot that the core has accepted.</summary>
-    internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
-    {
-        _transfers ??= new SnapshotTransfers(loop, group);
-        if (header.Type == (byte)MessageType.InstallSnapshot)
-        {
-            _transfers.OnPiece(header, body, _arrived is not null || _restoring is not null);
-        }
-        else
-        {
-            _transfers.OnReply(header, body);
-        }
-    }
+    internal void BeginWith(SnapshotFile file) => _restoring = new SnapshotRestoring(shard, group, Bell(), file);
 
     /// <summary>Goes on with whatever is under way. Comes last in a turn. Returns true when something was
     /// done.</summary>
@@ -125,9 +111,9 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         }
 
         bool any = AcceptRequests();
-        _isAsked |= _retry.TakeIfDue(loop.Now);
+        _isAsked |= _retry.TakeIfDue(shard.Now);
         RefuseIfBlocked();
-        any |= StepTransfers();
+        any |= Transfer.Step();
         if (_restoring is not null)
         {
             return StepRestoring() | any;
@@ -147,12 +133,12 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         IsDue = IsWanted();
         if (ReclaimIndex > 0)
         {
-            TrimRule.TrimThrough(loop, group, ReclaimIndex);
+            TrimRule.TrimThrough(shard, group, ReclaimIndex);
             ReclaimIndex = _isAsked ? ReclaimIndex : 0;
         }
 
         bool mayTake = IsDue
-            && group.Applier.IsIdle
+            && applier.IsIdle
             && group.Frontiers.Applied <= group.Frontiers.Durable
             && group.CommitProof.Index >= group.Frontiers.Applied;
         return (mayTake && TryBegin()) || any;
@@ -161,7 +147,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     /// <summary>The group stops.</summary>
     internal void Stop()
     {
-        _transfers?.Stop();
+        Transfer.Stop();
         _taking?.Cancel();
         _restoring?.Cancel();
         _requests.Close();
@@ -171,39 +157,18 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     /// <summary>The shard has ended.</summary>
     internal void Mute() => _bell?.Mute();
 
-    private LoopBell Bell() => _bell ??= new LoopBell(loop.Ring);
+    /// <summary>Installs a snapshot from another replica. It must be verified and durable.</summary>
+    internal void Offer(SnapshotFile file) => _arrived = file;
 
-    private bool StepTransfers()
-    {
-        if (_transfers is null && group.Core.SnapshotPeers == 0)
-        {
-            return false;
-        }
-
-        _transfers ??= new SnapshotTransfers(loop, group);
-        bool any = _transfers.Step();
-        if (_transfers.Arrived is { } arrived)
-        {
-            _transfers.Arrived = null;
-            _arrived = arrived;
-        }
-
-        if (_transfers.Damaged is { } damaged)
-        {
-            _transfers.Damaged = null;
-            NoteDamage(damaged);
-        }
-
-        return any;
-    }
+    private LoopBell Bell() => _bell ??= new LoopBell(shard.Ring);
 
     /// <summary>The bytes of a snapshot are not what was written: another one is taken in its place. The group takes
     /// part in this turn.</summary>
     internal void NoteDamage(SnapshotFile damaged)
     {
-        loop.Options.Log?.Invoke(
+        shard.Options.Log?.Invoke(
             $"group {group.Number} '{group.Name}': {damaged.Name} is damaged on this disk; another one is taken");
-        loop.Snapshots.Discard(damaged);
+        shard.Snapshots.Discard(damaged);
         _isAsked = true;
     }
 
@@ -219,7 +184,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
             return false;
         }
 
-        ulong newest = loop.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
+        ulong newest = shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
         if (group.Frontiers.Applied <= newest)
         {
             // One that came from elsewhere covers it all: nothing is aging.
@@ -227,7 +192,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
             _sinceNs = 0;
             if (_isAsked && newest > 0)
             {
-                Answer(loop.Snapshots.Newest(group.Number)!);
+                Answer(shard.Snapshots.Newest(group.Number)!);
             }
 
             return false;
@@ -235,7 +200,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
         SnapshotOptions policy = group.Options.Snapshots;
         bool isLarge = policy.LogBytes > 0 && _bytes >= policy.LogBytes;
-        return IsDue || _isAsked || isLarge || loop.Now >= AgeDeadline;
+        return IsDue || _isAsked || isLarge || shard.Now >= AgeDeadline;
     }
 
     private bool TryBegin()
@@ -248,7 +213,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         IsDue = false;
         _bytes = 0;
         _sinceNs = 0;
-        _taking = new SnapshotTaking(loop, group, Bell(), configuration);
+        _taking = new SnapshotTaking(shard, group, applier, Bell(), configuration);
         return true;
     }
 
@@ -262,7 +227,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
         SnapshotTaking ended = _taking;
         _taking = null;
-        _retry.Record(ended.Refusal, loop.Now);
+        _retry.Record(ended.Refusal, shard.Now);
         if (ended.File is null)
         {
             _hasNone = ended.Refusal.Code == RefusalCode.NoSnapshots;
@@ -272,8 +237,8 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
         Taken++;
         LastTaken = ended.File;
-        loop.Counters.SnapshotBytesWritten += ended.File.Manifest.FileBytes;
-        loop.Counters.SnapshotBytesCaptured += ended.File.Manifest.RawBytes;
+        shard.Counters.SnapshotBytesWritten += ended.File.Manifest.FileBytes;
+        shard.Counters.SnapshotBytesCaptured += ended.File.Manifest.RawBytes;
         Trim(ended.File);
         Answer(ended.File);
         return true;
@@ -282,7 +247,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
     /// <summary>T rises to what the snapshot, the members and the policy allow.</summary>
     private void Trim(SnapshotFile file)
     {
-        TrimCertificate proof = TrimRule.Certify(loop, group, file.Manifest);
+        TrimCertificate proof = TrimRule.Certify(shard, group, Transfer, file.Manifest);
         if (proof.IsValid && proof.Index > group.Frontiers.Trimmed)
         {
             group.Core.Trim(proof, group.Outputs);
@@ -307,7 +272,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
             return;
         }
 
-        SnapshotFile? newest = loop.Snapshots.Newest(group.Number);
+        SnapshotFile? newest = shard.Snapshots.Newest(group.Number);
         if (newest is null || newest.Manifest.Index < last)
         {
             _isAsked = true;
@@ -319,7 +284,7 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
 
     private bool Install()
     {
-        if (!group.Applier.IsIdle)
+        if (!applier.IsIdle)
         {
             return false;
         }
@@ -334,14 +299,14 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         }
 
         // What cannot be read is never applied from the log: then the machine is restored all the same.
-        bool isHeld = group.Core.TryFastForward(manifest.Certificate, group.Outputs);
+        bool isHeld = Transfer.TryFastForward(manifest.Certificate);
         if (isHeld && !group.Suffix.Holes.Touches(applied + 1, manifest.Index))
         {
             return true;
         }
 
         _isFromElsewhere = true;
-        _restoring = new SnapshotRestoring(loop, group, Bell(), file);
+        _restoring = new SnapshotRestoring(shard, group, Bell(), file);
         return true;
     }
 
@@ -365,25 +330,24 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         _bytes = 0;
         _sinceNs = 0;
         SnapshotManifest manifest = ended.File.Manifest;
-        bool isSound = group.Sessions.TryRestore(ended.Sessions.Span);
+        bool isSound = applier.Sessions.TryRestore(ended.Sessions.Span);
         isSound &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
         if (!isSound)
         {
-            loop.Fail(group, new EngineFault(
+            group.Control.Fail(new EngineFault(
                 $"the snapshot {ended.File.Name} of group '{group.Name}' carries a configuration or sessions that are "
-                + $"unreadable at feature level {loop.Options.FeatureLevel}; use a newer "
+                + $"unreadable at feature level {shard.Options.FeatureLevel}; use a newer "
                 + "build, or restore this replica from its peers",
                 null));
             return true;
         }
 
-        group.Digests.Replaced();
         if (!group.CommitProof.IsValid || group.CommitProof.Index < manifest.Index)
         {
             group.CommitProof = manifest.Certificate.CommitAtSnapshot;
         }
 
-        Installing.EndProposals(loop, group, manifest.Index);
+        applier.Restored(manifest.Index);
         return true;
     }
 
@@ -418,12 +382,12 @@ internal sealed class GroupSnapshots(EngineLoop loop, GroupRuntime group)
         }
 
         long leaderless = group.View.Notes.LeaderlessSinceNs;
-        if (group.Applier.IsStalled)
+        if (applier.IsStalled)
         {
-            _requests.Reply(new SnapshotResult { Refusal = group.Applier.BusyRefusal(loop) });
+            _requests.Reply(new SnapshotResult { Refusal = applier.BusyRefusal() });
         }
         else if (group.Frontiers.Applied == 0 && _restoring is null
-            && leaderless != 0 && loop.Now - leaderless >= loop.LeaderlessPatienceNs)
+            && leaderless != 0 && shard.Now - leaderless >= shard.LeaderlessPatienceNs)
         {
             Refuse(BootstrapWait.Annotate(group, new Refusal(RefusalCode.NoLeader)));
         }

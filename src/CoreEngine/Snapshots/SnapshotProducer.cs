@@ -2,7 +2,7 @@ using System;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Loop;
+using CoreEngine.Context;
 
 namespace CoreEngine.Snapshots;
 
@@ -11,22 +11,22 @@ namespace CoreEngine.Snapshots;
 /// <remarks>The pipe completes without an error only if all of the writing succeeded.</remarks>
 internal sealed class SnapshotProducer : IThreadPoolWorkItem
 {
-    private readonly EngineLoop _loop;
-    private readonly GroupRuntime _group;
+    private readonly ShardContext _shard;
+    private readonly GroupContext _group;
     private readonly PipeWriter _pipe;
     private readonly Action _flushed;
     private readonly StreamCancellation _cancellation;
     private ISnapshot? _view;
 
     /// <summary>The shard's thread. <see cref="Capture"/> must follow.</summary>
-    internal SnapshotProducer(EngineLoop loop, GroupRuntime group, PipeWriter pipe, Action flushed)
+    internal SnapshotProducer(ShardContext shard, GroupContext group, PipeWriter pipe, Action flushed)
     {
-        _loop = loop;
+        _shard = shard;
         _group = group;
         _pipe = pipe;
         _flushed = flushed;
-        _cancellation = new StreamCancellation(loop, group);
-        loop.Calls.Begin(this, "Capture, ISnapshot.WriteAsync or the disposal of a snapshot", group);
+        _cancellation = new StreamCancellation(shard, group);
+        shard.Calls.Begin(this, "Capture, ISnapshot.WriteAsync or the disposal of a snapshot", group);
     }
 
     internal bool HasView => _view is not null;
@@ -51,7 +51,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
             _cancellation.Request();
         }
 
-        _loop.Workers.Run(this);
+        _shard.Workers.Run(this);
         return error;
     }
 
@@ -74,7 +74,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
             _flushed();
         }
 
-        _loop.Calls.End(this);
+        _shard.Calls.End(this);
     }
 
     private async Task<Exception?> WriteAsync(ISnapshot view)
@@ -107,7 +107,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
         }
         catch (Exception error)
         {
-            _loop.Options.Log?.Invoke(
+            _shard.Options.Log?.Invoke(
                 $"group {_group.Number} '{_group.Name}': disposing a snapshot view threw: {error.Message}");
         }
     }

@@ -3,9 +3,9 @@ using System.IO;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Loop;
 
 namespace CoreEngine.Snapshots;
 
@@ -22,8 +22,8 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private const int Running = 1;
     private const int Done = 2;
 
-    private readonly EngineLoop _loop;
-    private readonly GroupRuntime _group;
+    private readonly ShardContext _shard;
+    private readonly GroupContext _group;
     private readonly LoopBell _bell;
     private readonly SnapshotSource _source;
     private readonly Pipe _pipe;
@@ -42,14 +42,14 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private bool _isCompleted;
     private bool _hasAsked;
 
-    internal SnapshotRestoring(EngineLoop loop, GroupRuntime group, LoopBell bell, SnapshotFile file)
+    internal SnapshotRestoring(ShardContext shard, GroupContext group, LoopBell bell, SnapshotFile file)
     {
-        _loop = loop;
+        _shard = shard;
         _group = group;
         _bell = bell;
         File = file;
-        _source = new SnapshotSource(loop.Snapshots, file);
-        var scheduler = new WorkerScheduler(loop.Workers);
+        _source = new SnapshotSource(shard.Snapshots, file);
+        var scheduler = new WorkerScheduler(shard.Workers);
         _pipe = new Pipe(new PipeOptions(
             readerScheduler: scheduler,
             writerScheduler: scheduler,
@@ -57,9 +57,9 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
             resumeWriterThreshold: PauseBytes / 2,
             useSynchronizationContext: false));
         _decoder = new ChunkDecoder(file.Manifest, _pipe.Writer);
-        _cancellation = new StreamCancellation(loop, group);
-        loop.Calls.Begin(this, nameof(IStateMachine.RestoreAsync), group);
-        loop.Workers.Run(new Stream(this));
+        _cancellation = new StreamCancellation(shard, group);
+        shard.Calls.Begin(this, nameof(IStateMachine.RestoreAsync), group);
+        shard.Workers.Run(new Stream(this));
     }
 
     internal SnapshotFile File { get; }
@@ -86,7 +86,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         if (_source.Errno != 0)
         {
             Cancel();
-            _loop.Stop(new EngineFault(
+            _shard.Stop(new EngineFault(
                 $"the snapshot {File.Name} of group '{_group.Name}' cannot be read ({Errno.Text(_source.Errno)}); "
                 + "the shard has stopped",
                 null));
@@ -210,7 +210,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
                 return true;
             }
 
-            _loop.Options.Log?.Invoke(
+            _shard.Options.Log?.Invoke(
                 $"group {_group.Number} '{_group.Name}': {mismatch}; accepted because GroupOptions.DigestEvery is 0");
         }
 
@@ -222,7 +222,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private void Fail(Exception error, string remedy = "restore this replica from its peers")
     {
         Cancel();
-        _loop.Fail(_group, new EngineFault(
+        _group.Control.Fail(new EngineFault(
             $"the snapshot {File.Name} of group '{_group.Name}' cannot be restored: {error.Message}; {remedy}",
             error));
     }
@@ -230,7 +230,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private void Start()
     {
         _job = Running;
-        _loop.Workers.Run(this);
+        _shard.Workers.Run(this);
     }
 
     private void Flushed()
@@ -259,7 +259,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         await _pipe.Reader.CompleteAsync().ConfigureAwait(false);
         Volatile.Write(ref _isRestored, true);
         _bell.Ring();
-        _loop.Calls.End(this);
+        _shard.Calls.End(this);
     }
 
     /// <summary>Begins the host's restore on a worker.</summary>

@@ -1,9 +1,10 @@
 using System;
 using System.IO.Pipelines;
 using System.Threading;
+using CoreEngine.Apply;
+using CoreEngine.Context;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 
@@ -24,8 +25,8 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private const int Running = 1;
     private const int Done = 2;
 
-    private readonly EngineLoop _loop;
-    private readonly GroupRuntime _group;
+    private readonly ShardContext _shard;
+    private readonly GroupContext _group;
     private readonly LoopBell _bell;
     private readonly Pipe _pipe;
     private readonly ChunkEncoder _encoder;
@@ -44,16 +45,16 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     /// <summary>When a writer that has flushed nothing more is logged. Monotonic nanoseconds.</summary>
     private long _warnAt = long.MaxValue;
 
-    /// <param name="loop">The shard.</param>
+    /// <param name="shard">The shard.</param>
     /// <param name="group">Everything up to its A is taken in, nobody is in its machine, and A is durable.</param>
     /// <param name="bell">Wakes the shard.</param>
     /// <param name="configuration">In effect at A.</param>
     internal SnapshotTaking(
-        EngineLoop loop, GroupRuntime group, LoopBell bell, ReadOnlyMemory<byte> configuration)
+        ShardContext shard, GroupContext group, Applier applier, LoopBell bell, ReadOnlyMemory<byte> configuration)
     {
         _configuration = configuration;
-        _sessions = group.Sessions.Capture();
-        _loop = loop;
+        _sessions = applier.Sessions.Capture();
+        _shard = shard;
         _group = group;
         _bell = bell;
         _index = group.Frontiers.Applied;
@@ -62,7 +63,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _term = group.Suffix.TermAt(_index);
         _proof = group.CommitProof;
         _stamp = _index >= group.Suffix.FirstCached ? group.Suffix.StampAt(_index) : _proof.Stamp;
-        var scheduler = new WorkerScheduler(loop.Workers);
+        var scheduler = new WorkerScheduler(shard.Workers);
         _pipe = new Pipe(new PipeOptions(
             readerScheduler: PipeScheduler.Inline,
             writerScheduler: scheduler,
@@ -71,10 +72,10 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             useSynchronizationContext: false));
         bool isCompressed = group.Options.Snapshots.Compression != SnapshotCompression.None;
         _encoder = new ChunkEncoder(_pipe.Reader, isCompressed ? SnapshotCodec.Lz4 : SnapshotCodec.None);
-        _producer = new SnapshotProducer(loop, group, _pipe.Writer, BytesArrived);
-        if (group.Applier.IsInline)
+        _producer = new SnapshotProducer(shard, group, _pipe.Writer, BytesArrived);
+        if (applier.IsInline)
         {
-            group.InlineSince = loop.Now;
+            group.InlineSince = shard.Now;
             _error = _producer.Capture();
             group.InlineSince = 0;
         }
@@ -206,18 +207,18 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
         if (!Volatile.Read(ref _mayHaveBytes))
         {
-            if (_loop.Now >= _warnAt)
+            if (_shard.Now >= _warnAt)
             {
                 _warnAt = long.MaxValue;
-                _loop.Options.Log?.Invoke(
+                _shard.Options.Log?.Invoke(
                     $"group {_group.Number} '{_group.Name}': ISnapshot.WriteAsync has flushed nothing for "
-                    + $"{_loop.Options.ProposalTimeout}; the log cannot be trimmed until it returns");
+                    + $"{_shard.Options.ProposalTimeout}; the log cannot be trimmed until it returns");
             }
 
             return false;
         }
 
-        _warnAt = _loop.Now + _loop.ProposalTimeoutNs;
+        _warnAt = _shard.Now + _shard.ProposalTimeoutNs;
         Volatile.Write(ref _mayHaveBytes, false);
         Start();
         return true;
@@ -227,7 +228,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private void Begin()
     {
         Invariant.Holds(_producer.HasView);
-        _sink = new SnapshotSink(_loop.Snapshots, SnapshotFormat.TemporaryOf(_group.Number));
+        _sink = new SnapshotSink(_shard.Snapshots, SnapshotFormat.TemporaryOf(_group.Number));
         _encoder.Add(SnapshotSection.Configuration, _configuration);
         _encoder.Add(SnapshotSection.Sessions, _sessions);
         _mayHaveBytes = true;
@@ -238,7 +239,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         Refusal = new Refusal(_error is null ? RefusalCode.NoSnapshots : RefusalCode.SnapshotFailed);
         if (Refusal.Code == RefusalCode.SnapshotFailed)
         {
-            _loop.Options.Log?.Invoke(
+            _shard.Options.Log?.Invoke(
                 $"group {_group.Number} '{_group.Name}': no snapshot at {_index}: {_error!.Message}; the log is kept");
         }
 
@@ -260,7 +261,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         if (!Errno.IsOutOfSpace(_sink.Errno))
         {
             // A medium that fails a write or a sync of one file is not trusted with another.
-            _loop.Stop(new EngineFault(
+            _shard.Stop(new EngineFault(
                 $"a snapshot of group '{_group.Name}' could not be written ({Errno.Text(_sink.Errno)}); "
                 + "the shard has stopped and acknowledges nothing more",
                 null));
@@ -272,7 +273,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private void Start()
     {
         _job = Running;
-        _loop.Workers.Run(this);
+        _shard.Workers.Run(this);
     }
 
     private void BytesArrived()

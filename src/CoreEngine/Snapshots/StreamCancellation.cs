@@ -1,14 +1,14 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
-using CoreEngine.Loop;
+using CoreEngine.Context;
 
 namespace CoreEngine.Snapshots;
 
 /// <summary>Cancels the application's side of a snapshot stream. The token fires on a worker, because its callbacks
 /// are application code.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer, and the application may keep its token")]
-internal sealed class StreamCancellation(EngineLoop loop, GroupRuntime group) : IThreadPoolWorkItem
+internal sealed class StreamCancellation(ShardContext shard, GroupContext group) : IThreadPoolWorkItem
 {
     private readonly CancellationTokenSource _source = new();
     private bool _isRequested;
@@ -19,8 +19,8 @@ internal sealed class StreamCancellation(EngineLoop loop, GroupRuntime group) : 
     {
         if (!Interlocked.Exchange(ref _isRequested, true))
         {
-            loop.Calls.Begin(this, "a cancellation callback", group);
-            loop.Workers.Run(this);
+            shard.Calls.Begin(this, "a cancellation callback", group);
+            shard.Workers.Run(this);
         }
     }
 
@@ -40,10 +40,10 @@ internal sealed class StreamCancellation(EngineLoop loop, GroupRuntime group) : 
         }
         catch (AggregateException error)
         {
-            loop.Options.Log?.Invoke(
+            shard.Options.Log?.Invoke(
                 $"group {group.Number} '{group.Name}': a cancellation callback threw: {error.Message}");
         }
 
-        loop.Calls.End(this);
+        shard.Calls.End(this);
     }
 }

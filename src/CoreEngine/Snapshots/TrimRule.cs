@@ -1,5 +1,5 @@
+using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Loop;
 using CoreEngine.Model.Certificates;
 
 namespace CoreEngine.Snapshots;
@@ -14,30 +14,31 @@ internal static class TrimRule
     /// than they travel, it would never catch up.
     /// </summary>
     /// <returns>Default when nothing may be given up.</returns>
-    internal static TrimCertificate Certify(EngineLoop loop, GroupRuntime group, in SnapshotManifest manifest)
+    internal static TrimCertificate Certify(
+        ShardContext shard, GroupContext group, ISnapshotTransfer transfer, in SnapshotManifest manifest)
     {
-        ulong needed = group.Core.SlowestNeed();
+        ulong needed = transfer.SlowestNeed;
         long keptBytes = group.Options.Snapshots.KeptLogBytes;
         ulong kept = keptBytes == 0
             ? manifest.Index
-            : loop.Log.Index.IndexBefore(group.Number, manifest.Index, (ulong)keptBytes);
-        long room = long.Max(manifest.FileBytes, loop.Options.SegmentBytes);
+            : shard.Log.Index.IndexBefore(group.Number, manifest.Index, (ulong)keptBytes);
+        long room = long.Max(manifest.FileBytes, shard.Options.SegmentBytes);
         ulong sent = ulong.Max(
-            group.Snapshots.OldestSent, loop.Log.Index.IndexBefore(group.Number, manifest.Index, (ulong)room));
+            transfer.OldestSent, shard.Log.Index.IndexBefore(group.Number, manifest.Index, (ulong)room));
         ulong index = ulong.Min(ulong.Min(manifest.Index, sent), ulong.Max(needed, kept));
         return index == 0 ? default : manifest.Certificate with { Index = index, Needed = needed };
     }
 
     /// <summary>Trims up to an index, or as far as the newest snapshot allows, whatever other members need.</summary>
-    internal static void TrimThrough(EngineLoop loop, GroupRuntime group, ulong index)
+    internal static void TrimThrough(ShardContext shard, GroupContext group, ulong index)
     {
-        SnapshotManifest manifest = loop.Snapshots.Newest(group.Number)?.Manifest ?? default;
+        SnapshotManifest manifest = shard.Snapshots.Newest(group.Number)?.Manifest ?? default;
         index = ulong.Min(index, manifest.Index);
         bool isApplied = manifest.Index <= ulong.Min(group.Frontiers.Applied, group.Frontiers.Durable);
         if (isApplied && index > group.Frontiers.Trimmed)
         {
             group.Core.Trim(manifest.Certificate with { Index = index }, group.Outputs);
-            loop.TurnAgain = true;
+            shard.TurnAgain = true;
         }
     }
 }

@@ -1,7 +1,7 @@
 using System;
 using System.IO.Pipelines;
 using System.Threading;
-using CoreEngine.Loop;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Snapshots;
 

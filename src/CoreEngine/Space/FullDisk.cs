@@ -1,9 +1,6 @@
-using System;
 using CoreEngine.IO.Log;
-using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
-using CoreEngine.Protocol;
-using CoreEngine.Protocol.Wire;
+using CoreEngine.Proposals;
 
 namespace CoreEngine.Space;
 
@@ -22,16 +19,6 @@ internal sealed class FullDisk(EngineLoop loop)
     private long _snapshotBytes;
     private long _retryAtNs;
     private long _retriedAtNs;
-
-    /// <summary>Whether a follower must ignore a frame of entries to keep log space for trim markers.</summary>
-    /// <remarks>The leader sends the entries again later. A new leader's first entries are accepted if it may need
-    /// this replica to commit them: until then nothing is applied, so no snapshot could be taken.</remarks>
-    internal static bool Rejects(EngineLoop loop, GroupRuntime group, in FrameHeader header, ReadOnlySpan<byte> body) =>
-        loop.Log.IsOnReserve
-        && header.Type == (byte)MessageType.AppendEntries
-        && AppendEntriesBody.TryRead(body, group.Number, out AppendEntriesBody append, out _)
-        && append.EntryCount > 0
-        && (group.Suffix.LastTerm == header.Term || append.Proof.Term == header.Term);
 
     internal void Turn()
     {
@@ -71,7 +58,7 @@ internal sealed class FullDisk(EngineLoop loop)
 
         if (loop.Now >= _retryAtNs && !log.IsWriteBlocked)
         {
-            (_retriedAtNs, _retryAtNs) = (loop.Now, loop.Now + Timers.PeriodNs);
+            (_retriedAtNs, _retryAtNs) = (loop.Now, loop.Now + ProposalTracker.PeriodNs);
             log.RetrySpares();
         }
     }

@@ -9,7 +9,7 @@ namespace CoreEngine.Space;
 /// </summary>
 /// <remarks>Shard's thread only. It works in rounds: one after each new segment, when the disk fills up, and with
 /// backoff while groups remain due. It needs no deadline, because the loop turns at least once a second.</remarks>
-internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery)
+internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IShardService
 {
     private const int JobsMax = 8;
     private const long RetryNsMin = 250_000_000;
@@ -29,7 +29,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery)
     private long _startAtNs;
 
     /// <summary>Runs before the turn's writes are staged.</summary>
-    internal void Turn()
+    public void BeforeWrite()
     {
         _fullDisk.Turn();
         if (_jobs.Count == 0 && _due.Count == 0 && !TryBeginRound())

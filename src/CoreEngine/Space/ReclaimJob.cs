@@ -2,7 +2,7 @@ using System;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Recovery;
 
 namespace CoreEngine.Space;
@@ -127,7 +127,7 @@ internal sealed class ReclaimJob(
 
     /// <summary>In place of a corrupt entry, the log can return a truncated one with the same index.</summary>
     private bool IsIntact(GroupRuntime group) =>
-        loop.Log.Damaged.Count == 0 || (IsIntact(group.Suffix) && !group.Core.IsCopying && !IsPersisting(group));
+        loop.Log.Damaged.Count == 0 || (IsIntact(group.Suffix) && !group.Driver.IsRewriting && !IsPersisting(group));
 
     private bool IsIntact(RecoveredGroup? closed) =>
         closed is { Complaint: null, IsCut: false } && (loop.Log.Damaged.Count == 0 || IsIntact(closed.Suffix));

@@ -1,8 +1,8 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Protocol.Tests.Harness;
 
@@ -27,7 +27,7 @@ internal sealed class Disk
     internal ulong LastStaged { get; private set; }
 
     /// <summary>What damage has hidden.</summary>
-    internal Doubt Doubt { get; private set; }
+    internal StateLoss Doubt { get; private set; }
 
     /// <summary>The first configuration, once founded.</summary>
     internal Configuration? First { get; private set; }
@@ -107,7 +107,7 @@ internal sealed class Disk
     internal void Rot(ulong commit, IEnumerable<byte[]> left)
     {
         Plant(Term, Vote, left);
-        (Commit, Doubt) = (commit, Doubt.Log);
+        (Commit, Doubt) = (commit, StateLoss.Log);
     }
 
     private static void Put(List<byte[]> records, Write write)

@@ -1,5 +1,6 @@
 using System;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 

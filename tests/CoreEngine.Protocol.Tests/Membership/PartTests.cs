@@ -1,7 +1,6 @@
 using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Protocol.Quorums;
 using CoreEngine.Protocol.Tests.Harness;
 using Xunit;
 

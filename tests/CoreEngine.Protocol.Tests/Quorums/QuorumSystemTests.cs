@@ -1,7 +1,7 @@
 using System;
 using System.Linq;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Quorums;
+using CoreEngine.Protocol.Membership;
 using Xunit;
 
 namespace CoreEngine.Protocol.Tests.Quorums;

@@ -5,6 +5,7 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
 using CoreEngine.Protocol.Wire;

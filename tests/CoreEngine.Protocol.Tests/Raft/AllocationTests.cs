@@ -1,5 +1,6 @@
 using System;
 using System.Diagnostics;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
 using CoreEngine.Protocol.Wire;

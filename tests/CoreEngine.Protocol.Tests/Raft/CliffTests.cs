@@ -1,7 +1,7 @@
 using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Tests.Harness;
 using FsCheck;
 using FsCheck.Fluent;
@@ -38,7 +38,7 @@ public sealed class CliffTests
 
     [Fact]
     public void Cliff_RefusesBelowTAndNamesBoth() => Prop.ForAll<ulong, ulong>((held, trimmed) =>
-        Cliff.Judge(held, trimmed)
+        TrimBoundary.Judge(held, trimmed)
             == (held >= trimmed ? default : new Refusal(RefusalCode.BelowTrim, held, trimmed)))
         .QuickCheckThrowOnFailure();
 
@@ -61,7 +61,7 @@ public sealed class CliffTests
         cluster.Restart(Member);
         cluster.Run(2 * leader.Options.HeartbeatNs / 1_000_000);
 
-        bool isAbove = Cliff.Judge((ulong)agreed, trimmed).Code == RefusalCode.None;
+        bool isAbove = TrimBoundary.Judge((ulong)agreed, trimmed).Code == RefusalCode.None;
         string scene = $"terms [{string.Join(' ', terms)}], T {trimmed}, agreed {agreed}, {beyond} others";
         bool isWaiting = ((leader.Core.SnapshotPeers >> leader.Core.PlaceOf(Member)) & 1) != 0;
         Assert.True(isWaiting != isAbove, $"{scene}: the leader thinks otherwise");

@@ -1,4 +1,5 @@
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
 using Xunit;
@@ -19,7 +20,7 @@ public sealed class DoubtTests
         cluster.Plant(2, 3, whole);
         cluster.Plant(3, 3, whole);
         cluster.Rot(3, commit: 3, 1, 1, 2);
-        Assert.Equal(Doubt.Log, cluster[3].State.Repair.Doubt);
+        Assert.Equal(StateLoss.Log, cluster[3].State.Repair.Doubt);
         cluster.Elect(1);
         cluster.Settle();
         cluster.CheckLogMatching();

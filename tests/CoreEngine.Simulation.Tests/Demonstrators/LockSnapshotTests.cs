@@ -2,7 +2,7 @@ using System.IO;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Demonstrators;
 using Xunit;

@@ -1,7 +1,7 @@
 using System;
 using System.Threading.Tasks;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Sessions;
+using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Scripting;
 using Xunit;
 

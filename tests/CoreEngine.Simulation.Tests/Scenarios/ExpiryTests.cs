@@ -2,7 +2,7 @@
 // Method: scripted simulations.
 using System;
 using CoreEngine.Model;
-using CoreEngine.Protocol.Sessions;
+using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Scripting;
 using Xunit;
 

@@ -8,6 +8,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Raft;
 using CoreEngine.Simulation.Scripting;
 using Xunit;
 
@@ -41,12 +42,13 @@ public sealed class ForwardingTests
         _ = script.Rule(static (in header, _) =>
             Frames.Is(header, MessageType.Forward) ? FrameFate.Hold : FrameFate.Pass);
         Task<Receipt> proposal = script[2].ProposeAsync(script.World.NextValue());
-        script.Until(() => script[2].Runtime.Forwarded == 1, "it is forwarded");
+        script.Until(() => script[2].Runtime.Proposals.Forwarded == 1, "it is forwarded");
 
         EngineLoop loop = script[2].Loop!;
         byte[] body = new byte[RefusalCodec.Bytes + sizeof(ulong)];
         RefusalCodec.Write(body, new Refusal(RefusalCode.LogFull));
-        BinaryPrimitives.WriteUInt64LittleEndian(body.AsSpan(RefusalCodec.Bytes), loop.Undecided.First!.Correlation);
+        BinaryPrimitives.WriteUInt64LittleEndian(
+            body.AsSpan(RefusalCodec.Bytes), loop.Proposals.Undecided.First!.Correlation);
         script.World.Network.Inject(
             new FrameHeader((byte)MessageType.ForwardReply, 0, 1, 1, 2, 1, frame, loop.Life ^ bootMask), body);
         script.World.RunFor(Script.Millisecond);

@@ -2,6 +2,7 @@ using System;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Reads;
 using CoreEngine.Tests.Support;
 using Xunit;
 
@@ -33,12 +34,12 @@ public sealed class ApplyCallbackTests
     [Fact]
     public void An_exception_from_MayTouch_counts_as_true()
     {
-        var log = new Protocol.Raft.LogSuffix(1);
+        var log = new Protocol.Log.LogSuffix(1);
         Assert.True(log.Append(1, 1, Protocol.Wire.EntryFlags.None, default, [1]));
         var machine = new ScriptedMachine();
-        Assert.False(Loop.LimboRegion.MayTouch(log, 1, 1, machine, 0));
+        Assert.False(LimboRegion.MayTouch(log, 1, 1, machine, 0));
         machine.Hook = ScriptedMachine.ThrowIn("MayTouch");
-        Assert.True(Loop.LimboRegion.MayTouch(log, 1, 1, machine, 0));
+        Assert.True(LimboRegion.MayTouch(log, 1, 1, machine, 0));
     }
 
     [Fact]

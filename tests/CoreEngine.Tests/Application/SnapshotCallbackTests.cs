@@ -124,7 +124,7 @@ public sealed class SnapshotCallbackTests
         static bool QueryAgain(ScriptedMachine machine, Group group)
         {
             _ = group.QueryAsync<ScriptedMachine, Group, bool>(QueryAgain, group, Read.Local).AsTask();
-            return SpinWait.SpinUntil(() => !group.Runtime.HasReadsQueued, Cluster.Patience);
+            return SpinWait.SpinUntil(() => !group.Runtime.Reads.Inbox.HasQueued, Cluster.Patience);
         }
 
         Assert.True(QueryAgain(replica.Machine, replica.Group));

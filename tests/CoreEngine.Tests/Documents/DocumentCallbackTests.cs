@@ -3,6 +3,7 @@ using System.Buffers;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Custom;
 using CoreEngine.Tests.Support;
@@ -81,7 +82,7 @@ public sealed class DocumentCallbackTests
         {
             GC.Collect();
             _ = await d.Counter("n").AddAsync(1);
-            return cluster.Engine(1).Host.Loop.Documents.All[0].Watches.Count == 1;
+            return cluster.Engine(1).Host.Loop.Service<DocumentTurns>().All[0].Watches.Count == 1;
         });
         _ = await d.Flag("f").SetAsync(true);
         Assert.Equal("f", (await waiting.WaitAsync(Cluster.Patience)).Key);

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
 using Xunit;
@@ -80,7 +81,7 @@ public sealed class DocumentOpeningTests
         // A discarded copy cannot finish opening while the other replica is down.
         using var cancel = new CancellationTokenSource();
         Task cancelled = OpenAsync(cluster, 1, cancel.Token, Carts with { BeginsAnew = true });
-        await UntilAsync(() => Task.FromResult(cluster.Engine(1).Host.Loop.Documents.All.Count == 1));
+        await UntilAsync(() => Task.FromResult(cluster.Engine(1).Host.Loop.Service<DocumentTurns>().All.Count == 1));
         await cancel.CancelAsync();
         _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
         var error = await Assert.ThrowsAsync<EngineOpenException>(() => Open(cluster, 1, "other", Carts.Number));

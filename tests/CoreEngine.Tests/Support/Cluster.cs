@@ -4,6 +4,7 @@ using System.Linq;
 using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
+using CoreEngine.Loop;
 using CoreEngine.Model;
 using Xunit;
 
@@ -70,7 +71,7 @@ internal sealed class Cluster : IAsyncDisposable
 
     internal Group Group(uint replica) => _groups[replica - 1]!;
 
-    internal Loop.GroupRuntime Runtime(uint replica) => Group(replica).Runtime;
+    internal GroupRuntime Runtime(uint replica) => Group(replica).Runtime;
 
     internal RecordingMachine Machine(uint replica) => _machines[replica - 1]!;
 

@@ -1,0 +1,12 @@
+using CoreEngine.Model;
+
+namespace CoreEngine.Protocol;
+
+/// <summary>How much a leader may have under way; see the options of the same names.</summary>
+internal sealed record ReplicationWindows(
+    int UncommittedBytesMax = Limits.UncommittedBytesMax,
+    int UncommittedEntriesMax = Limits.UncommittedEntriesMax,
+    int InflightBytesMax = Limits.InflightBytesMax,
+    int InflightMessagesMax = Limits.InflightMessagesMax,
+    int AppendEntriesMax = Limits.AppendEntriesMax,
+    int AppendBytesMax = Limits.AppendBytesMax);

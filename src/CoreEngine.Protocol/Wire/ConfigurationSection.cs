@@ -1,0 +1,52 @@
+using System;
+using System.Buffers.Binary;
+using CoreEngine.Protocol.Membership;
+
+namespace CoreEngine.Protocol.Wire;
+
+/// <summary>The configuration in a snapshot: <c>u64 epoch | configuration body</c>.</summary>
+internal static class ConfigurationSection
+{
+    private const int EpochBytes = 8;
+
+    /// <summary>The configuration at an index: <c>u64 epoch</c>, then the body of its entry.</summary>
+    internal static bool TryWrite(ConfigurationLog log, ulong index, out ReadOnlyMemory<byte> section)
+    {
+        Configuration configuration = log.At(index);
+        section = default;
+        bool isLater = configuration.Epoch > index && configuration.Epoch > Configuration.FirstEpoch;
+        if (isLater || configuration.Epoch == 0)
+        {
+            // Nor does who joins know the members before it has applied an entry that names them.
+            return false;
+        }
+
+        byte[] body = ConfigurationBody.ToBytes(configuration);
+        byte[] bytes = new byte[EpochBytes + body.Length];
+        BinaryPrimitives.WriteUInt64LittleEndian(bytes, configuration.Epoch);
+        body.CopyTo(bytes, EpochBytes);
+        section = bytes;
+        return true;
+    }
+
+    /// <summary>Reads what <see cref="TryWrite"/> wrote.</summary>
+    /// <param name="configuration">Null when the section is empty.</param>
+    internal static bool TryRead(ReadOnlySpan<byte> section, out Configuration? configuration)
+    {
+        configuration = null;
+        if (section.IsEmpty)
+        {
+            return true;
+        }
+
+        if (section.Length < EpochBytes)
+        {
+            return false;
+        }
+
+        ulong epoch = BinaryPrimitives.ReadUInt64LittleEndian(section);
+        bool isSound = ConfigurationBody.TryRead(section[EpochBytes..], epoch, out Configuration read);
+        configuration = read;
+        return isSound;
+    }
+}

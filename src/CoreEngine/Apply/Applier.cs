@@ -1,0 +1,430 @@
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol.Log;
+using CoreEngine.Reads;
+using CoreEngine.Storage;
+
+namespace CoreEngine.Apply;
+
+/// <summary>
+/// Feeds committed entries to the machine in batches, runs queries between batches, and decides the proposals that
+/// waited.
+/// </summary>
+/// <remarks>
+/// An inline-safe machine runs on the shard's thread, in place. Any other runs on a worker, on a copy of the batch:
+/// one job at a
+/// time, so the machine never sees two threads.
+/// </remarks>
+internal sealed class Applier(
+    ShardContext shard,
+    GroupContext group,
+    GroupProposals proposals,
+    ReadScheduler reads,
+    LogWindow window,
+    ApplyMemoryPool memory) : IThreadPoolWorkItem
+{
+    private const int BatchBytesMax = 256 * 1024;
+    private const int BatchesPerTurnMax = 8;
+    private const int Idle = 0;
+    private const int Running = 1;
+    private const int Done = 2;
+
+    private readonly BatchProgress _progress = new();
+    private readonly List<ReadyRead> _queries = [];
+    private ApplyMemory? _memory;
+    private int _copyLength;
+    private ulong _first;
+    private int _count;
+
+    /// <summary>As many, when they are nothing but plain commands; else 0.</summary>
+    private int _plain;
+    private bool _repliesWanted;
+    private int _state;
+    private Exception? _error;
+
+    /// <summary>The shard whose machine this thread is inside of, when it is a worker.</summary>
+    [ThreadStatic]
+    private static ShardContext? _inside;
+
+    private bool? _isInline;
+
+    /// <summary>When the state machine was last seen free. Monotonic nanoseconds.</summary>
+    private long? _freeAtNs;
+
+    /// <summary>The position in <see cref="_queries"/> of the one that is running; -1 for none.</summary>
+    private int _runningQuery = -1;
+
+    /// <summary>Set once, when the group is assembled.</summary>
+    internal ISnapshotGate Snapshots { get; set; } = null!;
+
+    /// <inheritdoc cref="Snapshots"/>
+    internal IApplyObserver Observer { get; set; } = null!;
+
+    /// <summary>Client sessions: between the log and the machine.</summary>
+    internal SessionStage Sessions { get; } = new();
+
+    private ProposalCompleter Completer => field ??= new ProposalCompleter(group, proposals, Sessions);
+
+    /// <summary>The state machine's InlineSafe, as read in the first step.</summary>
+    internal bool IsInline => _isInline == true;
+
+    /// <summary>One call has held the state machine for longer than the proposal timeout.</summary>
+    internal bool IsStalled { get; private set; }
+
+    /// <summary>When the current call will count as stalled. Monotonic nanoseconds.</summary>
+    internal long StallDeadline { get; private set; } = long.MaxValue;
+
+    /// <summary>
+    /// Does what can be done now. Returns true when something was, or when more is left for the next turn.
+    /// </summary>
+    internal bool Step()
+    {
+        if (_isInline is null && !TryReadInlineSafe())
+        {
+            return true;
+        }
+
+        RefuseReadsIfStalled();
+        if (Snapshots.HoldsApply)
+        {
+            return Volatile.Read(ref _state) == Done && FinishJob();
+        }
+
+        return IsInline ? StepInline() : StepOnWorker();
+    }
+
+    /// <summary>A worker is in the machine.</summary>
+    internal bool IsRunning => Volatile.Read(ref _state) == Running;
+
+    /// <summary>Committed entries wait, and no worker is in the machine.</summary>
+    internal bool HasMore =>
+        Next <= Last && Volatile.Read(ref _state) != Running && !Snapshots.HoldsApply;
+
+    private ulong Next => group.Frontiers.Applied + 1;
+
+    /// <summary>What cannot be read is not passed over: the machine waits for the copy. A snapshot that is due waits
+    /// for A to be durable: apply must not run away from D.</summary>
+    private ulong Last => ulong.Min(
+        ulong.Min(group.Frontiers.Committed, group.Suffix.Holes.ReadableBehind(group.Frontiers.Applied)),
+        Snapshots.IsDue ? group.Frontiers.Durable : ulong.MaxValue);
+
+    /// <summary>The group stopped: queries held by a worker are refused, since it may never return.</summary>
+    internal void Abandon(RefusalCode code)
+    {
+        if (Volatile.Read(ref _state) == Done)
+        {
+            _state = Idle;
+            ResumeQueries();
+            ReturnMemory();
+        }
+
+        AbandonQueries(new Refusal(code), spared: -1);
+    }
+
+    /// <summary>The shard's thread: nobody is inside the machine, nor inside the session table.</summary>
+    internal bool IsIdle => Volatile.Read(ref _state) == Idle;
+
+    /// <summary>Any thread, at shutdown: makes the batch throw at its next entry.</summary>
+    internal void Interrupt() => _progress.Interrupt();
+
+    internal Refusal BusyRefusal() =>
+        new(RefusalCode.StateMachineBusy, (ulong)(shard.Now - _freeAtNs!.Value) / 1_000_000);
+
+    /// <summary>The worker's part.</summary>
+    public void Execute()
+    {
+        _inside = shard;
+        try
+        {
+            RunQueries();
+            Apply(group.Fault is null ? _memory!.Copy.AsSpan(0, _copyLength) : default);
+        }
+        catch (Exception error)
+        {
+            // Handed to the shard's thread, which stops the group and names the entry.
+            _error = error;
+        }
+
+        _inside = null;
+        shard.Calls.End(this);
+        Volatile.Write(ref _state, Done);
+        group.Control.Signal();
+        shard.Calls.Wake(shard.Ring);
+    }
+
+    /// <summary>Whether this thread is a worker inside one of a shard's state machines.</summary>
+    internal static bool IsInside(ShardContext owner) => _inside == owner;
+
+    /// <summary>A snapshot has replaced the state up to an index.</summary>
+    internal void Restored(ulong index)
+    {
+        Observer.Restored();
+        Completer.EndUnknown(index);
+    }
+
+    private bool TryReadInlineSafe()
+    {
+        try
+        {
+            _isInline = group.Machine.InlineSafe;
+            return true;
+        }
+        catch (Exception error)
+        {
+            group.Control.Fail(new EngineFault($"InlineSafe of group '{group.Name}' threw: {error.Message}", error));
+            return false;
+        }
+    }
+
+    private void MarkFree()
+    {
+        // The engine's own state machines do not block, and their readers must wait out a long restore.
+        bool isOwn = group.Options.IsLocal || group.Number == 0;
+        _freeAtNs = shard.Now;
+        IsStalled = false;
+        StallDeadline = isOwn ? long.MaxValue : shard.Now + shard.ProposalTimeoutNs;
+    }
+
+    private void RefuseReadsIfStalled()
+    {
+        if (_freeAtNs is null || !(IsRunning || Snapshots.HoldsApply))
+        {
+            MarkFree();
+        }
+        else if (shard.Now >= StallDeadline)
+        {
+            IsStalled = true;
+            StallDeadline = long.MaxValue;
+            shard.Options.Log?.Invoke($"group {group.Number} '{group.Name}': {BusyRefusal()}");
+
+            // A slow query keeps its own caller waiting, and nobody else.
+            AbandonQueries(BusyRefusal(), Volatile.Read(ref _runningQuery));
+        }
+
+        if (IsStalled)
+        {
+            reads.DrainRefused(BusyRefusal(), shard.Completions);
+        }
+    }
+
+    private void AbandonQueries(in Refusal refusal, int spared)
+    {
+        for (int i = 0; i < _queries.Count; i++)
+        {
+            if (i != spared && _queries[i].Request.TryAbandon(refusal))
+            {
+                shard.Completions.Add(_queries[i].Request);
+            }
+        }
+    }
+
+    private bool StepInline()
+    {
+        if (group.Frontiers.Applied == group.Frontiers.Committed && !reads.IsWaiting)
+        {
+            return false;
+        }
+
+        group.InlineSince = shard.Now;
+        _memory = memory.Rent();
+        bool any = ApplyInline();
+        if (group.Fault is null && reads.TryTakeReady(_queries))
+        {
+            RunQueries();
+            ResumeQueries();
+            any = true;
+        }
+
+        ReturnMemory();
+        group.InlineSince = 0;
+        return any;
+    }
+
+    private bool ApplyInline()
+    {
+        bool any = false;
+        for (int i = 0; i < BatchesPerTurnMax && group.Fault is null; i++)
+        {
+            ReadOnlySpan<byte> records = NextPiece();
+            if (records.IsEmpty)
+            {
+                break;
+            }
+
+            any = true;
+            _repliesWanted = proposals.Pending.Count + proposals.Forwarded > 0;
+            try
+            {
+                Apply(records);
+            }
+            catch (Exception error)
+            {
+                Fail(error);
+                return true;
+            }
+
+            Finish(records);
+        }
+
+        return any;
+    }
+
+    private bool StepOnWorker()
+    {
+        int state = Volatile.Read(ref _state);
+        if (state == Running)
+        {
+            return false;
+        }
+
+        bool any = state == Done && FinishJob();
+        if (group.Fault is not null)
+        {
+            return any;
+        }
+
+        if (any && Snapshots.IsBusy)
+        {
+            // A slow state machine always has a next batch. Leave it idle for one turn, or no snapshot could begin.
+            group.Control.Signal();
+            return true;
+        }
+
+        bool queries = reads.TryTakeReady(_queries);
+        ReadOnlySpan<byte> records = NextPiece();
+        if (records.IsEmpty && !queries)
+        {
+            return any;
+        }
+
+        _memory = memory.Rent();
+        _memory.Take(records);
+        _copyLength = records.Length;
+        _repliesWanted = proposals.Pending.Count + proposals.Forwarded > 0;
+        _state = Running;
+        shard.Calls.Begin(this, "Apply or a query", group);
+        shard.Workers.Run(this);
+        return true;
+    }
+
+    private bool FinishJob()
+    {
+        _state = Idle;
+        MarkFree();
+        ResumeQueries();
+        if (_error is not null)
+        {
+            Fail(_error);
+        }
+        else if (_copyLength > 0)
+        {
+            Finish(_memory!.Copy.AsSpan(0, _copyLength));
+        }
+
+        ReturnMemory();
+        return true;
+    }
+
+    /// <summary>
+    /// The next committed entries in one piece: from memory, or from the window read back from the log.
+    /// </summary>
+    private ReadOnlySpan<byte> NextPiece()
+    {
+        _count = 0;
+        _plain = 0;
+        _copyLength = 0;
+        ulong next = Next;
+        ulong last = Last;
+        if (next > last)
+        {
+            return default;
+        }
+
+        _first = next;
+        ulong end = Observer.EndOfBatch(next, last);
+        if (next >= group.Suffix.FirstCached)
+        {
+            bool held = group.Suffix.TryRange(next, end, int.MaxValue, BatchBytesMax, out SuffixRange range);
+            Invariant.Holds(held);
+            _count = range.Count;
+            _plain = next >= group.Suffix.PlainFrom ? range.Count : 0;
+            return group.Suffix.Bytes(range);
+        }
+
+        if (window.TryRange(next, end, out ReadOnlySpan<byte> records, out int count))
+        {
+            _count = count;
+            return records;
+        }
+
+        window.Start(next, last);
+        return default;
+    }
+
+    private void Apply(ReadOnlySpan<byte> records)
+    {
+        if (records.IsEmpty)
+        {
+            return;
+        }
+
+        _memory!.Replies.Clear();
+        _progress.Index = _first;
+        _progress.Restored = _memory!.Restored;
+        Sessions.Apply(group.Machine, records, _progress, _memory!.Replies, _repliesWanted, _plain);
+        Observer.Executed(records, _first + (ulong)_count - 1);
+    }
+
+    private void ReturnMemory()
+    {
+        memory.Return(_memory!);
+        _memory = null;
+    }
+
+    private void RunQueries()
+    {
+        foreach (ReadyRead read in _queries)
+        {
+            Volatile.Write(ref _runningQuery, _runningQuery + 1);
+            if (read.Point.IsGranted && read.Request.Level.Level == ReadLevel.AsOf)
+            {
+                VersionedReads.Run(group, read);
+            }
+            else
+            {
+                read.Request.Run(group.Machine, read.Point);
+            }
+        }
+
+        Volatile.Write(ref _runningQuery, -1);
+    }
+
+    private void ResumeQueries()
+    {
+        foreach (ReadyRead read in _queries)
+        {
+            reads.CheckAgain(read);
+            shard.Completions.Add(read.Request);
+        }
+
+        _queries.Clear();
+    }
+
+    private void Finish(ReadOnlySpan<byte> records)
+    {
+        ulong last = _first + (ulong)_count - 1;
+        group.Core.Applied(last, group.Outputs);
+        shard.Counters.Applied += _count;
+        Snapshots.Applied(records.Length);
+        Completer.Complete(records, last, _memory!.Replies);
+        Observer.Applied(records, last);
+    }
+
+    private void Fail(Exception error) => group.Control.Fail(new EngineFault(
+        $"the state machine of group '{group.Name}' threw at index {_progress.Index}: {error.Message}; "
+        + "the group has stopped here to prevent divergence; fix Apply and restart", error));
+}

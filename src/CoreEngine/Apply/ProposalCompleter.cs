@@ -1,0 +1,229 @@
+using System;
+using System.Buffers.Binary;
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Reads;
+
+namespace CoreEngine.Apply;
+
+/// <summary>Tells those who proposed the entries at hand what became of them.</summary>
+internal sealed class ProposalCompleter(GroupContext group, GroupProposals proposals, SessionStage sessions)
+{
+    private ReplyBuffer? _replies;
+
+    /// <summary>Completes the proposals of a batch that has been applied.</summary>
+    internal void Complete(ReadOnlySpan<byte> records, ulong last, ReplyBuffer replies)
+    {
+        _replies = replies;
+        if (!proposals.Pending.Peek(last).IsEmpty)
+        {
+            group.Control.ProposalsCompleted();
+        }
+
+        // Goes on with the entries, which are answered in their order: what was passed is not looked at again.
+        ReadOnlySpan<byte> rest = records;
+        bool isOneTerm = RecordHeader.TermOf(records) == group.Suffix.TermAt(last);
+        while (true)
+        {
+            ReadOnlySpan<PendingEntry> waiting = proposals.Pending.Peek(last);
+            if (isOneTerm && !_replies!.HasTooLarge && waiting is [{ IsPlain: true }, ..])
+            {
+                AnswerPlain(waiting, ref rest);
+                waiting = proposals.Pending.Peek(last);
+            }
+
+            FastPathReceipts.ExpectNoted(proposals, waiting);
+
+            if (!proposals.Pending.TryTake(last, out PendingEntry entry))
+            {
+                break;
+            }
+
+            AnswerOne(rest, entry);
+        }
+
+        if (proposals.Forwarded > 0)
+        {
+            DecideForwarded(records);
+        }
+    }
+
+    /// <summary>
+    /// Proposals whose entries stood at or before the snapshot's index: the entries were never shown here, so nobody
+    /// can tell which of them are in it.
+    /// </summary>
+    internal void EndUnknown(ulong index)
+    {
+        while (proposals.Pending.TryTake(index, out PendingEntry entry))
+        {
+            proposals.Decide(entry.Correlation, Receipts.Unknown(), default);
+        }
+    }
+
+    /// <summary>Answers plain proposals one after the other, in the order of the log, up to one of another kind.
+    /// </summary>
+    /// <param name="waiting">The next ones, whose entries are at hand.</param>
+    /// <param name="records">From the first one's entry on, or before; then from the last one's on.</param>
+    private void AnswerPlain(ReadOnlySpan<PendingEntry> waiting, ref ReadOnlySpan<byte> records)
+    {
+        Receipts.Verify(group, waiting[^1].Index);
+        ulong term = RecordHeader.TermOf(records);
+        bool any = false;
+        int count = 0;
+        int over = 0;
+        foreach (ref readonly PendingEntry entry in waiting)
+        {
+            FastPathReceipts.Expect(proposals, waiting, count);
+            if (entry.IsOver)
+            {
+                count++;
+                over++;
+                continue;
+            }
+
+            if (!entry.IsOpen || entry.Term != term)
+            {
+                break;
+            }
+
+            while (RecordHeader.IndexOf(records) < entry.Index)
+            {
+                records = records[RecordHeader.SizeAt(records, out _)..];
+            }
+
+            if (RecordHeader.IndexOf(records) != entry.Index)
+            {
+                break;
+            }
+
+            count++;
+            any |= AnswerPlain(entry, records);
+        }
+
+        proposals.Pending.Drop(count, over);
+        if (any)
+        {
+            FastPathReceipts.CallAwaited(proposals, waiting[..count]);
+        }
+    }
+
+    /// <returns>True for a ticket.</returns>
+    private bool AnswerPlain(in PendingEntry entry, ReadOnlySpan<byte> record)
+    {
+        ref ProposalCell cell = ref FastPathReceipts.Take(proposals, entry.Correlation);
+        cell.Level = Durability.QuorumDurable;
+        cell.Medium = group.Medium;
+        cell.Index = entry.Index;
+        cell.Term = entry.Term;
+        cell.Stamp = BinaryPrimitives.ReadUInt64LittleEndian(record[RecordHeader.Bytes..]);
+        cell.Proof = group.CommitProof;
+        ReadOnlySpan<byte> reply = _replies!.Take(entry.Index);
+        cell.ReplyLength = reply.Length;
+        if (reply.Length <= ProposalCell.ShortReplyBytes)
+        {
+            reply.CopyTo(cell.Reply);
+        }
+        else
+        {
+            proposals.Slots.PlaceOf(entry.Correlation).KeepReply(reply);
+        }
+
+        return FastPathReceipts.Give(proposals, ref cell, entry.Correlation);
+    }
+
+    private void AnswerOne(ReadOnlySpan<byte> records, in PendingEntry entry)
+    {
+        if (proposals.Slots.Find(entry.Correlation) is not { } source)
+        {
+            return;
+        }
+
+        ulong term = group.Suffix.TermAt(entry.Index);
+        if (term == entry.Term)
+        {
+            Answer(source, entry.Index, term, StampOf(records, entry.Index));
+            return;
+        }
+
+        group.Shard.Counters.Superseded++;
+        var refusal = new Refusal(RefusalCode.Superseded, entry.Index, term);
+        proposals.Decide(source, Receipts.Refused(refusal), default);
+    }
+
+    /// <summary>Most entries are still in memory, where they are found by their index; else in the piece at
+    /// hand.</summary>
+    private ulong StampOf(ReadOnlySpan<byte> records, ulong index)
+    {
+        if (index >= group.Suffix.FirstCached)
+        {
+            return group.Suffix.StampAt(index);
+        }
+
+        while (true)
+        {
+            RecordHeader header = RecordHeader.Read(records);
+            int size = RecordHeader.SizeOf(header.BodyLength);
+            if (header.Index == index)
+            {
+                bool read = EntryCodec.TryRead(header, records[..size], out Entry entry);
+                Invariant.Holds(read);
+                return entry.Stamp;
+            }
+
+            records = records[size..];
+        }
+    }
+
+    private void DecideForwarded(ReadOnlySpan<byte> records)
+    {
+        while (!records.IsEmpty)
+        {
+            RecordHeader header = RecordHeader.Read(records);
+            int size = RecordHeader.SizeOf(header.BodyLength);
+            bool read = EntryCodec.TryRead(header, records[..size], out Entry entry);
+            Invariant.Holds(read);
+            records = records[size..];
+            if (entry.Origin.Replica == group.Shard.Replica && entry.Origin.Life == group.Shard.Life
+                && proposals.Slots.Find(entry.Origin.Correlation) is { Stage: ProposalStage.Forwarded } source)
+            {
+                Answer(source, header.Index, header.Term, entry.Stamp);
+            }
+        }
+    }
+
+    private void Answer(ProposalSource source, ulong index, ulong term, ulong stamp)
+    {
+        if (sessions.HasAnswers || _replies!.HasTooLarge)
+        {
+            AnswerOfSession(source, index, term, stamp);
+            return;
+        }
+
+        ReadOnlySpan<byte> reply = _replies!.Take(index);
+        proposals.Decide(source, Receipts.Committed(group, index, term, stamp, reply.Length), reply);
+    }
+
+    private void AnswerOfSession(ProposalSource source, ulong index, ulong term, ulong stamp)
+    {
+        bool isOfSession = sessions.TryFind(index, out SessionResult answer);
+        ReadOnlySpan<byte> reply =
+            isOfSession && answer.Decision.Verdict != Protocol.Sessions.SessionVerdict.Fresh
+                ? sessions.ReplyOf(index)
+                : _replies!.Take(index);
+        Receipt receipt = isOfSession ? Receipts.Of(group, answer) : Receipts.Committed(group, index, term);
+        ulong place = receipt.Coordinate.Index;
+        bool isTooLarge = _replies!.IsTooLarge(index);
+        proposals.Decide(
+            source,
+            receipt with
+            {
+                Stamp = place == index ? stamp : ReadProofs.StampAt(group, place),
+                ReplyLength = reply.Length,
+                IsReplyTooLarge = isTooLarge,
+                IsReplyEvicted = receipt.IsReplyEvicted || isTooLarge,
+            },
+            reply);
+    }
+}

@@ -1,0 +1,102 @@
+using System;
+using CoreEngine.Model;
+
+namespace CoreEngine.Apply;
+
+/// <summary>
+/// Holds the replies of one applied batch until their callers have them: bytes back to back, found by index in order.
+/// </summary>
+/// <remarks>Grows to a batch's high-water mark and stays there. One thread at a time.</remarks>
+internal sealed class ReplyBuffer
+{
+    /// <summary>The offset of a reply that was discarded for its size.</summary>
+    private const int TooLarge = -1;
+
+    private byte[] _bytes = new byte[4096];
+    private (ulong Index, int Offset, int Length)[] _entries = new (ulong, int, int)[256];
+    private int _used;
+    private int _count;
+    private int _next;
+
+    /// <summary>Whether any reply of the batch was discarded for its size.</summary>
+    internal bool HasTooLarge { get; private set; }
+
+    internal void Clear()
+    {
+        HasTooLarge = false;
+        _used = 0;
+        _count = 0;
+        _next = 0;
+    }
+
+    internal void Add(ulong index, ReadOnlySpan<byte> reply)
+    {
+        if (reply.Length > Limits.ReplyBytesMax)
+        {
+            HasTooLarge = true;
+            Put(index, TooLarge, 0);
+            return;
+        }
+
+        reply.CopyTo(Reserve(index, reply.Length));
+    }
+
+    /// <summary>Room for the next reply, to be filled in.</summary>
+    internal Span<byte> Reserve(ulong index, int length)
+    {
+        if (_used + length > _bytes.Length)
+        {
+            Array.Resize(ref _bytes, int.Max(_bytes.Length * 2, _used + length));
+        }
+
+        Put(index, _used, length);
+        _used += length;
+        return _bytes.AsSpan(_used - length, length);
+    }
+
+    /// <summary>
+    /// The reply of an entry, empty when it has none. Quick when asked for in rising order, right in any.
+    /// </summary>
+    internal ReadOnlySpan<byte> Take(ulong index) => Seek(index) && _entries[_next].Length > 0
+        ? _bytes.AsSpan(_entries[_next].Offset, _entries[_next].Length)
+        : default;
+
+    internal bool IsTooLarge(ulong index) => HasTooLarge && Seek(index) && _entries[_next].Offset == TooLarge;
+
+    private void Put(ulong index, int offset, int length)
+    {
+        if (_count == _entries.Length)
+        {
+            Array.Resize(ref _entries, _count * 2);
+        }
+
+        if (_count == 0 || _entries[_count - 1].Index < index)
+        {
+            _entries[_count++] = (index, offset, length);
+            return;
+        }
+
+        if (!Seek(index))
+        {
+            Array.Copy(_entries, _next, _entries, _next + 1, _count++ - _next);
+        }
+
+        _entries[_next] = (index, offset, length);
+    }
+
+    /// <summary>Moves the cursor to the first reply at or after an index. True if it is at that index.</summary>
+    private bool Seek(ulong index)
+    {
+        if (_next > 0 && _entries[_next - 1].Index >= index)
+        {
+            _next = 0;
+        }
+
+        while (_next < _count && _entries[_next].Index < index)
+        {
+            _next++;
+        }
+
+        return _next < _count && _entries[_next].Index == index;
+    }
+}

@@ -1,0 +1,15 @@
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Log;
+
+namespace CoreEngine.Context;
+
+/// <summary>What a group is made of when it opens.</summary>
+internal sealed record GroupSetup(
+    string Name,
+    IStateMachine Machine,
+    GroupOptions Options,
+    Contract Contract,
+    IProtocolCore Core,
+    LogSuffix Suffix,
+    Frontiers Frontiers);

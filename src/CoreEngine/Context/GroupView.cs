@@ -1,0 +1,76 @@
+using System.Threading;
+using CoreEngine.Model;
+using CoreEngine.Model.Modes;
+using CoreEngine.Protocol;
+
+namespace CoreEngine.Context;
+
+/// <summary>What other threads may see of a group: written by the shard once per turn, read without locks.</summary>
+/// <remarks>A sequence lock: odd while being written; a reader that meets a change reads again.</remarks>
+internal sealed class GroupView
+{
+    private long _version;
+    private FrontierValues _frontiers;
+    private CoreStatus _status;
+    private ProgressSample _notes;
+    private bool _isStopped;
+
+    internal bool IsStopped => Volatile.Read(ref _isStopped);
+
+    /// <summary>The shard's thread: publishes the final view, in which the group leads and promises nothing.</summary>
+    internal void Stop(in FrontierValues frontiers, long nowNs)
+    {
+        CoreStatus status = _status with { Role = Role.Follower, Leader = 0, Mode = Mode.Floor };
+        CoreProgress core = _notes.Core with { IsLeased = false, LagMax = 0 };
+        Publish(frontiers, status, _notes with { TurnNs = nowNs, LeaderlessSinceNs = nowNs, Core = core });
+        Volatile.Write(ref _isStopped, true);
+    }
+
+    /// <summary>The shard's thread only.</summary>
+    internal void Publish(in FrontierValues frontiers, in CoreStatus status, in ProgressSample notes)
+    {
+        if (_isStopped)
+        {
+            return;
+        }
+
+        long version = _version;
+        Volatile.Write(ref _version, version + 1);
+        Interlocked.MemoryBarrier();
+        _frontiers = frontiers;
+        _status = status;
+        _notes = notes;
+        Volatile.Write(ref _version, version + 2);
+    }
+
+    /// <summary>What was noted last; the shard's thread only.</summary>
+    internal ref readonly ProgressSample Notes => ref _notes;
+
+    internal (FrontierValues Frontiers, CoreStatus Status) Read()
+    {
+        (FrontierValues frontiers, CoreStatus status, _) = ReadAll();
+        return (frontiers, status);
+    }
+
+    internal (FrontierValues Frontiers, CoreStatus Status, ProgressSample Notes) ReadAll()
+    {
+        var spin = default(SpinWait);
+        while (true)
+        {
+            long before = Volatile.Read(ref _version);
+            if ((before & 1) == 0)
+            {
+                FrontierValues frontiers = _frontiers;
+                CoreStatus status = _status;
+                ProgressSample notes = _notes;
+                Interlocked.MemoryBarrier();
+                if (Volatile.Read(ref _version) == before)
+                {
+                    return (frontiers, status, notes);
+                }
+            }
+
+            spin.SpinOnce();
+        }
+    }
+}

@@ -1,0 +1,20 @@
+namespace CoreEngine.Context;
+
+/// <summary>What a stage may ask the event loop to do for its group.</summary>
+internal interface IGroupControl
+{
+    /// <summary>Stops the group and ends its pending calls. The rest of the shard continues.</summary>
+    void Fail(EngineFault fault);
+
+    /// <summary>Any thread: includes the group in the next turn, without waking the shard.</summary>
+    void Signal();
+
+    /// <summary>Any thread: includes the group in the next turn and wakes the shard.</summary>
+    void RequestArrived();
+
+    /// <summary>Any thread, at shutdown: ends the batch that is being applied.</summary>
+    void Interrupt();
+
+    /// <summary>Callers will be resumed at the end of this turn and are likely to propose again.</summary>
+    void ProposalsCompleted();
+}

@@ -1,0 +1,212 @@
+using System;
+using System.Runtime.CompilerServices;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Reads;
+
+namespace CoreEngine.Loop;
+
+/// <summary>Accepts a group's proposals, reads and administrative calls from any thread.</summary>
+internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
+{
+    private readonly GroupContext _context = group.Context;
+    private readonly ProposalQueue _queue = group.Queue;
+    private readonly ProposalSlots _slots = group.Slots;
+    private readonly Refusal _subQuorumRefusal = group.Driver.SubQuorumRefusal;
+    private bool _isHurried;
+
+    internal CommandCompressor Compressor { get; } = new(group.Options.CompressCommands);
+
+    /// <summary>Any thread: what was queued last waits for no medium, so it is taken at once. Set behind the queue,
+    /// cleared before it is looked at.</summary>
+    internal bool IsHurried => Volatile.Read(ref _isHurried);
+
+    /// <summary>Any thread: rents a place, queues the command, wakes the shard.</summary>
+    /// <param name="command">Copied before the call returns.</param>
+    /// <param name="reply">Receives the machine's reply.</param>
+    /// <param name="terms">How it is proposed.</param>
+    /// <param name="isQueued">False when the answer is a refusal, made here.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <remarks>Inlined into a host's async method it would make the method's frame so large that clearing it costs
+    /// more than the call.</remarks>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    internal ValueTask<Receipt> ProposeAsync(
+        ReadOnlySpan<byte> command,
+        Memory<byte> reply,
+        in ProposalTerms terms,
+        out bool isQueued,
+        CancellationToken cancellationToken)
+    {
+        isQueued = false;
+        if (_context.IsStopped(out Refusal refusal) || IsTooLarge(command.Length, out refusal))
+        {
+            return Refused(refusal);
+        }
+
+        Model.Durability level = terms.Identity.Kind == EntryFlags.None
+            ? terms.Level ?? _context.Options.Durability
+            : Model.Durability.QuorumDurable;
+        if (IsUnsupported(level, out refusal))
+        {
+            return Refused(refusal);
+        }
+
+        ProposalSource? source = _slots.Rent();
+        if (source is null)
+        {
+            return Refused(new Refusal(RefusalCode.QueueFull, (ulong)_slots.Capacity));
+        }
+
+        source.Rent(reply, isTicket: false);
+        if (terms.IsRetried)
+        {
+            source.KeepForRetry(terms.Owner, terms.Identity, command);
+        }
+
+        source.Await(cancellationToken);
+
+        // Made here, and by a call: where it was just written in parts, the processor would wait for all that is
+        // written to the queue before it copies it.
+        source.GetAnswer(out ValueTask<Receipt> answer);
+        source.Cell.Level = level;
+        source.Cell.IsInline = terms.Resumption == Resumption.Inline;
+        if (!Compressor.TryEnqueue(_queue, source.Correlation, terms.Identity, command, level))
+        {
+            source.Withdraw();
+            return Refused(new Refusal(RefusalCode.QueueFull, (ulong)_slots.InUse));
+        }
+
+        Hurry(level);
+        loop.Parking.ProposalArrived(group);
+        isQueued = true;
+        return answer;
+    }
+
+    /// <summary>Any thread: proposes from within an async method.</summary>
+    internal ValueTask<Receipt> AskAsync(
+        in ProposalTerms terms,
+        ReadOnlyMemory<byte> command,
+        Memory<byte> reply,
+        CancellationToken cancellationToken) =>
+        ProposeAsync(command.Span, reply, terms, out _, cancellationToken);
+
+    /// <summary>Any thread: proposes a plain command whose receipt is polled.</summary>
+    internal bool TryEnqueue(ReadOnlySpan<byte> command, out ProposalTicket ticket, out Refusal refusal)
+    {
+        ticket = default;
+        if (_context.IsStopped(out refusal) || IsTooLarge(command.Length, out refusal)
+            || IsUnsupported(_context.Options.Durability, out refusal))
+        {
+            return false;
+        }
+
+        ticket = _slots.RentTicket();
+        if (ticket.Generation == 0)
+        {
+            refusal = new Refusal(RefusalCode.QueueFull, (ulong)_slots.Capacity);
+            return false;
+        }
+
+        ulong correlation = ((ulong)ticket.Generation << 32) | (uint)ticket.Slot;
+        _slots.CellOf(correlation).Level = _context.Options.Durability;
+        if (!Compressor.TryEnqueue(_queue, correlation, default, command, _context.Options.Durability))
+        {
+            _slots.CellOf(correlation).Stage = ProposalStage.Free;
+            _slots.Return(ticket.Slot);
+            ticket = default;
+            refusal = new Refusal(RefusalCode.QueueFull, (ulong)_slots.InUse);
+            return false;
+        }
+
+        Hurry(_context.Options.Durability);
+        loop.Parking.ProposalArrived(group);
+        return true;
+    }
+
+    /// <summary>Any thread: hands a read to the shard.</summary>
+    internal bool TryEnqueue(IReadRequest request, out Refusal refusal)
+    {
+        if (_context.IsStopped(out refusal) || IsWitness(out refusal))
+        {
+            return false;
+        }
+
+        if (!group.Reads.Inbox.TryEnqueue(request))
+        {
+            refusal = new Refusal(RefusalCode.QueueFull, ReadInbox.Capacity);
+            return false;
+        }
+
+        loop.Parking.RequestArrived(group);
+        return true;
+    }
+
+    /// <summary>Any thread: has the shard do something with the group, in a turn of its own.</summary>
+    internal void AskShard(
+        Action<TaskCompletionSource<MembershipOutcome>> start,
+        TaskCompletionSource<MembershipOutcome> done)
+    {
+        if (_context.IsStopped(out Refusal refusal))
+        {
+            done.SetResult(new MembershipOutcome(Outcome.Refused, 0, refusal));
+            return;
+        }
+
+        loop.Post(() =>
+        {
+            if (_context.IsStopped(out Refusal late))
+            {
+                done.SetResult(new MembershipOutcome(Outcome.Refused, 0, late));
+                return;
+            }
+
+            loop.Activate(group);
+            start(done);
+        }, () => done.SetResult(new MembershipOutcome(Outcome.Refused, 0, new Refusal(RefusalCode.Closing))));
+    }
+
+    /// <summary>The queue is about to be emptied.</summary>
+    internal void EndHurry()
+    {
+        if (IsHurried)
+        {
+            _ = Interlocked.Exchange(ref _isHurried, false);
+        }
+    }
+
+    /// <inheritdoc cref="IsHurried"/>
+    private void Hurry(Durability level)
+    {
+        if (level == Durability.Memory)
+        {
+            Volatile.Write(ref _isHurried, true);
+        }
+    }
+
+    private bool IsTooLarge(int length, out Refusal refusal)
+    {
+        int limit = int.Min(Limits.EntryBytesMax, _queue.PayloadBytesMax - EntryIdentity.BytesMax);
+        refusal = length > limit ? new Refusal(RefusalCode.EntryTooLarge, (ulong)length, (ulong)limit) : default;
+        return length > limit;
+    }
+
+    private bool IsWitness(out Refusal refusal)
+    {
+        bool isWitness = _context.Configuration.Find(loop.Replica)?.Kind == MemberKind.Witness;
+        refusal = new Refusal(isWitness ? RefusalCode.WitnessServesNothing : RefusalCode.None);
+        return isWitness;
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static ValueTask<Receipt> Refused(Refusal refusal) => new(Receipts.Refused(refusal));
+
+    private bool IsUnsupported(Durability level, out Refusal refusal)
+    {
+        refusal = level == Durability.QuorumDurable ? default : _subQuorumRefusal;
+        return refusal.Code != RefusalCode.None;
+    }
+}

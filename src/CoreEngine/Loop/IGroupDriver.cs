@@ -1,0 +1,93 @@
+using System;
+using System.Threading.Tasks;
+using CoreEngine.Apply;
+using CoreEngine.IO.Transport;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Snapshots;
+
+namespace CoreEngine.Loop;
+
+/// <summary>Everything that the event loop leaves to a group's protocol. Called per batch, never per entry.</summary>
+/// <remarks>Shard's thread only, unless a member says otherwise. The methods from <see cref="BeginTurn"/> to
+/// <see cref="EndTurn"/> are listed in the order of a turn.</remarks>
+internal interface IGroupDriver : IApplyObserver
+{
+    /// <summary>When the driver needs a turn, in addition to the core's deadline. Monotonic nanoseconds.</summary>
+    long Deadline { get; }
+
+    /// <summary>The driver can make progress now, so the shard must not sleep.</summary>
+    bool HasWork { get; }
+
+    /// <summary>The group needs no ticks or link events, and its buffers can be released.</summary>
+    bool IsQuiescent => false;
+
+    /// <summary>An orderly shutdown should wait for the driver.</summary>
+    bool DelaysClose => false;
+
+    /// <summary>Copies of corrupt entries are not durable yet.</summary>
+    bool IsRewriting { get; }
+
+    /// <summary>The refusal for durability levels below quorum; default if they are supported. Read once.</summary>
+    Refusal SubQuorumRefusal { get; }
+
+    /// <summary>Read once, when the group is assembled.</summary>
+    ISnapshotTransfer SnapshotTransfer { get; }
+
+    /// <summary>Runs before the core's tick.</summary>
+    void BeginTurn()
+    {
+    }
+
+    /// <summary>The only entry point for the group's frames. Invalid ones are dropped and counted.</summary>
+    void Receive(in FrameHeader header, ReadOnlySpan<byte> body);
+
+    /// <summary>Runs before reads are passed to the core. Returns true if any work was done.</summary>
+    bool Step();
+
+    /// <summary>Runs between reads and proposals. Returns true if any work was done.</summary>
+    bool ServeRequests() => false;
+
+    /// <summary>Takes a prefix of the proposals at the head of the queue.</summary>
+    /// <param name="refusal">The reason, if none was taken. The queue is refused with it after a timeout.</param>
+    /// <returns>The number of bytes taken.</returns>
+    int Submit(Span<byte> batch, out Refusal refusal);
+
+    /// <summary>The last chance to add writes and messages to this turn. Returns true if any work was done.</summary>
+    bool Flush() => false;
+
+    /// <summary>Appends a protocol-specific record to the shard's log.</summary>
+    /// <returns>False if the log has no space now. The item is then offered again.</returns>
+    bool TryStage(in PersistItem item);
+
+    /// <summary>Runs before the outputs are cleared and entries are applied.</summary>
+    void EndTurn()
+    {
+    }
+
+    /// <summary>The latest configuration in the log has changed.</summary>
+    void MembersChanged(Configuration before, Configuration after);
+
+    /// <summary>Writes copies of entries that are corrupt on disk but still in memory.</summary>
+    /// <returns>The last index copied; below <paramref name="first"/> if none can be copied now.</returns>
+    ulong Rewrite(ulong first, ulong last);
+
+    /// <summary>Starts or refuses a membership change.</summary>
+    void ChangeMembers(MemberChange change, TaskCompletionSource<MembershipOutcome> done);
+
+    /// <summary>Starts or refuses a forced recovery.</summary>
+    void ForceRecovery(TaskCompletionSource<MembershipOutcome> done);
+
+    /// <summary>Any thread: starts or refuses a leadership transfer. Target 0 means any other voter.</summary>
+    ValueTask<TransferResult> TransferAsync(uint target, long withinNs);
+
+    /// <summary>An orderly shutdown has begun.</summary>
+    void BeginClose()
+    {
+    }
+
+    /// <summary>Ends all pending calls of a stopped group. Repeated for calls that arrive late, on any one thread
+    /// once the shard's has ended.</summary>
+    void Stop(Refusal refusal);
+}

@@ -1,0 +1,34 @@
+using System;
+using CoreEngine.IO.Transport;
+using CoreEngine.Protocol;
+
+namespace CoreEngine.Loop;
+
+/// <summary>Work that runs in a shard's turns but belongs to no single group. Shard's thread only.</summary>
+internal interface IShardService
+{
+    /// <summary>When the service needs a turn. Monotonic nanoseconds.</summary>
+    long NextDeadline => long.MaxValue;
+
+    /// <summary>The service acts on unproven claims of peers, so a Byzantine shard does not run it.</summary>
+    bool TrustsPeers => false;
+
+    /// <summary>Whether frames of this type go to <see cref="Receive"/> instead of a group.</summary>
+    bool Handles(MessageType type) => false;
+
+    /// <returns>The result, which the loop counts.</returns>
+    ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body) => ReceiveResult.Malformed;
+
+    /// <summary>Runs after frames have been received. Returns true if any work was done.</summary>
+    bool Turn() => false;
+
+    /// <summary>Runs before the turn's writes are staged.</summary>
+    void BeforeWrite()
+    {
+    }
+
+    /// <summary>A connection to an accepted peer came up or went down.</summary>
+    void LinkChanged(in LinkEvent change)
+    {
+    }
+}

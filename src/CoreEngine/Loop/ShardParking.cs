@@ -1,0 +1,97 @@
+using System;
+using System.Threading;
+using CoreEngine.IO.Ring;
+
+namespace CoreEngine.Loop;
+
+/// <summary>Puts an idle shard to sleep and decides which calls wake it.</summary>
+internal sealed class ShardParking(EngineLoop loop)
+{
+    private const int ParkedForAll = 1;
+    private const int ParkedForMuch = 2;
+    private const int ParkedForHosts = 3;
+
+    private int _parked;
+
+    /// <summary>Sleeps until something may have happened: an event of the ring, a frame, a proposal, a timer.</summary>
+    /// <returns>The number of I/O completions stored in <paramref name="events"/>.</returns>
+    internal int Park(Span<IoEvent> events)
+    {
+        long timeout = long.Max(0, loop.NextDeadline() - loop.Now);
+
+        // Store the flag, full fence, look again, then sleep: whoever enqueues does the same in the other order.
+        Interlocked.Exchange(ref _parked, WhatEndsSleep());
+        bool isCalled = !loop.Requests.IsEmpty || loop.Schedule.AnyArrival(loop);
+        for (int i = 0; i < loop.Schedule.Active.Count && !isCalled; i++)
+        {
+            isCalled = loop.Work.HasWork(loop.Schedule.Active[i]);
+        }
+
+        timeout = isCalled ? 0 : timeout;
+        loop.Counters.Parks++;
+        int count = loop.Ring.SubmitAndReap(events, timeout);
+        Volatile.Write(ref _parked, 0);
+        return count;
+    }
+
+    /// <summary>Any thread: a proposal was queued.</summary>
+    internal void ProposalArrived(GroupRuntime group)
+    {
+        loop.Schedule.Signal(group);
+        if (loop.IsStopped)
+        {
+            loop.DrainAll();
+            return;
+        }
+
+        int parked = Volatile.Read(ref _parked);
+        if (parked == 0)
+        {
+            return;
+        }
+
+        bool isMuch = group.Queue.Bytes >= loop.Log.Options.SubmitBytesMin;
+        bool isWanted = parked == ParkedForAll || group.Inbox.IsHurried;
+        if (isMuch || (isWanted && !loop.Completions.TryGather()))
+        {
+            Unpark();
+        }
+    }
+
+    /// <summary>Any thread: a read, or a wish for another leader, was queued.</summary>
+    internal void RequestArrived(GroupRuntime group)
+    {
+        loop.Schedule.Signal(group);
+        if (loop.IsStopped)
+        {
+            loop.DrainAll();
+        }
+        else if (Volatile.Read(ref _parked) != 0 && !loop.Completions.TryGather())
+        {
+            Unpark();
+        }
+    }
+
+    /// <summary>Any thread: hosts that were resumed together have gone on, and perhaps left something here.</summary>
+    internal void CallFromHosts(bool haveCalled)
+    {
+        int parked = Volatile.Read(ref _parked);
+        if (parked == ParkedForHosts || (haveCalled && parked != 0))
+        {
+            Unpark();
+        }
+    }
+
+    private int WhatEndsSleep() =>
+        loop.Log.InFlight == 1 || loop.BatchDelay.IsTimed ? ParkedForMuch
+        : loop.BatchDelay.IsForHosts ? ParkedForHosts
+        : ParkedForAll;
+
+    private void Unpark()
+    {
+        if (Interlocked.Exchange(ref _parked, 0) != 0)
+        {
+            loop.Ring.Wake();
+        }
+    }
+}

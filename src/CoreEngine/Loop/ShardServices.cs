@@ -1,0 +1,99 @@
+using System;
+using CoreEngine.IO.Transport;
+using CoreEngine.Model;
+using CoreEngine.Peers;
+using CoreEngine.Protocol;
+
+namespace CoreEngine.Loop;
+
+/// <summary>Calls a shard's services in the order in which they were added.</summary>
+internal sealed class ShardServices : IPeerObserver
+{
+    private IShardService[] _all = [];
+    private IShardService[] _running = [];
+
+    internal long NextDeadline
+    {
+        get
+        {
+            long deadline = long.MaxValue;
+            foreach (IShardService service in _running)
+            {
+                deadline = long.Min(deadline, service.NextDeadline);
+            }
+
+            return deadline;
+        }
+    }
+
+    internal void Add(IShardService service)
+    {
+        _all = [.. _all, service];
+        _running = [.. _running, service];
+    }
+
+    /// <summary>Any thread: finds a service by its type.</summary>
+    internal T Get<T>()
+        where T : class, IShardService =>
+        Array.Find(_all, static service => service is T) as T
+        ?? throw new InvariantException($"the shard has no {typeof(T).Name}");
+
+    internal void StopTrustingPeers() => _running = Array.FindAll(_all, static service => !service.TrustsPeers);
+
+    /// <returns>Null if frames of this type belong to a group.</returns>
+    internal IShardService? HandlerOf(MessageType type)
+    {
+        foreach (IShardService service in _running)
+        {
+            if (service.Handles(type))
+            {
+                return service;
+            }
+        }
+
+        return null;
+    }
+
+    internal bool Turn()
+    {
+        bool any = false;
+        foreach (IShardService service in _running)
+        {
+            any |= service.Turn();
+        }
+
+        return any;
+    }
+
+    internal void BeforeWrite()
+    {
+        foreach (IShardService service in _running)
+        {
+            service.BeforeWrite();
+        }
+    }
+
+    internal void LinkChanged(in LinkEvent change)
+    {
+        foreach (IShardService service in _running)
+        {
+            service.LinkChanged(change);
+        }
+    }
+
+    public void PeerAdded(uint replica)
+    {
+        foreach (IShardService service in _running)
+        {
+            (service as IPeerObserver)?.PeerAdded(replica);
+        }
+    }
+
+    public void PeerRemoved(uint replica)
+    {
+        foreach (IShardService service in _running)
+        {
+            (service as IPeerObserver)?.PeerRemoved(replica);
+        }
+    }
+}

@@ -1,0 +1,148 @@
+using System.Collections.Generic;
+using System.Linq;
+using System.Net;
+using CoreEngine.Context;
+using CoreEngine.Protocol.Membership;
+
+namespace CoreEngine.Peers;
+
+/// <summary>Whom the transport is to reach: the members of the shard's groups, and those that the host has named where
+/// a group does not know its members yet.</summary>
+/// <remarks>
+/// A replica is given up when no group remembers a configuration with it: the one that left it out is committed then,
+/// in every group. A link that stands goes on until it ends, that the one who left may hear of it. Of two that are to
+/// be linked the lower one dials; where it does not, for it was away and does not know how things stand, or holds the
+/// other one for gone, the higher one calls after a while. Shard's thread only; looks rarely.
+/// </remarks>
+internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers, IPeerObserver observer)
+{
+    private readonly HashSet<uint> _wanted = [.. shard.Options.Peers.Select(static peer => peer.Replica)];
+    private readonly HashSet<uint> _missing = [];
+    private readonly List<uint> _leaving = [];
+    private long _nextCallNs;
+
+    /// <summary>A group takes part from now on.</summary>
+    internal void Opened(Configuration configuration)
+    {
+        foreach (ConfigurationMember member in configuration.Members)
+        {
+            // A host that was told of a move since the members agreed on an address knows better.
+            Reach(member, shard.AddressOf(member.Replica) ?? AddressIn(member));
+        }
+
+        foreach (Peer peer in shard.Options.Peers)
+        {
+            Leave(configuration, peer.Replica);
+        }
+    }
+
+    /// <summary>A group counts by other members.</summary>
+    internal void Changed(Configuration before, Configuration configuration)
+    {
+        foreach (ConfigurationMember member in configuration.Members)
+        {
+            if (before.Find(member.Replica)?.Address != member.Address)
+            {
+                Reach(member, AddressIn(member) ?? shard.AddressOf(member.Replica));
+            }
+        }
+
+        foreach (ConfigurationMember member in before.Members)
+        {
+            Leave(configuration, member.Replica);
+        }
+    }
+
+    /// <summary>A link has ended: if nobody counts on the other side, it is forgotten.</summary>
+    internal void LinkEnded(uint replica) => Leave(Configuration.None, replica);
+
+    /// <summary>From time to time: gives up who has left, and calls who is missing.</summary>
+    internal void Turn()
+    {
+        for (int i = _leaving.Count - 1; i >= 0; i--)
+        {
+            uint replica = _leaving[i];
+            bool isNamed = IsNamed(replica, out bool isMember);
+            if (isMember || !isNamed)
+            {
+                _leaving.RemoveAt(i);
+            }
+
+            if (!isNamed)
+            {
+                _ = _wanted.Remove(replica);
+                _ = _missing.Remove(replica);
+                shard.Transport.ForgetPeer(replica);
+                observer.PeerRemoved(replica);
+            }
+        }
+
+        if (shard.Now >= _nextCallNs)
+        {
+            _nextCallNs = shard.Now + (2 * shard.LeaderlessPatienceNs);
+            Call();
+        }
+    }
+
+    private void Call()
+    {
+        foreach (uint replica in _wanted)
+        {
+            bool isMissing = !peers.IsLinked(replica);
+            if (isMissing && !_missing.Add(replica))
+            {
+                shard.Transport.CallPeer(replica);
+            }
+            else if (!isMissing)
+            {
+                _ = _missing.Remove(replica);
+            }
+        }
+    }
+
+    private void Reach(ConfigurationMember member, IPEndPoint? address)
+    {
+        if (member.Replica == shard.Replica)
+        {
+            return;
+        }
+
+        observer.PeerAdded(member.Replica);
+        if (address is not null)
+        {
+            _ = _wanted.Add(member.Replica);
+            shard.Transport.SetPeer(member.Replica, address);
+        }
+    }
+
+    private static IPEndPoint? AddressIn(ConfigurationMember member) => MemberAddress.Parse(member.Address);
+
+    private void Leave(Configuration configuration, uint replica)
+    {
+        if (replica != shard.Replica && configuration.Find(replica) is null && !_leaving.Contains(replica))
+        {
+            _leaving.Add(replica);
+        }
+    }
+
+    /// <summary>Some group remembers the replica in a configuration, or may yet hear that it is a member.</summary>
+    /// <param name="replica">Its number.</param>
+    /// <param name="isMember">The newest configuration of a group names it: it stays.</param>
+    private bool IsNamed(uint replica, out bool isMember)
+    {
+        isMember = false;
+        bool isNamed = shard.Groups.Count == 0;
+        foreach (GroupContext group in shard.Groups)
+        {
+            ConfigurationLog known = group.Suffix.Configurations;
+            isMember |= known.Latest.Find(replica) is not null;
+            isNamed |= known.Latest.Epoch == 0 && shard.AddressOf(replica) is not null;
+            foreach (Configuration configuration in known.All)
+            {
+                isNamed |= configuration.Find(replica) is not null;
+            }
+        }
+
+        return isNamed;
+    }
+}

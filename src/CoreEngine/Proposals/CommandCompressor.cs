@@ -1,0 +1,112 @@
+using System;
+using System.Buffers;
+using System.IO;
+using System.Threading;
+using CoreEngine.IO.Snapshots;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Proposals;
+
+/// <summary>Large commands are compressed by the thread that proposes them, and so they stay: in the queue, in
+/// memory, on disk and on the wire. Whoever applies them restores them.</summary>
+/// <remarks>The shard's thread never compresses, and has fewer bytes to copy and to check.</remarks>
+internal sealed class CommandCompressor(bool isWanted)
+{
+    /// <summary>Smaller ones share their page with others anyway.</summary>
+    internal const int BytesMin = 4096;
+
+    /// <summary>An eighth must be saved, or the command stays as it is.</summary>
+    private const int SavedShift = 3;
+
+    /// <summary>All members read compressed commands.</summary>
+    private bool _isAgreed;
+
+    /// <summary>The shard's thread: what is committed names the formats of all that follows, and never falls.</summary>
+    internal void Agreed(Configuration configuration)
+    {
+        if (isWanted && !_isAgreed && configuration.Members.Length > 0
+            && configuration.Level >= FeatureLevels.PackedCommands)
+        {
+            Volatile.Write(ref _isAgreed, true);
+        }
+    }
+
+    /// <summary>Any thread. Queues a command, as short as it may be.</summary>
+    /// <returns>False when there is no room.</returns>
+    internal bool TryEnqueue(
+        ProposalQueue queue,
+        ulong correlation,
+        in EntryIdentity identity,
+        ReadOnlySpan<byte> command,
+        Durability level)
+    {
+        if (command.Length < BytesMin || !Volatile.Read(ref _isAgreed)
+            || TryPack(command, out int length) is not { } packed)
+        {
+            return queue.TryEnqueue(correlation, identity, command, level);
+        }
+
+        bool isQueued = queue.TryEnqueue(correlation, identity, packed.AsSpan(0, length), level, QueueMarks.Packed);
+        ArrayPool<byte>.Shared.Return(packed);
+        return isQueued;
+    }
+
+    /// <summary>Compresses a command into memory of the shared pool, to be returned there.</summary>
+    /// <returns>Null when it is not worth it.</returns>
+    internal static byte[]? TryPack(ReadOnlySpan<byte> command, out int length)
+    {
+        int most = command.Length - (command.Length >> SavedShift);
+        byte[] packed = ArrayPool<byte>.Shared.Rent(most);
+        int stored = Lz4Block.Compress(command, packed.AsSpan(PackedHead.Bytes, most - PackedHead.Bytes));
+        length = PackedHead.Bytes + stored;
+        if (stored == 0)
+        {
+            ArrayPool<byte>.Shared.Return(packed);
+            return null;
+        }
+
+        new PackedHead(command.Length, Crc32C.Compute(command)).Write(packed);
+        return packed;
+    }
+}
+
+/// <summary>Commands of one batch as they were proposed. They stay until the next one begins.</summary>
+/// <remarks>Whoever applies, one at a time.</remarks>
+internal sealed class DecompressedCommands
+{
+    /// <summary>A batch is cut so that no more has to be restored at once, but for its last command.</summary>
+    internal const int BytesMax = 1024 * 1024;
+
+    private byte[] _bytes = [];
+    private int _used;
+
+    /// <summary>A batch begins: nobody looks at the last one any more.</summary>
+    internal void Clear() => _used = 0;
+
+    /// <exception cref="InvalidDataException">It is not what was proposed.</exception>
+    internal ReadOnlySpan<byte> Restore(ReadOnlySpan<byte> payload)
+    {
+        if (!PackedHead.TryRead(payload, out PackedHead head))
+        {
+            throw new InvalidDataException("a compressed command is malformed");
+        }
+
+        if (_bytes.Length - _used < head.Length)
+        {
+            // What was handed out before keeps the old memory.
+            _bytes = new byte[int.Clamp(2 * _bytes.Length, head.Length, BytesMax + Limits.EntryBytesMax)];
+            _used = 0;
+        }
+
+        Span<byte> command = _bytes.AsSpan(_used, head.Length);
+        if (!Lz4Block.TryRestore(payload[PackedHead.Bytes..], command) || Crc32C.Compute(command) != head.Checksum)
+        {
+            throw new InvalidDataException("a compressed command cannot be restored");
+        }
+
+        _used += head.Length;
+        return command;
+    }
+}

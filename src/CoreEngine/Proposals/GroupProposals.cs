@@ -1,0 +1,117 @@
+using System;
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Proposals;
+
+/// <summary>One group's proposals, from the queue to their outcome.</summary>
+internal sealed class GroupProposals
+{
+    internal GroupProposals(GroupContext context, ProposalTracker tracker)
+    {
+        Context = context;
+        Shard = context.Shard;
+        Tracker = tracker;
+        Queue = new ProposalQueue(context.Options.QueueBytes, tracker.RingMemory);
+        Slots = new ProposalSlots(this, tracker.Places, context.Options.ProposalsMax);
+        Pending = new PendingEntries(Slots, tracker.Undecided);
+    }
+
+    internal GroupContext Context { get; }
+
+    internal ShardContext Shard { get; }
+
+    internal ProposalTracker Tracker { get; }
+
+    /// <summary>Any thread may add; the shard drains.</summary>
+    internal ProposalQueue Queue { get; }
+
+    internal ProposalSlots Slots { get; }
+
+    internal PendingEntries Pending { get; }
+
+    /// <summary>See <see cref="ProposingGroups"/>, which alone sets it.</summary>
+    internal bool IsProposing { get; set; }
+
+    /// <summary>Proposals that were handed to another leader and are not decided.</summary>
+    internal int Forwarded { get; set; }
+
+    /// <summary>Proposals in this replica's own log that are undecided and no plain ones.</summary>
+    internal int NotedInLog { get; set; }
+
+    /// <summary>A proposal leaves the queue. Null when nobody waits for it any more: a repeat of one that was decided
+    /// meanwhile.</summary>
+    internal ProposalSource? Departs(in Proposal proposal)
+    {
+        ProposalSource? source = Slots.Find(proposal.Origin.Correlation);
+        if (source is not { Stage: ProposalStage.Queued })
+        {
+            Invariant.Holds((proposal.Kind & EntryFlags.Key) != EntryFlags.None);
+            return null;
+        }
+
+        if (source.Retry is { } note)
+        {
+            note.Attempts++;
+        }
+
+        return source;
+    }
+
+    /// <summary>Ends a proposal: the host is resumed at the end of the turn.</summary>
+    internal void Decide(ulong correlation, in Receipt receipt, ReadOnlySpan<byte> reply)
+    {
+        if (Slots.Find(correlation) is { } source)
+        {
+            Decide(source, receipt, reply);
+        }
+    }
+
+    /// <summary>Ends a proposal whose place is known to be its own still.</summary>
+    internal void Decide(ProposalSource source, in Receipt receipt, ReadOnlySpan<byte> reply)
+    {
+        if (source.Stage is ProposalStage.Free or ProposalStage.Decided)
+        {
+            return;
+        }
+
+        if (source.Stage is ProposalStage.InLog or ProposalStage.Forwarded)
+        {
+            Tracker.NoteAwaitsQuorum(source, source.Stage == ProposalStage.InLog ? -1 : 0);
+            Tracker.Undecided.Remove(source);
+        }
+        else if (source.Stage == ProposalStage.Retrying)
+        {
+            Tracker.Retrying.Remove(source);
+        }
+
+        if (source.Stage == ProposalStage.Forwarded)
+        {
+            Forwarded--;
+            Invariant.Holds(Forwarded >= 0);
+        }
+
+        if (source.Retry is null)
+        {
+            End(source, receipt, reply);
+            return;
+        }
+
+        Receipt answer = receipt;
+        if (!SessionRetry.TakesOver(this, source, ref answer))
+        {
+            End(source, answer, reply);
+        }
+    }
+
+    private void End(ProposalSource source, in Receipt receipt, ReadOnlySpan<byte> reply)
+    {
+        bool isInline = source.Cell.IsInline;
+        if (source.Decide(receipt, reply))
+        {
+            Shard.Completions.Add(source, isInline);
+        }
+    }
+}

@@ -1,0 +1,187 @@
+using System.Numerics;
+using System.Threading;
+using CoreEngine.Model;
+using CoreEngine.Threading;
+
+namespace CoreEngine.Proposals;
+
+/// <summary>
+/// The places for pending proposals of all groups of a shard: bounded, made on first use, then used again without
+/// allocation.
+/// </summary>
+/// <remarks>
+/// Free places are bits, and the lowest one is given out: few proposals share few places that stay in the caches, and
+/// many lie one behind the other, so that the processor fetches the next ones while the last ones are in work. (A stack
+/// hands them out in the order in which they came back; once that was mixed, every proposal waited for memory, and the
+/// same load cost up to twice the processor time.) Any thread.
+/// </remarks>
+internal sealed class ProposalSlotPool(uint firstGeneration = 0)
+{
+    private const long SweepPeriodNs = 500_000_000;
+    private const int WordPlaces = 64;
+    private const int ChunkLength = 1024;
+    private const int ChunkWords = ChunkLength / WordPlaces;
+
+    /// <summary>Places of one shard: as many as thirty-two groups may have at their most.</summary>
+    private const int ChunksMax = 32 * Limits.ProposalsMax / ChunkLength;
+
+    private readonly ProposalSource?[]?[] _chunks = new ProposalSource?[ChunksMax][];
+    private readonly ProposalCells?[] _cells = new ProposalCells?[ChunksMax];
+
+    /// <summary>By chunk: a bit for each place, set while it is free.</summary>
+    private readonly ulong[]?[] _free = new ulong[ChunksMax][];
+    private readonly Lock _making = new();
+
+    /// <summary>The word where the lowest free place probably is: below it there are few, if any.</summary>
+    private PaddedLong _lowest;
+    private int _words;
+    private int _owners;
+    private long _sweepAt;
+
+    /// <summary>1 if a proposal has completed without a waiter since the last urgent sweep.</summary>
+    private PaddedLong _uncollected;
+
+    /// <summary>The place with this number; null when there is none.</summary>
+    internal ProposalSource? At(int slot)
+    {
+        if (slot is < 0 or >= ChunksMax * ChunkLength)
+        {
+            return null;
+        }
+
+        ProposalSource?[]? chunk = Volatile.Read(ref _chunks[slot / ChunkLength]);
+        return chunk is null ? null : Volatile.Read(ref chunk[slot % ChunkLength]);
+    }
+
+    /// <summary>What stands in a place that is in use.</summary>
+    internal ref ProposalCell CellOf(int slot) => ref _cells[slot / ChunkLength]![slot % ChunkLength];
+
+    /// <summary>Whether there is such a place.</summary>
+    internal bool Has(int slot) => unchecked((uint)slot) < (uint)(Volatile.Read(ref _words) * WordPlaces);
+
+    /// <summary>A number for somebody to whom places belong; never 0.</summary>
+    internal int NewOwner() => Interlocked.Increment(ref _owners);
+
+    /// <summary>The number of a place; negative when all are in use.</summary>
+    internal int Rent()
+    {
+        int lowest = (int)Volatile.Read(ref _lowest.Value);
+        int slot = Rent(lowest, Volatile.Read(ref _words));
+        slot = slot < 0 ? Rent(0, lowest) : slot;
+        return slot < 0 ? Make() : slot;
+    }
+
+    internal void Return(int slot)
+    {
+        int word = slot / WordPlaces;
+        Interlocked.Or(ref Free(word), 1UL << (slot % WordPlaces));
+        if (word < Volatile.Read(ref _lowest.Value))
+        {
+            Volatile.Write(ref _lowest.Value, word);
+        }
+    }
+
+    internal void Replace(ProposalSource successor) =>
+        Volatile.Write(ref _chunks[successor.Slot / ChunkLength]![successor.Slot % ChunkLength], successor);
+
+    /// <summary>A proposal has completed while nobody was awaiting it.</summary>
+    internal void MarkUncollected()
+    {
+        if (Volatile.Read(ref _uncollected.Value) == 0)
+        {
+            Volatile.Write(ref _uncollected.Value, 1);
+        }
+    }
+
+    /// <summary>Slots have run out: frees those of uncollected receipts. False if there were none.</summary>
+    internal bool ReclaimNow()
+    {
+        bool any = Interlocked.Exchange(ref _uncollected.Value, 0) != 0;
+        if (any)
+        {
+            Sweep(isUrgent: true);
+        }
+
+        return any;
+    }
+
+    /// <summary>The shard's thread: frees the slots of receipts left uncollected for a whole period.</summary>
+    internal void ReclaimAged(long nowNs)
+    {
+        if (nowNs >= _sweepAt)
+        {
+            _sweepAt = nowNs + SweepPeriodNs;
+            Sweep(isUrgent: false);
+        }
+    }
+
+    private void Sweep(bool isUrgent)
+    {
+        for (int word = 0; word < Volatile.Read(ref _words); word++)
+        {
+            for (ulong used = ~Volatile.Read(ref Free(word)); used != 0; used &= used - 1)
+            {
+                At((word * WordPlaces) + BitOperations.TrailingZeroCount(used))!.Reclaim(isUrgent);
+            }
+        }
+    }
+
+    private ref ulong Free(int word) => ref _free[word / ChunkWords]![word % ChunkWords];
+
+    /// <summary>The lowest free place of some words; negative when there is none.</summary>
+    private int Rent(int first, int end)
+    {
+        for (int word = first; word < end; word++)
+        {
+            ref ulong free = ref Free(word);
+            ulong seen = Volatile.Read(ref free);
+            while (seen != 0)
+            {
+                ulong before = Interlocked.CompareExchange(ref free, seen & (seen - 1), seen);
+                if (before == seen)
+                {
+                    if (word != Volatile.Read(ref _lowest.Value))
+                    {
+                        Volatile.Write(ref _lowest.Value, word);
+                    }
+
+                    return (word * WordPlaces) + BitOperations.TrailingZeroCount(seen);
+                }
+
+                seen = before;
+            }
+        }
+
+        return -1;
+    }
+
+    /// <summary>Makes as many places as a word has bits, side by side, and gives out the first.</summary>
+    private int Make()
+    {
+        lock (_making)
+        {
+            int word = _words;
+            if (word == ChunksMax * ChunkWords)
+            {
+                return -1;
+            }
+
+            int chunk = word / ChunkWords;
+            ProposalSource?[] places = _chunks[chunk] ?? new ProposalSource?[ChunkLength];
+            ProposalCells cells = _cells[chunk] ??= new ProposalCells(ChunkLength);
+            int first = word * WordPlaces;
+            for (int slot = first; slot < first + WordPlaces; slot++)
+            {
+                places[slot % ChunkLength] = new ProposalSource(slot, cells, slot % ChunkLength);
+                cells[slot % ChunkLength].Generation = firstGeneration;
+            }
+
+            ulong[] free = _free[chunk] ?? new ulong[ChunkWords];
+            free[word % ChunkWords] = ulong.MaxValue - 1;
+            Volatile.Write(ref _chunks[chunk], places);
+            Volatile.Write(ref _free[chunk], free);
+            Volatile.Write(ref _words, word + 1);
+            return first;
+        }
+    }
+}

@@ -1,0 +1,94 @@
+using CoreEngine.Context;
+using CoreEngine.Model;
+
+namespace CoreEngine.Proposals;
+
+/// <summary>Tracks the undecided proposals of all groups of a shard, and their timeouts.</summary>
+internal sealed class ProposalTracker(ShardContext shard)
+{
+    /// <summary>How often timeouts are checked.</summary>
+    internal const long PeriodNs = 100_000_000;
+
+    private readonly LostProposals _lost = new(shard);
+
+    /// <summary>Some proposal can time out or is waiting for a retry.</summary>
+    internal bool HasTimeouts => Undecided.Count + Undecided.InLog + Retrying.Count > 0;
+
+    /// <summary>Proposals that left their queue and are not decided, in all groups, but for the plain ones in the log.
+    /// </summary>
+    internal UndecidedProposals Undecided { get; } = new();
+
+    /// <summary>The groups whose plain proposals stand in the log.</summary>
+    internal ProposingGroups Proposing { get; } = new();
+
+    /// <summary>Proposals of sessions that wait to be queued again.</summary>
+    internal UndecidedProposals Retrying { get; } = new();
+
+    /// <summary>Any thread: the places for proposals, of all groups.</summary>
+    internal ProposalSlotPool Places { get; } = new(shard.Options.CounterStart);
+
+    /// <summary>Any thread: the memory of the groups' queues.</summary>
+    internal RingMemory RingMemory { get; } = new();
+
+    /// <summary>A proposal left its queue: from now on its fate is open, for so long.</summary>
+    internal void Leave(ProposalSource source, ProposalStage stage)
+    {
+        Invariant.Holds(stage is ProposalStage.InLog or ProposalStage.Forwarded);
+        source.Stage = stage;
+        NoteAwaitsQuorum(source, stage == ProposalStage.InLog ? 1 : 0);
+        source.Note.Deadline = source.Note.IsReturned ? source.Note.Deadline : shard.Now + shard.ProposalTimeoutNs;
+        source.Note.IsReturned = false;
+        source.Note.SuspectedSince = 0;
+        Undecided.Add(source);
+    }
+
+    /// <summary>Of those that are no plain ones: see <see cref="PendingEntries.Undecided"/>.</summary>
+    internal void NoteAwaitsQuorum(ProposalSource source, int change)
+    {
+        source.Owner!.Group.NotedInLog += change;
+        Undecided.NotedInLog += change;
+    }
+
+    /// <summary>Ends as Unknown, in all groups, what has waited for too long; queues again what belongs to a
+    /// session.</summary>
+    internal void Expire()
+    {
+        Proposing.Expire(shard.Now);
+        _lost.Expire(Undecided);
+        while (Undecided.First is { } source && source.Note.Deadline <= shard.Now)
+        {
+            End(source);
+        }
+
+        while (Retrying.First is { } source && source.Note.Deadline <= shard.Now)
+        {
+            SessionRetry.TryAgain(source);
+        }
+
+        Places.ReclaimAged(shard.Now);
+    }
+
+    /// <summary>Everything of a group that left its queue and is not decided ends as Unknown, now.</summary>
+    internal void EndAll(GroupProposals group)
+    {
+        ProposingGroups.End(group, long.MaxValue);
+        EndAll(group, Undecided.First);
+        EndAll(group, Retrying.First);
+    }
+
+    private static void EndAll(GroupProposals group, ProposalSource? next)
+    {
+        while (next is not null)
+        {
+            ProposalSource source = next;
+            next = source.Note.Later;
+            if (source.Owner == group.Slots)
+            {
+                End(source);
+            }
+        }
+    }
+
+    private static void End(ProposalSource source) =>
+        source.Owner!.Group.Decide(source.Correlation, Receipts.Unknown(), default);
+}

@@ -1,0 +1,92 @@
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
+using CoreEngine.Protocol.Sessions;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Proposals;
+
+/// <summary>Makes receipts.</summary>
+internal static class Receipts
+{
+    internal static Receipt Refused(Refusal refusal) =>
+        new() { Outcome = Outcome.Refused, Refusal = refusal };
+
+    internal static Receipt Unknown() => new() { Outcome = Outcome.Unknown };
+
+    /// <summary>The leader holds it; nobody else need to.</summary>
+    internal static Receipt Acknowledged(GroupContext group, Durability level, ulong index, ulong term)
+    {
+        var place = new LineCoordinate(group.Number, group.CommitProof.ConfigEpoch, term, index);
+        return Acknowledged(level, MediumOf(group, level), place);
+    }
+
+    /// <summary>The same.</summary>
+    internal static Receipt Acknowledged(Durability level, MediumClass medium, in LineCoordinate place)
+    {
+        Invariant.Holds(level < Durability.QuorumDurable);
+        return new Receipt
+        {
+            Outcome = Outcome.Acknowledged,
+            Coordinate = place,
+            Durability = level,
+            Medium = medium,
+        };
+    }
+
+    /// <summary>What survives that holds an entry at this level.</summary>
+    internal static MediumClass MediumOf(GroupContext group, Durability level) =>
+        level == Durability.Memory ? MediumClass.Process : group.Medium;
+
+    /// <summary>What the session table decided, as the host hears it.</summary>
+    internal static Receipt Of(GroupContext group, in SessionResult answer)
+    {
+        SessionDecision decision = answer.Decision;
+        EntryIdentity identity = answer.Entry.Identity;
+        if (decision.Verdict is SessionVerdict.Fresh or SessionVerdict.Repeat or SessionVerdict.Done)
+        {
+            KeySpaces keys = identity.Kind == EntryFlags.Key ? KeySpaces.Tokens : KeySpaces.Sessions;
+            return Committed(group, decision.Index, decision.Term) with
+            {
+                Idempotence = Idempotence.Idem(keys, decision.RetentionSeconds),
+                IsRepeat = decision.Verdict == SessionVerdict.Repeat,
+                IsReplyEvicted = answer.IsReplyEvicted,
+            };
+        }
+
+        return Refused(decision.Verdict switch
+        {
+            SessionVerdict.TooOld =>
+                new Refusal(RefusalCode.SequenceTooOld, identity.Sequence, Limits.SessionWindow),
+            SessionVerdict.Full => new Refusal(
+                RefusalCode.SessionsFull,
+                (ulong)(identity.Kind == EntryFlags.Key ? Limits.IdempotencyKeysMax : Limits.SessionsMax)),
+            SessionVerdict.Voided => new Refusal(RefusalCode.SequenceSettled, identity.Sequence),
+            SessionVerdict.Differs => new Refusal(RefusalCode.RepeatDiffers, decision.Index),
+            _ => new Refusal(RefusalCode.SessionExpired, identity.Session),
+        });
+    }
+
+    /// <summary>The proof at hand covers an index, and all before it.</summary>
+    internal static void Verify(GroupContext group, ulong index)
+    {
+        Invariant.Holds(group.CommitProof.IsValid);
+        Invariant.Holds(group.CommitProof.Index >= index);
+    }
+
+    internal static Receipt Committed(
+        GroupContext group, ulong index, ulong term, ulong stamp = 0, int replyLength = 0)
+    {
+        Verify(group, index);
+        return new Receipt
+        {
+            Outcome = Outcome.Committed,
+            Coordinate = new LineCoordinate(group.Number, group.CommitProof.ConfigEpoch, term, index),
+            Stamp = stamp,
+            ReplyLength = replyLength,
+            Certificate = group.CommitProof,
+            Durability = Durability.QuorumDurable,
+            Medium = group.Medium,
+        };
+    }
+}

@@ -1,0 +1,234 @@
+using System;
+using System.Buffers.Binary;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Raft;
+using CoreEngine.Storage;
+
+namespace CoreEngine.Raft;
+
+/// <summary>Hands proposals made at a follower to the leader, once each.</summary>
+/// <remarks>
+/// A frame is numbered within its sender's life; one that is not newer than the last is dropped, so that no network
+/// can make a proposal
+/// take effect twice.
+/// A Forward frame carries the queue's own layout with the origin filled in. The origin needs no reply for what was
+/// accepted: it finds its
+/// proposals by their origin when it applies them. What another leader may take comes back whole
+/// (<see cref="ForwardReturns"/>), what the leader refuses for good in a ForwardReply:
+/// <c>u64 code | u64 first | u64 second | u64 correlation ...</c>. Its header repeats the sequence and boot ID of the
+/// Forward frame.
+/// </remarks>
+internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore core, EarlyAcknowledger early)
+{
+    private const int ReplyHeaderBytes = RefusalCodec.Bytes;
+
+    private readonly ForwardDeduplicator _seen = new();
+    private readonly PeerSlots _senders = new();
+    private ulong _framesSent;
+
+    internal ForwardReturns Returns { get; } = new(loop, group);
+
+    /// <summary>
+    /// Sends a batch of the queue to the leader. Returns the bytes that left; 0 when there is no leader or its link
+    /// is full.
+    /// </summary>
+    internal int Send(Span<byte> batch, uint leader)
+    {
+        bool isReady = leader != 0 && leader != loop.Replica && !Returns.IsGivingWay(leader);
+        if (!isReady || !group.Options.Forward)
+        {
+            return 0;
+        }
+
+        Rewrite(batch);
+        _framesSent++;
+        ulong term = core.Status.Term;
+        var header = new FrameHeader(
+            (byte)MessageType.Forward, 0, group.Number, loop.Replica, leader, term, _framesSent, loop.Life);
+        if (!loop.Transport.TrySend(leader, Lane.Bulk, header, batch, default))
+        {
+            return 0;
+        }
+
+        loop.FlushNeeded = true;
+        var reader = new ProposalReader(batch);
+        while (reader.TryRead(out Proposal proposal))
+        {
+            if (group.Proposals.Departs(proposal) is { } source)
+            {
+                loop.Proposals.Leave(source, ProposalStage.Forwarded);
+                source.Note.ForwardedIn = _framesSent;
+                source.Note.ForwardedTerm = term;
+                group.Proposals.Forwarded++;
+            }
+        }
+
+        return batch.Length;
+    }
+
+    /// <summary>
+    /// A Forward at the leader, or a ForwardReply at the origin. What makes no sense is counted and dropped.
+    /// </summary>
+    internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        if ((MessageType)header.Type == MessageType.ForwardReply)
+        {
+            loop.Counters.Count(TakeRefusals(header, body));
+            return;
+        }
+
+        if (!IsSound(body, header.From, out int count))
+        {
+            loop.Counters.Count(ReceiveResult.Malformed);
+            return;
+        }
+
+        if (!IsNew(header))
+        {
+            loop.Counters.Count(ReceiveResult.Stale);
+            return;
+        }
+
+        bool isFull = loop.IsLogFull && core.Status.Role == Role.Leader;
+        ProposeResult result = isFull || group.IsClosing
+            ? new ProposeResult(0, 0, 0, new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.LogFull))
+            : core.Propose(new ProposalReader(body), group.Outputs);
+        loop.Counters.Proposals += result.Accepted;
+        NoteEarly(body, result);
+        if (result.Accepted < count)
+        {
+            Refuse(header, body, result);
+        }
+    }
+
+    /// <returns>False for a duplicate, an overtaken frame, or a frame from a non-member.</returns>
+    private bool IsNew(in FrameHeader header)
+    {
+        if (group.Suffix.Configurations.Latest.PlaceOf(header.From) < 0)
+        {
+            return false;
+        }
+
+        int slot = _senders.PlaceOf(header.From, group.Configuration, out bool isReused);
+        if (isReused)
+        {
+            _seen.Forget(slot);
+        }
+
+        return _seen.IsNew(slot, header.Correlation, header.Sequence);
+    }
+
+    private void NoteEarly(ReadOnlySpan<byte> body, in ProposeResult result)
+    {
+        var reader = new ProposalReader(body);
+        for (int i = 0; i < result.Accepted && reader.TryRead(out Proposal proposal); i++)
+        {
+            if (proposal.Level != Model.Durability.QuorumDurable)
+            {
+                ulong index = result.FirstIndex + (ulong)i;
+                early.Note(proposal.Level, proposal.Origin, index, result.Term);
+            }
+        }
+    }
+
+    private void Rewrite(Span<byte> batch)
+    {
+        while (!batch.IsEmpty)
+        {
+            int size = ProposalReader.SizeOf(BinaryPrimitives.ReadInt32LittleEndian(batch));
+            BinaryPrimitives.WriteUInt32LittleEndian(batch[4..], loop.Replica);
+            BinaryPrimitives.WriteUInt32LittleEndian(batch[8..], loop.Life);
+            batch = batch[size..];
+        }
+    }
+
+    private static bool IsSound(ReadOnlySpan<byte> body, uint from, out int count)
+    {
+        count = 0;
+        var reader = new ProposalReader(body);
+        while (reader.TryRead(out Proposal proposal))
+        {
+            if (proposal.Origin.Replica != from)
+            {
+                return false;
+            }
+
+            count++;
+        }
+
+        return reader.IsSound && count > 0;
+    }
+
+    private void Refuse(in FrameHeader header, ReadOnlySpan<byte> body, in ProposeResult result)
+    {
+        if (result.Accepted == 0 && Returns.TrySend(header, body, result.Refusal))
+        {
+            return;
+        }
+
+        Span<byte> reply = loop.Scratch;
+        RefusalCodec.Write(reply, result.Refusal);
+        int length = ReplyHeaderBytes;
+        int place = 0;
+        var reader = new ProposalReader(body);
+        while (reader.TryRead(out Proposal proposal))
+        {
+            if (place++ >= result.Accepted)
+            {
+                BinaryPrimitives.WriteUInt64LittleEndian(reply[length..], proposal.Origin.Correlation);
+                length += sizeof(ulong);
+            }
+        }
+
+        FrameHeader answer = header with
+        {
+            Type = (byte)MessageType.ForwardReply,
+            From = loop.Replica,
+            To = header.From,
+        };
+
+        // The overload that causes a refusal often fills the bulk lane too.
+        if (loop.Transport.TrySend(header.From, Lane.Bulk, answer, reply[..length], default)
+            || loop.Transport.TrySend(header.From, Lane.Control, answer, reply[..length], default))
+        {
+            loop.FlushNeeded = true;
+        }
+        else
+        {
+            // The origin will end these as Unknown: weaker than the truth, never wrong.
+            loop.Counters.FramesDropped++;
+        }
+    }
+
+    private ReceiveResult TakeRefusals(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        if ((body.Length & 7) != 0 || !RefusalCodec.TryRead(body, out Refusal refusal))
+        {
+            return ReceiveResult.Malformed;
+        }
+
+        // Older builds do not say which frame they refuse. It could be one from before a restart, so the most that
+        // such a reply justifies is Unknown.
+        bool namesFrame = header.Sequence != 0;
+        if (namesFrame && header.Correlation != loop.Life)
+        {
+            return ReceiveResult.Stale;
+        }
+
+        for (body = body[ReplyHeaderBytes..]; !body.IsEmpty; body = body[sizeof(ulong)..])
+        {
+            ulong correlation = BinaryPrimitives.ReadUInt64LittleEndian(body);
+            if (group.Slots.Find(correlation) is { Stage: ProposalStage.Forwarded } source
+                && (!namesFrame || source.Note.ForwardedIn == header.Sequence))
+            {
+                group.Proposals.Decide(source, namesFrame ? Receipts.Refused(refusal) : Receipts.Unknown(), default);
+            }
+        }
+
+        return ReceiveResult.Accepted;
+    }
+}

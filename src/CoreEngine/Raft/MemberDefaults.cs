@@ -1,0 +1,51 @@
+using System;
+using System.Collections.Generic;
+using CoreEngine.Loop;
+using CoreEngine.Peers;
+using CoreEngine.Protocol.Membership;
+
+namespace CoreEngine.Raft;
+
+/// <summary>Fills in the parts of a membership change that its caller may omit.</summary>
+internal static class MemberDefaults
+{
+    /// <summary>Fills in what the asker may leave out: the life of a new member that we have met, and the addresses of
+    /// members that only the hosts' options name.</summary>
+    internal static MemberChange Complete(EngineLoop loop, GroupRuntime group, MemberChange change)
+    {
+        if (change.IsLeave)
+        {
+            return change;
+        }
+
+        Configuration current = group.Suffix.Configurations.Latest;
+        List<ConfigurationMember> rows = [.. AddIncarnations(loop, group, change).Set];
+        foreach (ConfigurationMember member in current.Members)
+        {
+            bool isTouched = Array.IndexOf(change.Remove, member.Replica) >= 0
+                || rows.Exists(row => row.Replica == member.Replica);
+            if (!isTouched && MemberAddress.Parse(member.Address) is null
+                && loop.Shard.AddressOf(member.Replica) is { } address && !MemberAddress.IsWildcard(address))
+            {
+                rows.Add(member with { Address = address.ToString() });
+            }
+        }
+
+        return change with { Set = [.. rows] };
+    }
+
+    /// <summary>Fills in the lives of new members that this replica has met: the leader may not have.</summary>
+    internal static MemberChange AddIncarnations(EngineLoop loop, GroupRuntime group, MemberChange change)
+    {
+        Configuration current = group.Suffix.Configurations.Latest;
+        List<ConfigurationMember> rows = [];
+        foreach (ConfigurationMember wanted in change.Set)
+        {
+            bool isNew = current.Find(wanted.Replica) is null;
+            ulong life = wanted.Incarnation != 0 || !isNew ? wanted.Incarnation : loop.Peers.LastSeen(wanted.Replica);
+            rows.Add(wanted with { Incarnation = life });
+        }
+
+        return change with { Set = [.. rows] };
+    }
+}

@@ -1,0 +1,224 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Context;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Snapshots;
+
+namespace CoreEngine.Raft;
+
+/// <summary>Runs a Raft core in the event loop, with the exchanges that the core does not handle itself.</summary>
+/// <remarks>These exchanges trust their sender, which is safe only under crash faults.</remarks>
+internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore core) : IGroupDriver
+{
+    private readonly EarlyAcknowledger _early = new(loop, group);
+    private readonly SessionExpiry _sessions = new(loop, group, core);
+    private readonly StateDigests _digests = new(loop, group);
+    private readonly SnapshotTransfers _snapshots = new(loop, group, core);
+    private LeaderTransfers? _transfers;
+
+    /// <summary>The state digest, between <see cref="Executed"/> and <see cref="Applied"/>.</summary>
+    private ulong _digest;
+    private bool _isStopped;
+
+    public long Deadline => long.Min(_sessions.Deadline, MemberChanges.DeadlineAfter(loop.Now));
+
+    public bool HasWork => Volatile.Read(ref _transfers) is { HasUnasked: true };
+
+    public bool IsQuiescent => core.IsQuiescent;
+
+    public bool DelaysClose => Volatile.Read(ref _transfers) is { IsPending: true };
+
+    public bool IsRewriting => core.IsCopying;
+
+    public Refusal SubQuorumRefusal => default;
+
+    public ISnapshotTransfer SnapshotTransfer => _snapshots;
+
+    internal IRaftCore Core => core;
+
+    internal MemberChanges MemberChanges { get; } = new(loop, group, core);
+
+    internal MemberIncarnations Incarnations { get; } = new(loop, group);
+
+    private RaftSubmitter Submitter => field ??= new RaftSubmitter(loop, group, core, _early);
+
+    private LeaderTransfers Transfers => LazyInitializer.EnsureInitialized(ref _transfers, static () => new());
+
+    /// <summary>The driver of a group that is known to use Raft.</summary>
+    internal static RaftDriver Of(GroupRuntime runtime) => (RaftDriver)runtime.Driver;
+
+    public void BeginTurn()
+    {
+        if (core.IsCampaignDue(loop.Now) && !loop.Campaigns.TryTake(loop.Schedule.LedAwake, loop.Now))
+        {
+            core.HoldCampaign(loop.Now);
+        }
+    }
+
+    public void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        switch ((MessageType)header.Type)
+        {
+            case MessageType.ForwardAnswer:
+                _early.Take(header, body);
+                break;
+            case MessageType.ForwardReturn:
+                loop.Counters.Count(Submitter.Forwarding.Returns.Take(header, body));
+                break;
+            case MessageType.Forward or MessageType.ForwardReply:
+                Submitter.Forwarding.Receive(header, body);
+                break;
+            case MessageType.DigestNotice:
+                loop.Counters.Count(_digests.Receive(header, body));
+                break;
+            case MessageType.MemberRequest or MessageType.MemberReply:
+                MemberChanges.Receive(header, body);
+                break;
+            case MessageType.AppendEntries when LacksSpaceFor(header, body):
+                break;
+            default:
+                PassToCore(header, body);
+                break;
+        }
+    }
+
+    public bool Step()
+    {
+        MemberChanges.Advance();
+        bool any = _sessions.Expire();
+        _early.Release();
+        return any;
+    }
+
+    public bool ServeRequests() => HasWork && Transfers.Ask(core, group.Outputs);
+
+    public int Submit(Span<byte> batch, out Refusal refusal) => Submitter.Submit(batch, out refusal);
+
+    public bool TryStage(in PersistItem item) => RaftRecords.TryStage(loop, group, item);
+
+    public void EndTurn() => _transfers?.Answer(group.Outputs);
+
+    public ulong EndOfBatch(ulong first, ulong last) => _digests.EndOf(first, last);
+
+    public void Executed(ReadOnlySpan<byte> records, ulong last)
+    {
+        if (_digests.IsPoint(last))
+        {
+            _digest = _digests.Now();
+        }
+    }
+
+    public void Applied(ReadOnlySpan<byte> records, ulong last)
+    {
+        if (_digests.IsPoint(last))
+        {
+            _digests.Taken(last, _digest);
+        }
+    }
+
+    public void Restored() => _digests.Replaced();
+
+    public void MembersChanged(Configuration before, Configuration after)
+    {
+        Incarnations.MembersChanged(before, after, core.Status.Leader);
+        loop.Service<NodeLiveness>().TellAgain(group);
+    }
+
+    public ulong Rewrite(ulong first, ulong last) => core.Rewrite(first, last, group.Outputs);
+
+    public void ChangeMembers(MemberChange change, TaskCompletionSource<MembershipOutcome> done) =>
+        MemberChanges.Add(change, done);
+
+    public void ForceRecovery(TaskCompletionSource<MembershipOutcome> done) => MemberChanges.Force(done);
+
+    public ValueTask<TransferResult> TransferAsync(uint target, long withinNs)
+    {
+        if (group.Context.IsStopped(out Refusal refusal))
+        {
+            return new ValueTask<TransferResult>(new TransferResult(0, 0, refusal));
+        }
+
+        Task<TransferResult>? result = Transfers.TryAdd(target, withinNs);
+        if (result is null)
+        {
+            refusal = new Refusal(RefusalCode.QueueFull, LeaderTransfers.WaitingMax);
+            return new ValueTask<TransferResult>(new TransferResult(0, 0, refusal));
+        }
+
+        group.RequestArrived();
+        return new ValueTask<TransferResult>(result);
+    }
+
+    public void BeginClose()
+    {
+        long withinNs = ShardContext.Nanoseconds(loop.Options.CloseTimeout);
+        bool hasOthers = group.Configuration.Members.Length > 1;
+        if (hasOthers && withinNs > 0 && core.Status.Role == Role.Leader)
+        {
+            _ = Transfers.TryAdd(0, withinNs);
+            group.Signal();
+        }
+    }
+
+    public void Stop(Refusal refusal)
+    {
+        if (!_isStopped)
+        {
+            _isStopped = true;
+            loop.Service<NodeLiveness>().Faulted.Add(group);
+            MemberChanges.EndAll();
+        }
+
+        Volatile.Read(ref _transfers)?.EndAll(refusal);
+    }
+
+    /// <summary>Whether a follower must ignore a frame of entries to keep log space for trim markers.</summary>
+    /// <remarks>The leader sends the entries again later. A new leader's first entries are accepted if it may need
+    /// this replica to commit them: until then nothing is applied, so no snapshot could be taken.</remarks>
+    private bool LacksSpaceFor(in FrameHeader header, ReadOnlySpan<byte> body) =>
+        loop.Log.IsOnReserve
+        && AppendEntriesBody.TryRead(body, group.Number, out AppendEntriesBody append, out _)
+        && append.EntryCount > 0
+        && (group.Suffix.LastTerm == header.Term || append.Proof.Term == header.Term);
+
+    private void PassToCore(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        var type = (MessageType)header.Type;
+        var message = new MessageHeader(
+            type, header.Group, header.From, header.To, header.Term, header.Sequence, header.Correlation);
+        ReceiveResult result = core.Receive(new Message(message, body), group.Outputs);
+        loop.Counters.Count(result);
+        if (result == ReceiveResult.Accepted && type == MessageType.InstallSnapshot)
+        {
+            _snapshots.OnPiece(header, body);
+        }
+
+        if (result == ReceiveResult.Accepted && type == MessageType.InstallReply)
+        {
+            _snapshots.OnReply(header, body);
+        }
+
+        if (result == ReceiveResult.NewerLevel)
+        {
+            loop.Fail(group, new EngineFault(
+                $"replica {header.From} leads group '{group.Name}' at a feature level above "
+                + $"{loop.Options.MaxFeatureLevel}, the newest that this replica supports: install the newer build "
+                + "here, nothing is lost",
+                null));
+        }
+
+        if (result == ReceiveResult.Contradiction)
+        {
+            loop.Fail(group, new EngineFault(
+                $"replica {header.From} sent a {type} of term {header.Term} that contradicts what is proven here; "
+                + "compare the replicas' logs before restarting", null));
+        }
+    }
+}

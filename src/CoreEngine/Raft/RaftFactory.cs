@@ -1,0 +1,87 @@
+using System;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Raft;
+using CoreEngine.Recovery;
+
+namespace CoreEngine.Raft;
+
+/// <summary>Opens Raft groups.</summary>
+internal sealed class RaftFactory : IProtocolFactory
+{
+    /// <summary>An idle group's followers hear of a commit after this; a busy one's by the next entries.</summary>
+    private const long NoticeDelayNsMax = 1_000_000;
+
+    /// <summary>A shared disk may well be busy with others for most of a second, whatever the timeouts are.</summary>
+    private const long DefaultStallNsMin = 1_000_000_000;
+
+    internal static RaftFactory Instance { get; } = new();
+
+    public ProtocolKind Kind => ProtocolKind.Raft;
+
+    public Contract ContractOf(GroupOptions options) => options.Lease is { } lease
+        ? Contract.Raft.WithLease(Nanoseconds(lease.Duration), lease.Clock)
+        : Contract.Raft;
+
+    public ProtocolInstance Open(
+        EngineLoop loop,
+        RecoveredGroup recovered,
+        GroupOptions options,
+        GroupMembership membership,
+        GroupDescriptor descriptor)
+    {
+        (_, ulong seed, ulong incarnation) = membership;
+        Contract contract = ContractOf(options);
+        var raft = new RaftOptions
+        {
+            Group = options.Group,
+            Replica = loop.Replica,
+            Level = loop.Options.MaxFeatureLevel,
+            First = recovered.First ?? Configuration.None,
+            Founders = FoundersOf(recovered, descriptor, loop.Options.FeatureLevel),
+            HeartbeatNs = Nanoseconds(loop.Options.Heartbeat),
+            NoticeDelayNs = long.Min(NoticeDelayNsMax, Nanoseconds(loop.Options.Heartbeat)),
+            ElectionMinNs = Nanoseconds(loop.Options.ElectionMin),
+            ElectionMaxNs = Nanoseconds(loop.Options.ElectionMax),
+            StallNs = StallNs(loop.Options),
+            QuiesceAfterNs = Nanoseconds(loop.Options.QuiesceAfter),
+            Seed = unchecked(seed + (options.Group * 0x9E3779B97F4A7C15UL) + loop.Replica),
+            Contract = descriptor.Contract,
+            LeaseNs = contract.LeaseNs,
+            Clock = contract.Clock,
+            CloseTargetNs = options.CloseTarget is { } target ? Nanoseconds(target) : 0,
+            Incarnation = incarnation,
+            UncommittedBytesMax = options.Windows.UncommittedBytesMax,
+            UncommittedEntriesMax = options.Windows.UncommittedEntriesMax,
+            InflightBytesMax = options.Windows.InflightBytesMax,
+            InflightMessagesMax = options.Windows.InflightMessagesMax,
+            AppendEntriesMax = options.Windows.AppendEntriesMax,
+            AppendBytesMax = options.Windows.AppendBytesMax,
+        };
+        (ulong term, uint vote) = recovered.Promise;
+        var found = new RaftRecovery(term, vote, recovered.Commit, recovered.Suffix, recovered.Doubt)
+        {
+            Base = recovered.Base,
+        };
+        var core = new RaftCore(raft, found);
+        IRaftCore tapped = loop.Options.Taps?.Core(core) ?? core;
+        return new ProtocolInstance(tapped, core.Frontiers, group => new RaftDriver(loop, group, tapped));
+    }
+
+    /// <summary>What the first configuration is to be, while there is none and this replica was not opened to
+    /// join.</summary>
+    private static Configuration? FoundersOf(RecoveredGroup recovered, GroupDescriptor wanted, int level)
+    {
+        bool isFounder = recovered.First is null
+            && wanted.Members.Length > 0
+            && recovered.Descriptor is not { Members.Length: 0 };
+        return isFounder ? Configuration.OfVoters(wanted.Members, int.Min(level, FeatureLevels.Newest)) : null;
+    }
+
+    private static long StallNs(EngineOptions options) => options.DiskStall is { } stall
+        ? Nanoseconds(stall)
+        : long.Max(DefaultStallNsMin, 2 * Nanoseconds(options.ElectionMax));
+
+    private static long Nanoseconds(TimeSpan span) => span.Ticks * 100;
+}

@@ -1,0 +1,114 @@
+using System;
+using System.Buffers.Binary;
+using CoreEngine.IO.Log;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Recovery;
+
+namespace CoreEngine.Raft;
+
+/// <summary>Writes and replays the log records that only Raft uses.</summary>
+internal sealed class RaftRecords : IProtocolRecovery
+{
+    private const int HardStateBodyBytes = 16;
+
+    public void OnRecord(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)
+    {
+        if (header.Type == RecordType.HardState)
+        {
+            ReplayHardState(group, header, record);
+        }
+        else if (header.Type == RecordType.Founding)
+        {
+            ReplayBootstrap(group, header, record);
+        }
+    }
+
+    public void OnLost(RecoveredGroup group, in Run run)
+    {
+        if (run.Type == RecordType.HardState && run.Term >= group.Term)
+        {
+            group.SetHardState(run.Term, run.Detail, run.First);
+        }
+    }
+
+    /// <inheritdoc cref="IGroupDriver.TryStage"/>
+    internal static bool TryStage(EngineLoop loop, GroupRuntime group, in PersistItem item) => item.Kind switch
+    {
+        PersistKind.HardState => StageHardState(loop, group, item),
+        PersistKind.Copies => loop.Log.TryAppend(group.Suffix.Copies),
+        PersistKind.Settled => LostState.TryStageSettled(loop.Log, group.Number, loop.Unknown),
+        PersistKind.Founding => StageFounding(loop, group),
+        _ => throw new InvariantException($"no such persist item: {item.Kind}"),
+    };
+
+    /// <summary>Writes a hard-state record: <c>u32 vote | u32 zero | u64 commit</c>, its term in the header.</summary>
+    private static int WriteHardState(Span<byte> target, uint group, ulong term, uint vote, ulong commit)
+    {
+        Span<byte> record = target[..RecordHeader.SizeOf(HardStateBodyBytes)];
+        Span<byte> body = record[RecordHeader.Bytes..];
+        BinaryPrimitives.WriteUInt32LittleEndian(body, vote);
+        BinaryPrimitives.WriteUInt32LittleEndian(body[4..], 0);
+        BinaryPrimitives.WriteUInt64LittleEndian(body[8..], commit);
+        RecordHeader.Seal(record, HardStateBodyBytes, RecordType.HardState, 0, group, commit, term);
+        return record.Length;
+    }
+
+    /// <summary>Reads what <see cref="WriteHardState"/> wrote.</summary>
+    private static bool TryReadHardState(ReadOnlySpan<byte> record, out uint vote, out ulong commit)
+    {
+        vote = 0;
+        commit = 0;
+        if (record.Length < RecordHeader.Bytes + HardStateBodyBytes)
+        {
+            return false;
+        }
+
+        ReadOnlySpan<byte> body = record[RecordHeader.Bytes..];
+        vote = BinaryPrimitives.ReadUInt32LittleEndian(body);
+        commit = BinaryPrimitives.ReadUInt64LittleEndian(body[8..]);
+        return true;
+    }
+
+    private static bool StageHardState(EngineLoop loop, GroupRuntime group, in PersistItem item)
+    {
+        Span<byte> record = stackalloc byte[64];
+        int length = WriteHardState(record, group.Number, item.Term, item.Vote, item.Commit);
+        return loop.Log.TryAppend(record[..length]);
+    }
+
+    private static bool StageFounding(EngineLoop loop, GroupRuntime group)
+    {
+        byte[] body = ConfigurationBody.ToBytes(group.Suffix.Configurations.Base);
+        byte[] record = new byte[RecordHeader.SizeOf(body.Length)];
+        body.CopyTo(record, RecordHeader.Bytes);
+        RecordHeader.Seal(record, body.Length, RecordType.Founding, 0, group.Number, 0, 0);
+        return loop.Log.TryAppend(record);
+    }
+
+    private static void ReplayHardState(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)
+    {
+        if (header.Term < group.Term || !TryReadHardState(record, out uint vote, out ulong commit))
+        {
+            group.Complaint ??= $"a hard state of term {header.Term} follows one of term {group.Term}";
+            return;
+        }
+
+        group.SetHardState(header.Term, vote, commit);
+    }
+
+    private static void ReplayBootstrap(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)
+    {
+        ReadOnlySpan<byte> body = record.Slice(RecordHeader.Bytes, header.BodyLength);
+        if (!ConfigurationBody.TryRead(body, Configuration.FirstEpoch, out Configuration first))
+        {
+            group.Complaint ??= "its first configuration is malformed";
+            return;
+        }
+
+        group.First = first;
+    }
+}

@@ -1,0 +1,75 @@
+using System;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Raft;
+
+namespace CoreEngine.Raft;
+
+/// <summary>Appends queued proposals on the leader and forwards them from a follower.</summary>
+internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCore core, EarlyAcknowledger early)
+{
+    internal Forwarding Forwarding => field ??= new Forwarding(loop, group, core, early);
+
+    /// <inheritdoc cref="IGroupDriver.Submit"/>
+    internal int Submit(Span<byte> batch, out Refusal refusal)
+    {
+        ProposeResult result = core.Propose(new ProposalReader(batch), group.Outputs);
+        int taken = Accept(batch, result);
+        refusal = result.Refusal;
+        bool mustForward = refusal.Code is RefusalCode.NotLeader && taken == 0;
+        return mustForward ? Forwarding.Send(batch, (uint)refusal.First) : taken;
+    }
+
+    /// <summary>Notes where the accepted ones stand; returns their bytes.</summary>
+    private int Accept(ReadOnlySpan<byte> batch, in ProposeResult result)
+    {
+        var reader = new ProposalReader(batch);
+        long deadline = loop.Now + loop.ProposalTimeoutNs;
+        for (int i = 0; i < result.Accepted; i++)
+        {
+            ulong index = result.FirstIndex + (ulong)i;
+            if (reader.TryPassPlain(out ulong correlation, out Model.Durability level))
+            {
+                if (level == Model.Durability.QuorumDurable)
+                {
+                    group.Pending.Add(index, result.Term, correlation, deadline);
+                }
+                else
+                {
+                    early.NotePlain(level, new(index, result.Term, correlation, deadline));
+                }
+
+                continue;
+            }
+
+            bool read = reader.TryRead(out Proposal proposal);
+            Invariant.Holds(read);
+            Note(proposal, index, result.Term);
+        }
+
+        loop.Proposals.Proposing.Add(group.Proposals);
+        loop.Counters.Proposals += result.Accepted;
+        loop.Latencies?.Accepted(group, result, loop.Now);
+        return batch.Length - reader.Left;
+    }
+
+    /// <summary>One of which more is to be kept than where it stands.</summary>
+    private void Note(in Proposal proposal, ulong index, ulong term)
+    {
+        if (group.Proposals.Departs(proposal) is not { } source)
+        {
+            return;
+        }
+
+        loop.Proposals.Leave(source, ProposalStage.InLog);
+        source.Note.LastIndex = index;
+        source.Note.LastTerm = term;
+        group.Pending.Add(new PendingEntry(index, term, proposal.Origin.Correlation));
+        if (proposal.Level != Model.Durability.QuorumDurable)
+        {
+            early.Note(proposal.Level, proposal.Origin, index, term);
+        }
+    }
+}

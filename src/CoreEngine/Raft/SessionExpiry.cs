@@ -1,0 +1,75 @@
+using System;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Sessions;
+using CoreEngine.Protocol.Time;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Raft;
+
+/// <summary>A leader's part in the end of idle sessions: it proposes it, and the stamps of the log decide.</summary>
+internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCore core)
+{
+    private const long PeriodNsMin = 200_000_000;
+    private const long PeriodNsMax = 1_000_000_000;
+    private const int ExpiriesMax = 64;
+    private const int BatchBytes = ProposalReader.HeaderBytes + EntryIdentity.BytesMax;
+
+    private long _nextScanNs;
+
+    /// <summary>When the leader wants to look next. Monotonic nanoseconds.</summary>
+    internal long Deadline =>
+        group.Sessions.Open == 0 || core.Status.Role != Role.Leader
+            ? long.MaxValue
+            : _nextScanNs;
+
+    /// <summary>Looks for idle sessions when it is time. Returns true when an entry was proposed.</summary>
+    internal bool Expire()
+    {
+        if (group.Sessions.HasMixedRetentions)
+        {
+            core.RequestLevel(FeatureLevels.KeyExpiry);
+        }
+
+        if (loop.Now < Deadline)
+        {
+            return false;
+        }
+
+        _nextScanNs = loop.Now + PeriodNsMin;
+        if (!group.Applier.IsIdle || loop.IsLogFull)
+        {
+            return false;
+        }
+
+        SessionTable table = group.Sessions.Table;
+        LogTime time = core.Time;
+        ulong nowMs = (ulong)(time.NowNs / 1_000_000);
+
+        // A clock jump makes every session look idle. Each gets a whole timeout to show that it is not.
+        long sinceJumpMs = time.JumpedAtNs == 0 ? long.MaxValue : (loop.Now - time.JumpedAtNs) / 1_000_000;
+        ulong earliestMs = ulong.MaxValue;
+        int proposed = 0;
+        for (int i = 0; i < table.Count && proposed < ExpiriesMax; i++)
+        {
+            ulong idleMs = SessionTable.IdleAt(table[i]);
+            earliestMs = ulong.Min(earliestMs, idleMs);
+            proposed += idleMs <= nowMs && sinceJumpMs >= table[i].TimeoutMs && Propose(table[i].Number) ? 1 : 0;
+        }
+
+        // Nobody of these can be idle before that, and a new session not before the longest period.
+        long restNs = earliestMs <= nowMs ? 0 : (long)ulong.Min(earliestMs - nowMs, int.MaxValue) * 1_000_000;
+        _nextScanNs = loop.Now + long.Clamp(restNs, PeriodNsMin, PeriodNsMax);
+        return proposed > 0;
+    }
+
+    private bool Propose(ulong session)
+    {
+        Span<byte> batch = stackalloc byte[BatchBytes];
+        ProposalReader.Write(
+            batch, default, EntryIdentity.OfControl(SessionControl.Expire, session, 0), default);
+        return core.Propose(new ProposalReader(batch), group.Outputs).Accepted > 0;
+    }
+}

@@ -1,0 +1,218 @@
+using System;
+using System.Collections.Concurrent;
+using System.Threading;
+using System.Threading.Tasks.Sources;
+using CoreEngine.Model;
+using CoreEngine.Threading;
+
+namespace CoreEngine.Reads;
+
+/// <summary>A read that waits for its point.</summary>
+internal interface IReadRequest : IResumable
+{
+    /// <summary>How fresh it must be.</summary>
+    Read Level { get; }
+
+    /// <summary>
+    /// Runs between batches, on the machine's thread, when the point is reached; or with a refused point, on any.
+    /// </summary>
+    void Run(IStateMachine machine, in ReadResult point);
+
+    /// <summary>After it has run: the answer is told with another point; without its value when that is
+    /// refused.</summary>
+    void Relabel(in ReadResult point);
+
+    /// <summary>Fails the read with an exception from application code, instead of running it.</summary>
+    void Fail(Exception error);
+
+    /// <summary>Refuses a read that a worker holds. If true, the caller must resume it; whatever the worker does with
+    /// it afterwards is ignored.</summary>
+    bool TryAbandon(in Refusal refusal);
+}
+
+/// <summary>A pooled query: the host's delegate, its argument, and the place for the answer.</summary>
+/// <remarks>A cancelled or abandoned query is not pooled again: the loop may still hold it.</remarks>
+internal sealed class QuerySource<TMachine, TArgument, TResult>
+    : IReadRequest, IValueTaskSource<QueryResult<TResult>>, IValueTaskSource<ReadResult>
+    where TMachine : IStateMachine
+{
+    private const int PooledMax = 4096;
+    private const int Pending = 0;
+    private const int Completed = 1;
+    private const int Abandoning = 2;
+    private const int Retired = 3;
+    private static readonly ConcurrentQueue<QuerySource<TMachine, TArgument, TResult>> Pool = new();
+
+    private ManualResetValueTaskSourceCore<QueryResult<TResult>> _core;
+    private CancellationTokenRegistration _registration;
+    private Func<TMachine, TArgument, TResult>? _query;
+    private TArgument? _argument;
+    private QueryResult<TResult> _result;
+    private Exception? _error;
+    private Refusal _abandonedFor;
+    private object? _waiter;
+    private int _settled;
+
+    public Read Level { get; private set; }
+
+    internal static QuerySource<TMachine, TArgument, TResult> Rent(
+        Func<TMachine, TArgument, TResult> query, TArgument argument, Read level)
+    {
+        if (!Pool.TryDequeue(out QuerySource<TMachine, TArgument, TResult>? source))
+        {
+            source = new QuerySource<TMachine, TArgument, TResult>();
+        }
+
+        source._query = query;
+        source._argument = argument;
+        source.Level = level;
+        return source;
+    }
+
+    /// <returns>The token for the caller's ValueTask.</returns>
+    internal short Await(CancellationToken cancellationToken)
+    {
+        _core.RunContinuationsAsynchronously = cancellationToken.CanBeCanceled;
+        short version = _core.Version;
+        if (cancellationToken.CanBeCanceled)
+        {
+            _registration = cancellationToken.UnsafeRegister(
+                static (source, token) => ((QuerySource<TMachine, TArgument, TResult>)source!).Cancel(token), this);
+        }
+
+        return version;
+    }
+
+    public void Run(IStateMachine machine, in ReadResult point)
+    {
+        if (!point.IsGranted || Volatile.Read(ref _settled) != Pending)
+        {
+            _result = new QueryResult<TResult>(point, default);
+            return;
+        }
+
+        try
+        {
+            _result = new QueryResult<TResult>(point, _query!((TMachine)machine, _argument!));
+        }
+        catch (Exception error)
+        {
+            // The host's own delegate threw: its caller gets the exception, nobody else is touched.
+            _error = error;
+        }
+    }
+
+    public void Relabel(in ReadResult point) =>
+        _result = point.IsGranted ? _result with { Point = point } : new QueryResult<TResult>(point, default);
+
+    public void Fail(Exception error) => _error = error;
+
+    public bool TryAbandon(in Refusal refusal)
+    {
+        bool isFirst = Interlocked.CompareExchange(ref _settled, Abandoning, Pending) == Pending;
+        if (isFirst)
+        {
+            _abandonedFor = refusal;
+        }
+
+        return isFirst;
+    }
+
+    public void Expect() => Prefetch.Object(_waiter, Prefetch.MethodBytes);
+
+    public void Resume()
+    {
+        if (Interlocked.CompareExchange(ref _settled, Completed, Pending) != Pending)
+        {
+            if (Interlocked.CompareExchange(ref _settled, Retired, Abandoning) == Abandoning)
+            {
+                _core.SetResult(new QueryResult<TResult>(ReadResult.Refused(_abandonedFor), default));
+            }
+
+            return;
+        }
+
+        // A long-lived token would otherwise keep every dropped query alive.
+        _ = _registration.Unregister();
+        if (_error is not null)
+        {
+            _core.SetException(_error);
+        }
+        else
+        {
+            _core.SetResult(_result);
+        }
+    }
+
+    ReadResult IValueTaskSource<ReadResult>.GetResult(short token) => GetResult(token).Point;
+
+    public QueryResult<TResult> GetResult(short token)
+    {
+        if (token != _core.Version)
+        {
+            AwaitMisuse.ThrowConsumed();
+        }
+
+        if (_core.GetStatus(token) == ValueTaskSourceStatus.Pending)
+        {
+            AwaitMisuse.ThrowPending();
+        }
+
+        _registration.Dispose();
+        try
+        {
+            return _core.GetResult(token);
+        }
+        finally
+        {
+            Recycle();
+        }
+    }
+
+    public ValueTaskSourceStatus GetStatus(short token) =>
+        token == _core.Version ? _core.GetStatus(token) : ValueTaskSourceStatus.Faulted;
+
+    public void OnCompleted(
+        Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags)
+    {
+        if (_waiter is not null || token != _core.Version)
+        {
+            AwaitMisuse.Reject(continuation, state);
+            return;
+        }
+
+        _waiter = state;
+        _core.OnCompleted(continuation, state, token, flags);
+    }
+
+    private void Cancel(CancellationToken token)
+    {
+        if (Interlocked.CompareExchange(ref _settled, Retired, Pending) == Pending)
+        {
+            _core.SetException(new OperationCanceledException("the wait for the read was cancelled", token));
+        }
+    }
+
+    private void Recycle()
+    {
+        if (Interlocked.CompareExchange(ref _settled, Retired, Completed) != Completed)
+        {
+            return;
+        }
+
+        _query = null;
+        _argument = default;
+        _result = default;
+        _error = null;
+        _registration = default;
+        _waiter = null;
+        if (Pool.Count >= PooledMax)
+        {
+            return;
+        }
+
+        _settled = Pending;
+        _core.Reset();
+        Pool.Enqueue(this);
+    }
+}

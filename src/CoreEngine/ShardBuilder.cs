@@ -1,0 +1,27 @@
+using System.Collections.Generic;
+using CoreEngine.Documents;
+using CoreEngine.Loop;
+using CoreEngine.Raft;
+using CoreEngine.Recovery;
+using CoreEngine.Scrubbing;
+using CoreEngine.Space;
+
+namespace CoreEngine;
+
+/// <summary>Assembles a shard, in production and in the simulator.</summary>
+internal static class ShardBuilder
+{
+    /// <summary>The replay of each protocol's own log records.</summary>
+    internal static IReadOnlyList<IProtocolRecovery> Recoveries { get; } = [new RaftRecords()];
+
+    internal static EngineLoop Create(LoopSetup setup)
+    {
+        var loop = new EngineLoop(setup, setup.Recovery.Unknown, setup.Recovery.Doubts);
+        loop.Services.Add(new NodeLiveness(loop));
+        loop.Services.Add(new Scrubber(loop));
+        loop.Services.Add(new IncarnationResolver(loop));
+        loop.Services.Add(new DocumentTurns(loop.Counters));
+        loop.Services.Add(new LogReclaimer(loop, setup.Recovery));
+        return loop;
+    }
+}

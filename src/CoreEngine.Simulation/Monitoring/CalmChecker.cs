@@ -24,8 +24,9 @@ internal static class CalmChecker
         Check(world, forwarded == 0, $"replica {replica.Number} keeps {forwarded} forwarded proposals");
         Check(
             world,
-            group.Pending.Undecided == 0 && group.NotedInLog == 0,
-            $"replica {replica.Number} counts {group.Pending.Undecided} and {group.NotedInLog} undecided proposals");
+            group.Pending.Undecided == 0 && group.Proposals.NotedInLog == 0,
+            $"replica {replica.Number} counts {group.Pending.Undecided} and {group.Proposals.NotedInLog} "
+            + $"undecided proposals");
         Check(world, group.Queue.Bytes == 0, $"replica {replica.Number} keeps {group.Queue.Bytes} bytes queued");
         Check(world, group.Backlog.IsEmpty, $"replica {replica.Number} has entries that are not staged");
         Check(world, !group.Reads.Inbox.HasQueued, $"replica {replica.Number} has reads in its queue");

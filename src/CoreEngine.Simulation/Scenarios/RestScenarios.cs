@@ -73,7 +73,7 @@ internal static class RestScenarios
         using Script script = Script.Started(Options(seed));
         script.EntriesOnlyTo(2);
         _ = script.Commit(1);
-        script.Throughout(2 * Script.Second, () => !script[1].Driver.IsQuiescent, "the leader works on");
+        script.Throughout(2 * Script.Second, () => !script[1].Core.IsQuiescent, "the leader works on");
         script.EntriesToAll();
         script.Until(() => Resting(script) == 3, "the group rests", 10 * Script.Second);
         script.UntilEqual();
@@ -103,9 +103,9 @@ internal static class RestScenarios
         FrameFilter deaf = script.Rule(static (in FrameHeader header, ReadOnlySpan<byte> body) =>
             header.To == 3 && header.Group == 1 ? FrameFate.Drop : FrameFate.Pass);
         _ = script.Commit(1);
-        script.Until(() => script[1].Driver.IsQuiescent, "the group rests without the one away", 10 * Script.Second);
+        script.Until(() => script[1].Core.IsQuiescent, "the group rests without the one away", 10 * Script.Second);
         script.Holds(script[3].Core.LastIndex < script[1].Core.LastIndex, $"nothing was missed");
-        script.Holds(script[3].Driver.IsQuiescent, $"the one away has noticed");
+        script.Holds(script[3].Core.IsQuiescent, $"the one away has noticed");
         script.Lift(deaf);
         script.World.Network.Heal();
         script.UntilEqual();

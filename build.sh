@@ -13,7 +13,7 @@
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
 #   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
-#   ./build.sh fuzz [targets]   builds, then gives hostile bytes to 25 decoders; --seconds S, --seed N
+#   ./build.sh fuzz [targets]   fuzzes decoders and whole replicas; --seconds S, --seed N, --corpus DIR, --keep
 #   ./build.sh lint             checks the C# formatting and the shell scripts; the analyzers run in the build
 #   ./build.sh check            lint, then build
 # Missing tools are installed through apt-get when that is allowed; only the .NET SDK is required.
@@ -57,11 +57,11 @@ install() {
     hash -r
 }
 
-# Packages of the tools that are not there. Arguments: command:package, or path:package.
+# Packages of the tools that are not there. Arguments: command:package, or path:package; a path may be a glob.
 missing() {
     local pair
     for pair in "$@"; do
-        has "${pair%%:*}" || [ -e "${pair%%:*}" ] || printf '%s\n' "${pair#*:}"
+        has "${pair%%:*}" || compgen -G "${pair%%:*}" >/dev/null || printf '%s\n' "${pair#*:}"
     done | sort -u
 }
 
@@ -110,6 +110,12 @@ want_test_tools() {
         "/usr/lib/$(uname -m)-linux-gnu/libfabric.so.1:libfabric1"
     want "tests that need them are skipped" strace:strace spin:spin redis-cli:redis-tools redis-benchmark:redis-tools
     want_nemesis_tools
+    want_fuzzer
+}
+
+want_fuzzer() {
+    local archives=(/usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer_no_main-"$(uname -m)".a)
+    want "the fuzzer cannot run" c++:g++ "${COREENGINE_LIBFUZZER:-${archives[0]}}:libclang-rt-dev"
 }
 
 want_nemesis_tools() {
@@ -364,7 +370,8 @@ main() {
             exec "$root/tests/CoreEngine.Mutants/bin/$configuration/$framework/CoreEngine.Mutants" "$@"
             ;;
         fuzz)
-            build
+            want_fuzzer
+            build_project fuzz/CoreEngine.Fuzz
             cd "$root"
             exec "$root/fuzz/CoreEngine.Fuzz/bin/$configuration/$framework/CoreEngine.Fuzz" "$@"
             ;;

@@ -5,33 +5,59 @@ using System.Linq;
 
 namespace CoreEngine.Fuzz;
 
-/// <summary>Inputs that are kept: a file for each target, an input a line in Base64, the shortest first.</summary>
-/// <param name="folder">Holds the files.</param>
+/// <summary>Saved inputs, one per line in Base64. Lines that start with <c>#</c> are comments.</summary>
+/// <param name="folder">Holds <c>TARGET.txt</c> for coverage and <c>TARGET.regressions.txt</c> for failures.</param>
 internal sealed class Corpus(string folder)
 {
-    /// <summary>Longer ones are not worth their place: the seeds lead to most of what they reach.</summary>
+    /// <summary>Longer inputs add little coverage to the seeds.</summary>
     private const int KeptBytesMax = 2048;
 
-    /// <summary>What was found for a target; nothing where there is no file.</summary>
-    /// <exception cref="FormatException">A line is no Base64.</exception>
-    internal List<byte[]> Read(string target)
-    {
-        string path = PathOf(target);
-        return File.Exists(path) ? [.. File.ReadLines(path).Select(Convert.FromBase64String)] : [];
-    }
+    /// <summary>Bounds the time that the tests spend on replaying a stateful target.</summary>
+    private const int StatefulInputsMax = 32;
 
-    /// <summary>Replaces what is kept for a target.</summary>
-    internal void Write(string target, IEnumerable<byte[]> inputs)
+    /// <summary>The target's seeds and saved inputs.</summary>
+    /// <exception cref="InvalidDataException">A line is not Base64.</exception>
+    internal List<byte[]> Read(Target target) =>
+        [.. target.Seeds, .. Read(CoveragePath(target)), .. Read(RegressionsPath(target))];
+
+    /// <summary>Replaces the inputs that are kept for coverage.</summary>
+    internal void Write(Target target, IEnumerable<byte[]> inputs)
     {
         _ = Directory.CreateDirectory(folder);
         File.WriteAllLines(
-            PathOf(target),
+            CoveragePath(target),
             inputs.Where(static input => input.Length <= KeptBytesMax)
                 .Select(Convert.ToBase64String)
-                .Distinct(StringComparer.Ordinal)
                 .OrderBy(static line => line.Length)
-                .ThenBy(static line => line, StringComparer.Ordinal));
+                .ThenBy(static line => line, StringComparer.Ordinal)
+                .TakeLast(target.IsStateful ? StatefulInputsMax : int.MaxValue));
     }
 
-    private string PathOf(string target) => Path.Combine(folder, $"{target}.txt");
+    /// <summary>Saves a failing input permanently.</summary>
+    internal void AddRegression(Target target, byte[] input)
+    {
+        _ = Directory.CreateDirectory(folder);
+        if (!Read(RegressionsPath(target)).Any(known => known.SequenceEqual(input)))
+        {
+            File.AppendAllLines(RegressionsPath(target), [Convert.ToBase64String(input)]);
+        }
+    }
+
+    private static byte[][] Read(string path)
+    {
+        try
+        {
+            return File.Exists(path)
+                ? [.. File.ReadLines(path).Where(static line => !line.StartsWith('#')).Select(Convert.FromBase64String)]
+                : [];
+        }
+        catch (FormatException error)
+        {
+            throw new InvalidDataException($"{path} has a line that is not Base64; correct or remove it", error);
+        }
+    }
+
+    private string CoveragePath(Target target) => Path.Combine(folder, $"{target.Name}.txt");
+
+    private string RegressionsPath(Target target) => Path.Combine(folder, $"{target.Name}.regressions.txt");
 }

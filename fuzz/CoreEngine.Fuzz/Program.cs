@@ -1,101 +1,90 @@
 using System;
-using System.Collections.Generic;
 using System.CommandLine;
-using System.Globalization;
+using System.ComponentModel;
 using System.IO;
 using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.Fuzz.Targets;
 
 namespace CoreEngine.Fuzz;
 
-/// <summary>Tries decoders with hostile bytes, led by the ways that they take through the code.</summary>
+/// <summary>The command line of <c>./build.sh fuzz</c>.</summary>
 internal static class Program
 {
-    private static int Main(string[] arguments)
+    private static readonly Argument<string[]> Names = new("targets");
+
+    private static readonly Option<double> Seconds = new("--seconds")
     {
-        var names = new Argument<string[]>("targets")
+        Description = "Time per target, rounded up to whole seconds; 0 only replays the corpus.",
+        DefaultValueFactory = static _ => 10,
+    };
+
+    private static readonly Option<ulong> Seed = new("--seed")
+    {
+        Description = "Seed of the mutations; 0 picks a random one.",
+    };
+
+    private static readonly Option<string> CorpusFolder = new("--corpus")
+    {
+        Description = "Folder of saved inputs to start from.",
+        DefaultValueFactory = static _ => "fuzz/corpus",
+    };
+
+    private static readonly Option<bool> Keep = new("--keep")
+    {
+        Description = "Saves failing inputs and a minimized corpus, which the tests replay.",
+    };
+
+    private static async Task<int> Main(string[] arguments)
+    {
+        if (Environment.GetEnvironmentVariable(Worker.TargetVariable) is { } name)
         {
-            Description = "Decoders to try; none: all. One of: "
-                + string.Join(", ", AllTargets.List.Select(static target => target.Name)),
+            LibFuzzer.AllocateCounters();
+            return Worker.Run(name, arguments);
+        }
+
+        Names.Description = "Targets to fuzz; all by default: "
+            + string.Join(", ", AllTargets.List.Select(static target => target.Name));
+        var command = new RootCommand("Fuzzes decoders and whole replicas with SharpFuzz and libFuzzer.")
+        {
+            Names, Seconds, Seed, CorpusFolder, Keep,
         };
-        var seconds = new Option<double>("--seconds")
+        command.SetAction(static async (parsed, stop) =>
         {
-            Description = "How long each is tried.",
-            DefaultValueFactory = static _ => 10,
-        };
-        var seed = new Option<ulong>("--seed")
-        {
-            Description = "Of the changes; 0: another one at each run.",
-        };
-        var corpus = new Option<string>("--corpus")
-        {
-            Description = "Folder of kept inputs, to begin with.",
-            DefaultValueFactory = static _ => "fuzz/corpus",
-        };
-        var keep = new Option<bool>("--keep")
-        {
-            Description = "Writes the inputs that took all ways back into the corpus; ordinary tests replay them.",
-        };
-        var command = new RootCommand("Gives hostile bytes to decoders and tells of what goes wrong.")
-        {
-            names, seconds, seed, corpus, keep,
-        };
-        command.SetAction(parsed =>
-        {
-            string[] wanted = parsed.GetValue(names) ?? [];
-            string? unknown = wanted.FirstOrDefault(static name => AllTargets.List.All(target => target.Name != name));
-            if (unknown is not null)
+            try
             {
-                Console.Error.WriteLine($"no target \"{unknown}\"; --help lists them");
+                return await Task.Run(() => Run(parsed, stop), stop);
+            }
+            catch (Exception error) when (error is IOException or InvalidDataException or Win32Exception
+                or UnauthorizedAccessException or OperationCanceledException)
+            {
+                await Console.Error.WriteLineAsync(error.Message);
                 return 2;
             }
-
-            if (!WovenCopy.IsThis())
-            {
-                return WovenCopy.Run(arguments);
-            }
-
-            ulong chosen = parsed.GetValue(seed);
-            chosen = chosen == 0 ? (ulong)Random.Shared.NextInt64(1, long.MaxValue) : chosen;
-            Console.WriteLine($"seed {chosen}");
-            string folder = parsed.GetValue(corpus)!;
-            if (!Directory.Exists(folder))
-            {
-                Console.WriteLine($"no folder {folder}: begins with the seeds alone; --corpus names another one");
-            }
-
-            var kept = new Corpus(folder);
-            bool isSound = true;
-            foreach (Target target in AllTargets.List.Where(t => wanted.Length == 0 || wanted.Contains(t.Name)))
-            {
-                isSound &= Run(target, chosen, parsed.GetValue(seconds), kept, parsed.GetValue(keep));
-            }
-
-            return isSound ? 0 : 1;
         });
-        return command.Parse(arguments).Invoke();
+        return await command.Parse(arguments).InvokeAsync();
     }
 
-    private static bool Run(Target target, ulong seed, double seconds, Corpus corpus, bool isKept)
+    private static int Run(ParseResult parsed, CancellationToken stop)
     {
-        var fuzzer = new Fuzzer(target, seed);
-        fuzzer.Run(corpus.Read(target.Name), TimeSpan.FromSeconds(seconds));
-        List<byte[]> inputs = fuzzer.Distil();
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"{target.Name,-20} {fuzzer.Trials,12:N0} inputs, {fuzzer.Accepted,10:N0} made sense, "
-                + $"{fuzzer.Ways,6:N0} ways by {inputs.Count,4:N0} of them, {fuzzer.Finds.Count} finds"));
-        foreach ((string wrong, byte[] input) in fuzzer.Finds)
+        Target[] targets = parsed.GetValue(Names) is { Length: > 0 } names
+            ? [.. names.Distinct().Select(Find)]
+            : [.. AllTargets.List];
+        ulong seed = parsed.GetValue(Seed) is > 0 and var given ? given : (ulong)Random.Shared.Next(1, int.MaxValue);
+        string folder = parsed.GetValue(CorpusFolder)!;
+        if (!Directory.Exists(folder))
         {
-            Console.WriteLine($"  {wrong}\n    {Convert.ToBase64String(input)}");
+            Console.WriteLine($"{folder} does not exist, so fuzzing starts from the seeds; see --corpus");
         }
 
-        if (isKept)
-        {
-            // What was found is replayed too, until it is repaired and for ever after.
-            corpus.Write(target.Name, inputs.Concat(fuzzer.Finds.Values));
-        }
-
-        return fuzzer.Finds.Count == 0;
+        using var copy = new InstrumentedCopy();
+        Console.WriteLine($"{copy.Build():N0} types instrumented, seed {seed}");
+        var campaign = new Campaign(copy, new Corpus(folder), parsed.GetValue(Seconds), seed, parsed.GetValue(Keep));
+        int failed = targets.Count(target => !campaign.Run(target, stop));
+        return failed == 0 ? 0 : 1;
     }
+
+    private static Target Find(string name) => AllTargets.List.FirstOrDefault(target => target.Name == name)
+        ?? throw new InvalidDataException($"no target \"{name}\"; --help lists them");
 }

@@ -1,51 +1,47 @@
 using System;
-using System.Diagnostics;
 
 namespace CoreEngine.Fuzz;
 
-/// <summary>Gives one input to a decoder and judges what it does.</summary>
+/// <summary>Runs one input and checks how the target behaves.</summary>
 internal static class Trial
 {
-    /// <summary>Buffers that a decoder makes whatever comes.</summary>
+    /// <summary>Bytes that a decoder may allocate for any input.</summary>
     private const long AllocatedOnceMax = 2 << 20;
 
     /// <summary>Bytes that each byte of an input may cost.</summary>
     private const long AllocatedPerByteMax = 1024;
 
-    /// <summary>Any input.</summary>
-    /// <returns>What is wrong with the decoder; empty when nothing is.</returns>
-    internal static string Run(Target target, ReadOnlySpan<byte> input, out bool isAccepted)
+    /// <summary>Runs the input as it is, then with its checksums repaired.</summary>
+    /// <returns>A description of the failure, or null.</returns>
+    internal static string? Run(Target target, ReadOnlySpan<byte> input, out bool isAccepted)
     {
         isAccepted = false;
-        long before = GC.GetAllocatedBytesForCurrentThread();
         try
         {
-            isAccepted = target.Decode(input);
+            string? failure = Measure(target, input, ref isAccepted);
+            if (failure is not null || target.Seal is null)
+            {
+                return failure;
+            }
+
+            byte[] repaired = input.ToArray();
+            target.Seal(repaired);
+            return Measure(target, repaired, ref isAccepted);
         }
         catch (Exception error)
         {
-            return $"threw {error.GetType().Name}: {error.Message} {PlaceOf(error)}";
+            target.Reset?.Invoke();
+            return $"threw {error}";
         }
-
-        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
-        return allocated > AllocatedOnceMax + (AllocatedPerByteMax * input.Length)
-            ? $"allocated {allocated:N0} bytes for {input.Length:N0}"
-            : "";
     }
 
-    /// <summary>The innermost frame of the product: one bug, one place.</summary>
-    private static string PlaceOf(Exception error)
+    private static string? Measure(Target target, ReadOnlySpan<byte> input, ref bool isAccepted)
     {
-        foreach (StackFrame frame in new StackTrace(error).GetFrames())
-        {
-            Type? type = frame.GetMethod()?.DeclaringType;
-            if (type?.Namespace?.StartsWith("CoreEngine", StringComparison.Ordinal) == true
-                && type.Name != "Invariant")
-            {
-                return $"in {type.Name}.{frame.GetMethod()!.Name}";
-            }
-        }
-
-        return "outside the product";
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        isAccepted |= target.Decode(input);
+        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        return !target.IsStateful && allocated > AllocatedOnceMax + (AllocatedPerByteMax * input.Length)
+            ? $"allocated {allocated} bytes for an input of {input.Length}"
+            : null;
     }
 }

@@ -1,9 +1,12 @@
-// Goal: no decoder throws, hangs, reserves more than its input is worth, or changes its mind; and whoever does is
-// found. Method: the kept inputs of every target and some thousand changes of them; then decoders with planted bugs.
+// Goal: every target passes its saved inputs, and the harness detects failures. Method: replay without the fuzzer.
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Text;
+using System.Threading;
+using CoreEngine.Fuzz.Stateful;
 using CoreEngine.Fuzz.Targets;
 using Xunit;
 
@@ -11,56 +14,77 @@ namespace CoreEngine.Fuzz.Tests;
 
 public sealed class TargetTests
 {
-    private const int Changes = 3000;
-
     public static TheoryData<string> Names => [.. AllTargets.List.Select(static target => target.Name)];
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void A_decoder_stands_what_was_kept_and_changes_of_it(string name)
+    public void A_target_passes_its_corpus(string name)
     {
         Target target = AllTargets.List.Single(one => one.Name == name);
-        List<byte[]> inputs = [[], .. target.Seeds, .. new Corpus(CorpusFolder()).Read(name)];
-        int accepted = 0;
-        foreach (byte[] input in inputs)
-        {
-            accepted += IsAccepted(target, input) ? 1 : 0;
-        }
+        List<byte[]> inputs = [[], .. new Corpus(CorpusFolder()).Read(target)];
+        bool[] verdicts = [.. inputs.Select(input => IsAccepted(target, input))];
+        target.Reset?.Invoke();
 
-        // Else it is not reached at all.
-        Assert.InRange(accepted, 1, inputs.Count);
-        var mutator = new Mutator(seed: 1);
-        for (int i = 0; i < Changes; i++)
+        Assert.Contains(true, verdicts);
+        if (!target.IsStateful)
         {
-            _ = IsAccepted(target, mutator.Next(inputs, target.Seal));
+            Assert.Equal(verdicts, inputs.Select(input => IsAccepted(target, input)));
         }
     }
 
     [Theory]
     [InlineData("threw")]
     [InlineData("allocated")]
-    public void Who_believes_a_length_is_found(string wrong)
+    public void An_unchecked_length_is_reported_and_minimized(string kind)
     {
-        Decoder decoder = wrong == "threw"
+        Decoder decoder = kind == "threw"
             ? static bytes => bytes.Length > 4 && bytes.Slice(1, bytes[0]).Length > 0
             : static bytes => bytes.Length > 4 && new byte[bytes[3] << 20].Length > 0;
-        var fuzzer = new Fuzzer(new Target("planted", decoder, [[1, 0, 0, 0, 0, 0]]), seed: 1);
-        fuzzer.Run([], TimeSpan.FromSeconds(1));
-        KeyValuePair<string, byte[]> find = Assert.Single(fuzzer.Finds);
-        Assert.StartsWith(wrong, find.Key, StringComparison.Ordinal);
-        Assert.InRange(find.Value.Length, 5, 6);
+        var target = new Target("faulty", decoder, []);
+        byte[] input = [.. Enumerable.Repeat((byte)30, 20)];
+
+        Finding finding = new Finding(Trial.Run(target, input, out _)!, input).Minimize(target, CancellationToken.None);
+
+        Assert.StartsWith(kind, finding.Failure, StringComparison.Ordinal);
+        Assert.Equal(5, finding.Input.Length);
     }
 
-    private static bool IsAccepted(Target target, ReadOnlySpan<byte> input)
+    [Fact]
+    public void A_bug_behind_a_checksum_is_reached()
     {
-        string wrong = Trial.Run(target, input, out bool isAccepted);
-        string again = Trial.Run(target, input, out bool isAcceptedAgain);
-        if (wrong.Length > 0 || again.Length > 0 || isAccepted != isAcceptedAgain)
-        {
-            Assert.Fail($"{target.Name}: {wrong}; {again}; verdicts {isAccepted} and {isAcceptedAgain} on "
-                + Convert.ToBase64String(input));
-        }
+        var target = new Target("faulty", static bytes => bytes[0] == 7 && bytes[1] == 0, []);
 
+        Assert.Null(Trial.Run(target, [0], out _));
+        Assert.NotNull(Trial.Run(target with { Seal = static bytes => bytes[0] = 7 }, [0], out _));
+    }
+
+    [Theory]
+    [InlineData("ce.admin add 2 address\n")]
+    [InlineData("CE.Admin \"\\x41dd\" 2 address\n")]
+    public void The_server_target_sends_no_peer_addresses(string command)
+    {
+        var request = new ArrayBufferWriter<byte>();
+
+        Assert.Equal(1, ServerTarget.Encode(Encoding.ASCII.GetBytes(command + "ping\n"), 1, request));
+        Assert.Equal("*1\r\n$4\r\nping\r\n", Encoding.ASCII.GetString(request.WrittenSpan));
+    }
+
+    [Fact]
+    public void The_peer_workload_exercises_the_protocol()
+    {
+        HashSet<string> expected =
+        [
+            "FoundReply", "PreVoteReply", "VoteReply", "AppendReply", "NodeBeat", "ForwardAnswer", "ReadIndexReply",
+            "MemberReply", "DigestNotice", "TimeoutNow", "InstallReply", "Quiesce", "Document",
+        ];
+
+        Assert.Empty(expected.Except(PeerTarget.SentTypeNames));
+    }
+
+    private static bool IsAccepted(Target target, byte[] input)
+    {
+        string? failure = Trial.Run(target, input, out bool isAccepted);
+        Assert.True(failure is null, $"{Convert.ToBase64String(input)}: {failure}");
         return isAccepted;
     }
 

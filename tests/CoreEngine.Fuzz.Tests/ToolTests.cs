@@ -1,28 +1,31 @@
-// Goal: the program watches the ways that decoders take, and says what it did. Method: it runs, as a process.
+// Goal: coverage from the instrumented product guides libFuzzer. Method: the program runs as a process.
 using System;
 using System.Diagnostics;
 using System.IO;
-using System.Text.RegularExpressions;
+using System.Linq;
+using System.Text;
 using Xunit;
 
 namespace CoreEngine.Fuzz.Tests;
 
 public sealed class ToolTests
 {
-    [Fact]
-    public void It_finds_ways_that_no_seed_takes()
+    [LibFuzzerFact]
+    public void Keep_saves_inputs_with_new_coverage_and_drops_redundant_ones()
     {
         string corpus = Directory.CreateTempSubdirectory("coreengine-corpus-").FullName;
         try
         {
-            string said = Run("resp", "--seconds", "4", "--seed", "1", "--corpus", corpus, "--keep");
-            Assert.Matches(@"[1-9][\d,]* blocks of code are watched", said);
-            Match ways = Regex.Match(said, @"([\d,]+) ways by +(\d+) of them, 0 finds");
-            Assert.True(ways.Success, said);
+            string path = Path.Combine(corpus, "resp.txt");
+            string[] redundant = [.. Enumerable.Range(100, 50).Select(static i => Base64($"get {i}\r\n"))];
+            File.WriteAllLines(path, [.. redundant, Base64("*x\r\n")]);
 
-            // Two seeds and nothing: all others were found.
-            Assert.InRange(int.Parse(ways.Groups[2].ValueSpan), 10, 10_000);
-            Assert.True(File.ReadAllLines(Path.Combine(corpus, "resp.txt")).Length >= 10);
+            string output = Run("resp", "--seconds", "1", "--seed", "1", "--corpus", corpus, "--keep");
+
+            Assert.Matches(@"resp +[1-9][\d,]+ executions, +[1-9][\d,]+ accepted, .* 0 failures", output);
+            string[] kept = File.ReadAllLines(path);
+            Assert.InRange(kept.Except(redundant).Count(), 3, 1000);
+            Assert.InRange(kept.Intersect(redundant).Count(), 0, 5);
         }
         finally
         {
@@ -30,14 +33,22 @@ public sealed class ToolTests
         }
     }
 
+    private static string Base64(string text) => Convert.ToBase64String(Encoding.ASCII.GetBytes(text));
+
     private static string Run(params string[] arguments)
     {
         string program = Path.Combine(AppContext.BaseDirectory, "CoreEngine.Fuzz.dll");
         var start = new ProcessStartInfo("dotnet", [program, .. arguments]) { RedirectStandardOutput = true };
         using Process process = Process.Start(start)!;
-        string said = process.StandardOutput.ReadToEnd();
+        string output = process.StandardOutput.ReadToEnd();
         process.WaitForExit();
-        Assert.True(process.ExitCode == 0, said);
-        return said;
+        Assert.True(process.ExitCode == 0, output);
+        return output;
+    }
+
+    private sealed class LibFuzzerFactAttribute : FactAttribute
+    {
+        public LibFuzzerFactAttribute() =>
+            Skip = LibFuzzer.FindArchive() is null ? "libFuzzer is not installed (libclang-rt-dev)" : null;
     }
 }

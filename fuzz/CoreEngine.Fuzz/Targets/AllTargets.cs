@@ -1,8 +1,9 @@
 using System.Collections.Generic;
+using CoreEngine.Fuzz.Stateful;
 
 namespace CoreEngine.Fuzz.Targets;
 
-/// <summary>Decoders of bytes that come from a medium, a network or a person.</summary>
+/// <summary>The decoders of disk, network and user input, then the stateful targets.</summary>
 internal static class AllTargets
 {
     internal static IReadOnlyList<Target> List { get; } =
@@ -14,5 +15,8 @@ internal static class AllTargets
         .. DocumentTargets.List,
         .. SyncTargets.List,
         .. ToolTargets.List,
+        ServerTarget.Create(),
+        ApiTarget.Target,
+        PeerTarget.Target,
     ];
 }

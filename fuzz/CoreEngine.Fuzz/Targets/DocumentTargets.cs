@@ -86,7 +86,7 @@ internal static class DocumentTargets
             state.Begin(1, 1001);
             var delta = new ByteBuffer();
             if (state.Execute(operation, 1, new ByteBuffer()) == OperationRefusal.None
-                && state.WriteInterval(1, 1, Mutator.BytesMax, delta) > 0)
+                && state.WriteInterval(1, 1, Target.DefaultInputBytesMax, delta) > 0)
             {
                 seeds.Add(delta.Written.ToArray());
             }

@@ -58,12 +58,20 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
 
     internal RareStates Rare => rare;
 
+    /// <summary>Whether turns and restarts are checked.</summary>
+    internal bool IsEnabled { get; set; } = true;
+
     /// <summary>Strikes at rare places; null in scripted worlds.</summary>
     internal Buggify? Buggify { get; set; }
 
     /// <summary>A replica has turned.</summary>
     internal void Observe(SimulatedReplica replica)
     {
+        if (!IsEnabled)
+        {
+            return;
+        }
+
         Documents.Observe(replica);
         if (replica.IsGivenUp)
         {
@@ -145,6 +153,11 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     /// <summary>A replica has recovered.</summary>
     internal void Restarted(SimulatedReplica replica, RecoveredGroup found)
     {
+        if (!IsEnabled)
+        {
+            return;
+        }
+
         ulong recovered = found.Suffix.LastIndex;
         _passed[replica.Number] = (0, replica.Disk.Names.Count);
         Rare.Sometimes(RareState.CommittedTailTorn, replica.Report!.IsTailCut && recovered < Prefix.Length);

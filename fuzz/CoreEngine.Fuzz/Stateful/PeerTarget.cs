@@ -1,0 +1,152 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.IO.Transport;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Simulation;
+
+namespace CoreEngine.Fuzz.Stateful;
+
+/// <summary>Runs a fixed workload on a fresh cluster and alters the frames that its replicas receive.</summary>
+/// <remarks>An input is a list of <see cref="FrameEdit"/>. Raft trusts its peers, so a false frame may lose data or
+/// stop a group with a diagnosis. It must not make the engine throw or spin.</remarks>
+internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
+{
+    /// <summary>The number of frames of each type in an unaltered run.</summary>
+    private static readonly Lazy<int[]> Baseline = new(static () => Run(Array.Empty<FrameEdit>())._sent);
+
+    private readonly int[] _sent = new int[256];
+    private bool _hasAltered;
+
+    internal static Target Target { get; } = new(
+        "peers",
+        static input => Run(Parse(input))._hasAltered,
+        [.. Enum.GetValues<MessageType>().Chunk(4).Select(Seed)])
+    {
+        IsStateful = true,
+        InputBytesMax = 12 * FrameEdit.Bytes,
+    };
+
+    /// <summary>The message types that the workload sends.</summary>
+    internal static IEnumerable<string> SentTypeNames => SentTypes.Select(static type => type.ToString());
+
+    private static MessageType[] SentTypes =>
+        [.. Enum.GetValues<MessageType>().Where(static type => Baseline.Value[(int)type] > 0)];
+
+    /// <summary>Sends an empty copy before the first frame of each type.</summary>
+    private static byte[] Seed(MessageType[] types) =>
+        [.. types.SelectMany(static type => new byte[] { (byte)type, 0, 129, 0, 0 })];
+
+    /// <summary>Maps each edit to a frame that the workload sends.</summary>
+    private static FrameEdit[] Parse(ReadOnlySpan<byte> input)
+    {
+        int[] counts = Baseline.Value;
+        MessageType[] types = SentTypes;
+        List<FrameEdit> edits = [];
+        for (; input.Length >= FrameEdit.Bytes; input = input[FrameEdit.Bytes..])
+        {
+            byte type = counts[input[0]] > 0 ? input[0] : (byte)types[input[0] % types.Length];
+            edits.Add(new FrameEdit(type, (byte)(input[1] % counts[type]), input[2], input[3], new(input[4])));
+        }
+
+        return [.. edits];
+    }
+
+    private static PeerTarget Run(FrameEdit[] edits)
+    {
+        using var cluster = new FuzzCluster();
+        var run = new PeerTarget(cluster, edits);
+        cluster.World.Network.Filter = run.Alter;
+        run.RunWorkload();
+        return run;
+    }
+
+    /// <summary>The journal throws on a command that is too short, as an application may.</summary>
+    private static bool IsDiagnosed(EngineFault fault) => fault.Cause is null or InvalidDataException
+        || fault.Cause.StackTrace?.Contains(nameof(JournalMachine), StringComparison.Ordinal) == true;
+
+    private FrameFate Alter(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        int ordinal = _sent[header.Type]++;
+        FrameHeader altered = header;
+        byte[]? bytes = null;
+        FrameFate fate = FrameFate.Pass;
+        foreach (FrameEdit edit in edits)
+        {
+            if (edit.Type == header.Type && edit.Ordinal == ordinal)
+            {
+                bytes ??= body.ToArray();
+                edit.Apply(ref altered, ref bytes);
+                fate = edit.KeepsOriginal ? FrameFate.Pass : FrameFate.Drop;
+            }
+        }
+
+        if (bytes is not null && cluster.World[header.To].IsRunning)
+        {
+            _hasAltered = true;
+            cluster.World.Network.Inject(altered, bytes);
+        }
+
+        return fate;
+    }
+
+    private void RunWorkload()
+    {
+        _ = cluster.RunUntil(() => cluster.IsReady, timeoutMs: 3000);
+        SimulatedReplica leader = cluster.World.Leader ?? cluster.Replicas[0];
+        SimulatedReplica follower = cluster.Replicas[leader.Number % 3];
+        SimulatedReplica lagging = cluster.Replicas[follower.Number % 3];
+        Wait(Task.CompletedTask);
+        lagging.Kill();
+        RunClients(follower);
+
+        // Its task completes on the thread pool, so waiting for it would make the run unrepeatable.
+        _ = leader.Group.SnapshotAsync().AsTask();
+        cluster.RunFor(60);
+        lagging.Start();
+        _ = cluster.RunUntil(() => lagging.Group.Frontiers.Applied >= leader.Group.Frontiers.Applied);
+        Task transfer = follower.TransferAsync(follower.Number, 1000 * FuzzCluster.Millisecond);
+        Wait(lagging.Group.ProposeAsync(new byte[8]).AsTask());
+        Wait(transfer);
+        Wait(leader.ChangeAsync(new MembershipChange { Remove = [lagging.Number] }));
+        cluster.RunFor(700);
+        Wait(leader.Group.ProposeAsync(new byte[8]).AsTask());
+    }
+
+    private void RunClients(SimulatedReplica replica)
+    {
+        Group group = replica.Group;
+        byte[] command = new byte[16];
+        Wait(group.ProposeAsync(command, Durability.Memory).AsTask());
+        Wait(group.ProposeAsync(command, new IdempotencyKey(1, 2, TimeSpan.FromMinutes(1))).AsTask());
+        Task<Session> opening = group.OpenSessionAsync(new SessionOptions { KeepAlive = false }).AsTask();
+        Wait(opening);
+        if (opening.IsCompletedSuccessfully)
+        {
+            Wait(opening.Result.ProposeAsync(command).AsTask());
+        }
+
+        Wait(group.ReadAsync(Read.Linearizable).AsTask());
+        if (replica.Document!.Document is { } document)
+        {
+            DocumentChange change = new DocumentChange().Add(document.Counter("c"), 1).Add(document.Set("s"), "e");
+            Wait(document.CommitAsync(change).AsTask());
+        }
+    }
+
+    private void Wait(Task call)
+    {
+        if (cluster.RunUntil(() => call.IsCompleted))
+        {
+            call.GetAwaiter().GetResult();
+        }
+
+        if (cluster.Faults.FirstOrDefault(static fault => !IsDiagnosed(fault)) is { } fault)
+        {
+            throw new InvariantException(fault.Reason, fault.Cause!);
+        }
+    }
+}

@@ -8,8 +8,9 @@ namespace CoreEngine.Load;
 /// <summary>A thread-safe latency histogram with an error below 1%. Recording allocates nothing.</summary>
 internal sealed class Latencies
 {
-    /// <summary>About 73 minutes. Longer durations are recorded as this value.</summary>
-    internal const long NanosecondsMax = (1L << 42) - 1;
+    /// <summary>About 4.5 minutes. Longer durations are recorded as this value.</summary>
+    /// <remarks>HdrHistogram 2.5 reports wrong bounds for buckets that are 2^31 or more wide.</remarks>
+    internal const long NanosecondsMax = (1L << 38) - 1;
 
     // LongConcurrentHistogram does not allow queries while another thread records.
     private readonly Lock _lock = new();

@@ -18,7 +18,7 @@ public sealed class LatencyHistogramTests
         Array.ForEach([0, 63, 128, 129, 1_000_000, long.MaxValue], (long value) => line.Single.Record(value));
         string text = line.Format();
 
-        Assert.Contains("[0,1,63,1,128,2,954,1,2367,1]", text, StringComparison.Ordinal);
+        Assert.Contains("[0,1,63,1,128,2,954,1,2111,1]", text, StringComparison.Ordinal);
         Assert.True(line.TryRead(text));
         Assert.Equal(text, line.Format());
     }
@@ -32,7 +32,7 @@ public sealed class LatencyHistogramTests
     {
         var prng = new Prng(7);
         long[] durations =
-            [.. Enumerable.Range(0, 20_000).Select(_ => prng.Between(1, 1L << (int)prng.Between(2, 40)))];
+            [.. Enumerable.Range(0, 20_000).Select(_ => prng.Between(1, 1L << (int)prng.Between(2, 39)))];
         var histogram = new Latencies();
         foreach (long duration in durations)
         {

@@ -89,4 +89,19 @@ internal sealed record Measurement
     /// <summary>True when the measured numbers contradict each other by more than 5 %.</summary>
     internal bool ContradictsItself =>
         double.Abs(Key.Outstanding - ConcurrencySeen) > 0.05 * Key.Outstanding;
+
+    /// <summary>A row without disk writes. Costs are per recorded latency, or unknown without a usage.</summary>
+    internal static Measurement Of(RowKey key, double rate, Latencies latencies, Usage? usage = null) => new()
+    {
+        Key = key,
+        Rate = rate,
+        P50Us = latencies.PercentileUs(0.5),
+        P99Us = latencies.PercentileUs(0.99),
+        MeanUs = latencies.MeanUs,
+        BytesPerOp = (usage?.AllocatedBytes / (double)latencies.Count) ?? -1,
+        Collections = usage?.Collections ?? 0,
+        CpuUsPerOp = (usage?.CpuUs / latencies.Count) ?? -1,
+        WritesPerSecond = 0,
+        Durability = "none",
+    };
 }

@@ -38,10 +38,10 @@ public sealed class FaultPlanTests
     [InlineData("coreengine plan 1\nseed x", "line 2: 'x' is not a number")]
     [InlineData("coreengine plan 1\n# a remark\nfault 1.0 Melt 2 for 1", "line 3: 'Melt' is not a fault")]
     [InlineData("coreengine plan 1\nfault 1.0 Kill 2", "line 2: the line is not complete")]
-    [InlineData("coreengine plan 1\nfault 1.0 Kill 2 for 1 site Nowhere", "'site Nowhere' says nothing")]
+    [InlineData("coreengine plan 1\nfault 1.0 Kill 2 for 1 site Nowhere", "'site Nowhere' is not a fault parameter")]
     [InlineData("coreengine plan 1\noperation 1.0+x Read 2", "'1.0+x' is not a time")]
     [InlineData("coreengine plan 1\noperation 1.0 Write 2", "'Write' is not an operation")]
-    [InlineData("coreengine plan 1\nswitch on", "'switch' begins no line")]
+    [InlineData("coreengine plan 1\nswitch on", "'switch' is not a plan keyword")]
     public void BadText_IsRefusedWithItsLine(string text, string words)
     {
         Assert.False(PlanTextReader.TryRead(text, out FaultPlan? plan, out string reason));

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks the model of Raft's rules with Spin: the rules hold within each bound, and each planted bug is found.
+# Checks the model of Raft's rules with Spin: the rules hold within each bound, and each injected bug is found.
 # Usage: tests/models/check.sh [long]. Ends with 0 when all is as it should be, 77 when a tool is missing.
 set -eu
 
@@ -60,4 +60,4 @@ if [ "${1:-}" = long ]; then
     check holds -DTERMS=2 -DENTRIES=2 -DCRASHES=0
 fi
 
-echo "the model holds within its bounds, and every planted bug was found"
+echo "the model holds within its bounds, and every injected bug was found"

@@ -50,18 +50,9 @@ internal sealed class FabricRoundTrip : IDisposable
         Counters before = Counters.AtStart();
         double elapsed = Play(latencies, seconds, cancellationToken);
         Usage usage = Counters.AtEnd().Since(before);
-        return new Measurement
+        var key = new RowKey($"fabric-{_provider}", _bodyBytes, 1);
+        return Measurement.Of(key, latencies.Count / elapsed, latencies, usage) with
         {
-            Key = new RowKey($"fabric-{_provider}", _bodyBytes, 1),
-            Rate = latencies.Count / elapsed,
-            P50Us = latencies.PercentileUs(0.5),
-            P99Us = latencies.PercentileUs(0.99),
-            MeanUs = latencies.MeanUs,
-            BytesPerOp = (double)usage.AllocatedBytes / latencies.Count,
-            Collections = usage.Collections,
-            CpuUsPerOp = usage.CpuUs / latencies.Count,
-            WritesPerSecond = 0,
-            Durability = "none",
             Remark = "round trips, one thread drives both ends",
         };
     }

@@ -55,13 +55,8 @@ internal static class DocumentRows
         double bytes = (GC.GetTotalAllocatedBytes() - allocated) / (double)count;
         _ = await trio.SettleAsync(cancellationToken);
         double wire = (await trio.StatusAsync(cancellationToken)).Sum(static status => status.BytesSent) - sent;
-        run.Add(new Measurement
+        run.Add(Measurement.Of(new RowKey("document-increment", 8, outstanding), count / seconds, latencies) with
         {
-            Key = new RowKey("document-increment", 8, outstanding),
-            Rate = count / seconds,
-            P50Us = latencies.PercentileUs(0.5),
-            P99Us = latencies.PercentileUs(0.99),
-            MeanUs = latencies.MeanUs,
             BytesPerOp = bytes,
             Collections = GC.CollectionCount(0) - collections,
             CpuUsPerOp = cpuUs,

@@ -156,14 +156,8 @@ internal sealed class EtcdCluster : IAsyncDisposable
         (double cpuAfter, long writesAfter) = ServerCosts();
         string error = callers.Select(static caller => caller.LastError)
             .FirstOrDefault(static text => text.Length > 0, "");
-        return new Measurement
+        return Measurement.Of(key, done / elapsed, latencies) with
         {
-            Key = key,
-            Rate = done / elapsed,
-            P50Us = latencies.PercentileUs(0.5),
-            P99Us = latencies.PercentileUs(0.99),
-            MeanUs = latencies.MeanUs,
-            BytesPerOp = -1,
             CpuUsPerOp = (cpuAfter - cpuBefore) / done,
             WritesPerSecond = (writesAfter - writesBefore) / elapsed,
             Durability = "quorum/power",

@@ -58,18 +58,9 @@ internal sealed class PingPong : IDisposable
         }
 
         Usage usage = Counters.AtEnd().Since(before);
-        return new Measurement
+        var key = new RowKey("tcp", MessageBytes, 1);
+        return Measurement.Of(key, latencies.Count / elapsed, latencies, usage) with
         {
-            Key = new RowKey("tcp", MessageBytes, 1),
-            Rate = latencies.Count / elapsed,
-            P50Us = latencies.PercentileUs(0.5),
-            P99Us = latencies.PercentileUs(0.99),
-            MeanUs = latencies.MeanUs,
-            BytesPerOp = (double)usage.AllocatedBytes / latencies.Count,
-            Collections = usage.Collections,
-            CpuUsPerOp = usage.CpuUs / latencies.Count,
-            WritesPerSecond = 0,
-            Durability = "none",
             Remark = "round trips, blocking send(2) and recv(2)",
         };
     }

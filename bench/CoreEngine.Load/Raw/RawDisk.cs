@@ -103,16 +103,8 @@ internal sealed class RawDisk : IDisposable
         }
 
         Usage usage = Counters.AtEnd().Since(before);
-        return new Measurement
+        return Measurement.Of(key, rate, latencies, usage) with
         {
-            Key = key,
-            Rate = rate,
-            P50Us = latencies.PercentileUs(0.5),
-            P99Us = latencies.PercentileUs(0.99),
-            MeanUs = latencies.MeanUs,
-            BytesPerOp = (double)usage.AllocatedBytes / latencies.Count,
-            Collections = usage.Collections,
-            CpuUsPerOp = usage.CpuUs / latencies.Count,
             WritesPerSecond = rate,
             Durability = _durability,
             Remark = remark,

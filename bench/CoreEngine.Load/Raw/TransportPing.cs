@@ -115,18 +115,9 @@ internal static class TransportPing
         Counters before = Counters.AtStart();
         double elapsed = Rally(side, seconds, latencies, cancellationToken);
         Usage usage = Counters.AtEnd().Since(before);
-        return new Measurement
+        var key = new RowKey(LayerOf(kind), PingPong.MessageBytes, 1);
+        return Measurement.Of(key, latencies.Count / elapsed, latencies, usage) with
         {
-            Key = new RowKey(LayerOf(kind), PingPong.MessageBytes, 1),
-            Rate = latencies.Count / elapsed,
-            P50Us = latencies.PercentileUs(0.5),
-            P99Us = latencies.PercentileUs(0.99),
-            MeanUs = latencies.MeanUs,
-            BytesPerOp = (double)usage.AllocatedBytes / latencies.Count,
-            Collections = usage.Collections,
-            CpuUsPerOp = usage.CpuUs / latencies.Count,
-            WritesPerSecond = 0,
-            Durability = "none",
             Remark = "round trips, the engine's transport",
         };
     }

@@ -157,18 +157,8 @@ internal sealed class RemoteBench(RemoteBenchSettings settings, Action<string> p
         }
     }
 
-    private Measurement RowOf(RowKey key, Latencies latencies, double rate) => new()
-    {
-        Key = key,
-        Rate = rate,
-        P50Us = latencies.PercentileUs(0.5),
-        P99Us = latencies.PercentileUs(0.99),
-        MeanUs = latencies.MeanUs,
-        BytesPerOp = -1,
-        CpuUsPerOp = -1,
-        WritesPerSecond = -1,
-        Durability = Durability,
-    };
+    private Measurement RowOf(RowKey key, Latencies latencies, double rate) =>
+        Measurement.Of(key, rate, latencies) with { WritesPerSecond = -1, Durability = Durability };
 
     private void Add(Measurement measurement)
     {

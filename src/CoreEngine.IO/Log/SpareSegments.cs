@@ -49,7 +49,6 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>The file that is being made ready, and the name that it will have.</summary>
     private string _source = string.Empty;
     private string _name = string.Empty;
-    private int _spaceError;
 
     /// <summary>Of the stretch that is being zeroed: what is done, and what is under way.</summary>
     private long _zeroed;
@@ -111,9 +110,6 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
 
     /// <summary>The disk is full: no more are made until <see cref="Retry"/>.</summary>
     internal bool IsOutOfSpace { get; private set; }
-
-    /// <summary>The error that said so.</summary>
-    internal int SpaceError => _spaceError;
 
     /// <summary>An operation is under way.</summary>
     internal bool IsRunning => _isRunning;
@@ -316,7 +312,6 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         }
 
         IsOutOfSpace = true;
-        _spaceError = errno;
         _hasShortFailed = _fileBytes == LogFormat.SegmentBytesMin;
         if (_step == Step.Open)
         {

@@ -58,9 +58,6 @@ internal sealed unsafe class UringQueues : IDisposable
     internal bool NeedsLook =>
         (Volatile.Read(ref Word(_ring.SubmissionFlags)) & (FlagOverflow | FlagTaskRun)) != 0;
 
-    internal bool HasCompletion =>
-        Volatile.Read(ref Word(_ring.CompletionTail)) != Word(_ring.CompletionHead);
-
     /// <summary>Sets up and maps; null with a negative errno when the kernel or a sandbox refuses.</summary>
     internal static UringQueues? TryCreate(uint entries, out int result, uint counterStart = 0)
     {

@@ -22,9 +22,6 @@ internal sealed partial class DotStore
     /// <summary>Views that are open.</summary>
     internal int ViewCount => _views.Count;
 
-    /// <summary>Places to go through, free ones among them (their dot is 0).</summary>
-    internal int SlotsUsed => _used;
-
     /// <summary>Entries added and removed since <see cref="Keep"/>: an added one's place, a removed one's complement.
     /// The removed ones can still be read.</summary>
     internal IReadOnlyList<int> Changes => _changes;

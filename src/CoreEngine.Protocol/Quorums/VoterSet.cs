@@ -60,9 +60,6 @@ internal sealed class VoterSet
         return weight;
     }
 
-    /// <summary>The weight of the voter at a place; 0 when it does not vote here.</summary>
-    internal uint WeightAt(int place) => _weights[place];
-
     /// <summary>The highest value that voters of the commit size have reached.</summary>
     /// <param name="values">By place; missing ones at the end count as zero.</param>
     internal ulong Reached(ReadOnlySpan<ulong> values)

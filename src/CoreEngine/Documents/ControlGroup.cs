@@ -69,11 +69,6 @@ internal sealed class ControlGroup
         return await AskAsync(ControlCommand.Assign(replica, incarnation), cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>An actor writes no more, in any document.</summary>
-    internal ValueTask<ControlReply> RetireAsync(
-        ushort actor, RetireReason reason, CancellationToken cancellationToken) =>
-        AskAsync(ControlCommand.Retire(actor, reason), cancellationToken);
-
     /// <summary>A document has this number and this name; NameTaken when another one has the number.</summary>
     internal ValueTask<ControlReply> RegisterAsync(uint document, string name, CancellationToken cancellationToken) =>
         AskAsync(ControlCommand.Document(document, Encoding.UTF8.GetBytes(name)), cancellationToken);
@@ -127,14 +122,6 @@ internal sealed class ControlGroup
         lock (_gate)
         {
             Volatile.Write(ref _watchers, [.. _watchers, watcher]);
-        }
-    }
-
-    internal void Unwatch(Action watcher)
-    {
-        lock (_gate)
-        {
-            Volatile.Write(ref _watchers, Array.FindAll(_watchers, one => one != watcher));
         }
     }
 

@@ -11,7 +11,7 @@ public sealed class GatheringTests
 {
     private const long Most = 500_000;
 
-    private Patience _patience;
+    private AdaptiveWait _patience;
 
     [Fact]
     public void WhatHasBegun_IsWaitedFor_UntilItIsOver()

@@ -55,7 +55,7 @@ internal sealed class KeyRing
         [NotNullWhen(true)] out KeyRing? ring,
         [NotNullWhen(false)] out string? error)
     {
-        MemberKey[] sorted = [.. members];
+        MemberKey[] sorted = new List<MemberKey>(members).ToArray();
         Array.Sort(sorted, static (left, right) => left.Replica.CompareTo(right.Replica));
         var verifiers = new IVerifier[sorted.Length];
         error = Validate(scheme, sorted, verifiers);

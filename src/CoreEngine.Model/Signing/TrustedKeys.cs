@@ -14,8 +14,8 @@ public sealed class TrustedKeys
         _ring = KeyRing.TryCreate(scheme, default, members, out KeyRing? ring, out string? error)
             ? ring
             : throw new ArgumentException(error);
-        Members = [.. ring.Members];
-        ThresholdKeys = [.. thresholdKeys];
+        Members = new List<MemberKey>(ring.Members).AsReadOnly();
+        ThresholdKeys = new List<VerifyingKey>(thresholdKeys).AsReadOnly();
     }
 
     /// <summary>The group's initial members, sorted by replica ID. Each membership certifies the next.</summary>

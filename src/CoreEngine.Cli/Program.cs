@@ -4,6 +4,7 @@ using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
 using CoreEngine.Cli.Commands;
+using CoreEngine.Cli.Keys;
 
 namespace CoreEngine.Cli;
 
@@ -17,6 +18,7 @@ internal static class Program
         {
             FormatCommand.Create(),
             CertificatesCommand.Create(),
+            KeysCommand.Create(),
             RunCommand.Create(),
             DemoCommand.Create(),
             ClientCommand.Create(),

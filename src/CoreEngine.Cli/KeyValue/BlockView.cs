@@ -75,19 +75,26 @@ internal sealed class BlockView
     internal int Read(int slab, Span<byte> target)
     {
         int end = _slabs[slab] is null ? 0 : _ends[slab];
-        for (int offset = 0; offset < end; offset += PageBytes)
+        Read(new BlockAddress(slab, 0), target[..end]);
+        Invariant.Holds(end <= BlockArena.SlabBytes);
+        return end;
+    }
+
+    /// <summary>Fills the target with bytes that were in use at the capture. Runs on the reader's thread.</summary>
+    /// <exception cref="OperationCanceledException">The view has ended.</exception>
+    internal void Read(BlockAddress address, Span<byte> target)
+    {
+        for (int offset = address.Offset, length; !target.IsEmpty; offset += length, target = target[length..])
         {
-            _slabs[slab].AsSpan(offset, PageBytes).CopyTo(target[offset..]);
+            length = int.Min(target.Length, PageBytes - (offset % PageBytes));
+            _slabs[address.Slab].AsSpan(offset, length).CopyTo(target);
             Interlocked.MemoryBarrier();
-            byte[]? kept = Volatile.Read(ref _kept[(slab * PagesPerSlab) + (offset / PageBytes)]);
-            kept?.CopyTo(target[offset..]);
+            byte[]? kept = Volatile.Read(ref _kept[(address.Slab * PagesPerSlab) + (offset / PageBytes)]);
+            kept?.AsSpan(offset % PageBytes, length).CopyTo(target);
             if (Volatile.Read(ref _isEnded))
             {
                 throw new OperationCanceledException("the view of the store has ended");
             }
         }
-
-        Invariant.Holds(end <= BlockArena.SlabBytes);
-        return end;
     }
 }

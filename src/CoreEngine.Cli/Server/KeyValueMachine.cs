@@ -17,6 +17,9 @@ internal sealed class KeyValueMachine : IStateMachine
     /// <summary>Index of the last command applied: the state digest belongs to it.</summary>
     internal ulong Index { get; private set; }
 
+    /// <summary>Makes snapshots identical on all replicas, so that a quorum can certify them.</summary>
+    internal bool SortsSnapshots { get; init; }
+
     /// <summary>Commands touch memory only, and a bounded amount of it.</summary>
     public bool InlineSafe => true;
 
@@ -24,7 +27,8 @@ internal sealed class KeyValueMachine : IStateMachine
     public ulong StateDigest => Store.Digest;
 
     /// <inheritdoc/>
-    public ISnapshot? Capture() => new KeyValueSnapshot(Store.Capture(), Index, Store.Digest);
+    public ISnapshot? Capture() =>
+        new KeyValueSnapshot(Store.Capture(), Index, Store.Digest, SortsSnapshots ? Store.Count : null);
 
     /// <inheritdoc/>
     public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>

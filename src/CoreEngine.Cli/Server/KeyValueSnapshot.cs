@@ -1,8 +1,10 @@
 using System;
 using System.Buffers;
 using System.Buffers.Binary;
+using System.Collections.Generic;
 using System.IO;
 using System.IO.Pipelines;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
@@ -11,9 +13,10 @@ namespace CoreEngine.Cli.Server;
 
 /// <summary>The store at one index: <c>u64 index | u64 digest</c>, then <c>u32 key length | u32 value length | key |
 /// value</c> per key, then eight bytes of ones.</summary>
-/// <remarks>Little endian. In the order of the memory, which differs from replica to replica; the state does
-/// not.</remarks>
-internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest) : ISnapshot, IDisposable
+/// <remarks>Little endian.</remarks>
+/// <param name="sortedKeys">The number of keys, to sort them. Null keeps this replica's memory order.</param>
+internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest, int? sortedKeys = null)
+    : ISnapshot, IDisposable
 {
     private const int HeadBytes = 16;
     private const int LengthsBytes = 8;
@@ -23,9 +26,11 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
     {
         byte[] slab = new byte[BlockArena.SlabBytes];
         WriteWords(writer, index, digest);
-        for (int i = 0; i < view.Slabs; i++)
+        IEnumerable<int> fills = sortedKeys is { } count
+            ? new BlockOrder(view).Fill(count, slab)
+            : Enumerable.Range(0, view.Slabs).Select(i => view.Read(i, slab));
+        foreach (int end in fills)
         {
-            int end = view.Read(i, slab);
             for (int at = 0; at < end;)
             {
                 at = WritePart(writer, slab, at, end);

@@ -66,6 +66,18 @@ public sealed class KeyValueSnapshotTests
     }
 
     [Fact]
+    public async Task Sorted_snapshots_do_not_depend_on_memory_layout_or_later_writes()
+    {
+        KeyValueStore store = Filled(seed: 5);
+        KeyValueStore restored = Store();
+        await ReadAsync(restored, await WriteSortedAsync(store, seed: 6));
+        Change(restored, seed: 6);
+        Assert.Equal(Contents(store), Contents(restored));
+        Assert.NotEqual(await WriteAsync(store, 1), await WriteAsync(restored, 1));
+        Assert.Equal(await WriteSortedAsync(store, seed: 7), await WriteSortedAsync(restored, seed: 8));
+    }
+
+    [Fact]
     public async Task A_snapshot_that_ends_early_or_names_nonsense_is_refused()
     {
         byte[] bytes = await WriteAsync(Filled(seed: 5), index: 1);
@@ -147,6 +159,16 @@ public sealed class KeyValueSnapshotTests
         using var target = new MemoryStream();
         var writer = PipeWriter.Create(target, new StreamPipeWriterOptions(leaveOpen: true));
         await WriteToAsync(store.Capture(), index, store.Digest, writer);
+        return target.ToArray();
+    }
+
+    /// <summary>Captures the store, changes it, and then writes what was captured.</summary>
+    private static async Task<byte[]> WriteSortedAsync(KeyValueStore store, int seed)
+    {
+        using var target = new MemoryStream();
+        using var snapshot = new KeyValueSnapshot(store.Capture(), 1, store.Digest, store.Count);
+        Change(store, seed);
+        await snapshot.WriteAsync(PipeWriter.Create(target), CancellationToken.None);
         return target.ToArray();
     }
 

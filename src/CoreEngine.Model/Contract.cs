@@ -118,6 +118,8 @@ public sealed record Contract
         Authority = AuthorityRegime.CertifiedView,
     };
 
+    internal static ulong HotStuffFingerprint { get; } = HotStuff.Fingerprint();
+
     /// <summary>The same contract with leases.</summary>
     public Contract WithLease(long durationNs, ClockBound clock)
     {

@@ -27,6 +27,12 @@ internal static class HotStuffRefusalText
             "whether the state machine can apply the command",
             "availability",
             "HotStuffOptions.ValidateCommand rejected the command or threw an exception; correct the command"),
+        RefusalCode.TooFewReachable => new(
+            "recent messages from a quorum",
+            "whether the request could be ordered",
+            "bounded waiting",
+            "HotStuff needs more than two thirds of the members, and fewer are reachable; start them or repair the "
+            + "network"),
         _ => new(
             "the signature of the replica that opened the session",
             "whether the request comes from the session's client",

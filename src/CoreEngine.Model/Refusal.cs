@@ -232,6 +232,9 @@ public enum RefusalCode : byte
     /// <summary>The application's validator rejected the command.</summary>
     InvalidCommand = 144,
 
+    /// <summary>This replica cannot reach a quorum of the HotStuff group.</summary>
+    TooFewReachable = 145,
+
     /// <summary>A proof was requested from a group without keys.</summary>
     NoKeys = 150,
 

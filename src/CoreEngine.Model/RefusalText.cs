@@ -202,7 +202,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "whether a later one can be written",
             "bounded log",
             "the snapshot could not be written (error {0}); free disk space or fix the state machine, then retry"),
-        >= RefusalCode.NotSupportedByProtocol and <= RefusalCode.InvalidCommand => HotStuffRefusalText.Of(code),
+        >= RefusalCode.NotSupportedByProtocol and <= RefusalCode.TooFewReachable => HotStuffRefusalText.Of(code),
         >= RefusalCode.NoKeys and <= RefusalCode.SnapshotsDiffer => CheckpointRefusalText.Of(code),
         _ => MemberRefusalText.Of(code),
     };

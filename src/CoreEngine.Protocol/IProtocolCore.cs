@@ -66,9 +66,6 @@ internal interface IProtocolCore
     /// <summary>Time moves: elections, heartbeats, step-down.</summary>
     void Tick(long monotonicNs, long wallNs, Outputs outputs);
 
-    /// <summary>A message arrived.</summary>
-    ReceiveResult Receive(in Message message, Outputs outputs);
-
     /// <summary>
     /// Everything that was asked to persist up to and including <paramref name="ticket"/> is on the medium.
     /// </summary>

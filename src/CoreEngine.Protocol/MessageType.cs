@@ -79,4 +79,13 @@ internal enum MessageType : byte
     HotStuffFetch = 69,
     HotStuffBlock = 70,
     HotStuffEvidence = 71,
+
+    /// <summary>The range of committed entries that the sender can supply.</summary>
+    HotStuffStatus = 80,
+
+    /// <summary>Requests log records, starting at the index in the sequence field.</summary>
+    HotStuffSyncRequest = 81,
+
+    /// <summary>The requested records, or none if they are unavailable.</summary>
+    HotStuffSyncReply = 82,
 }

@@ -73,7 +73,7 @@ public sealed class Engine : IAsyncDisposable
         return new Engine(host);
     }
 
-    /// <summary>Opens or creates a Raft group. It can return before a leader is elected or the log is
+    /// <summary>Opens or creates a group. It can return before a leader is elected or the log is
     /// replayed.</summary>
     /// <param name="name">The group's permanent name, equal on all replicas.</param>
     /// <param name="machine">An empty state machine, which the engine restores from the snapshot and log.</param>
@@ -82,7 +82,8 @@ public sealed class Engine : IAsyncDisposable
     /// <param name="cancellationToken">If the call ends as cancelled, the group was not opened, the state machine was
     /// not called, and the call can be retried.</param>
     /// <exception cref="ArgumentException">An option is invalid, or the group is already open.</exception>
-    /// <exception cref="EngineOpenException">The name, members or lease differ from the stored group's.</exception>
+    /// <exception cref="EngineOpenException">The name, members, keys or lease differ from the stored group's, or the
+    /// engine has groups of the other protocol.</exception>
     public ValueTask<Group> OpenGroupAsync(
         string name, IStateMachine machine, GroupOptions options, CancellationToken cancellationToken = default)
     {
@@ -90,6 +91,11 @@ public sealed class Engine : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(options);
         OptionsCheck.Verify(name, options);
         options = options with { Snapshots = DurationLimits.Apply(options.Snapshots) };
+        if (options.Byzantine is { } byzantine)
+        {
+            HotStuff.HotStuffFactory.Validate(_host.Options, options, byzantine);
+        }
+
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }
 

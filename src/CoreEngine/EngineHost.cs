@@ -33,6 +33,7 @@ internal sealed class EngineHost
     private readonly CredentialStore? _credentials;
     private readonly Task _stopped;
     private readonly ulong _seed;
+    private readonly FaultModelGuard _faultModel = new();
     private readonly Lock _controlGate = new();
     private Task<ControlGroup>? _control;
     private int _disposed;
@@ -161,6 +162,7 @@ internal sealed class EngineHost
         uint[] members = [.. Options.Peers.Select(static peer => peer.Replica).Append(Options.Replica).Order()];
         var membership = new GroupMembership(members, _seed, Incarnation);
         EngineShard shard = _shards[_placement.Place(options.Group, options.Shard)];
+        RequireProtocol(options.Factory.Kind, name);
         return shard.OpenGroupAsync(new GroupRequest(name, machine, options), membership, cancellationToken);
     }
 
@@ -189,8 +191,11 @@ internal sealed class EngineHost
 
     /// <summary>Any thread.</summary>
     internal ValueTask<Document> OpenDocumentAsync(
-        string name, DocumentOptions options, CancellationToken cancellationToken) =>
-        _documents.OpenAsync(name, options, cancellationToken);
+        string name, DocumentOptions options, CancellationToken cancellationToken)
+    {
+        RequireProtocol(ProtocolKind.Raft, name);
+        return _documents.OpenAsync(name, options, cancellationToken);
+    }
 
     internal async ValueTask DisposeAsync()
     {
@@ -259,6 +264,7 @@ internal sealed class EngineHost
         Array.ForEach(transports, static opened => opened.Start());
         listener.Acceptor.Start();
         var host = new EngineHost(options, log, directoryLock, listener, credentials, shards, placement);
+        Array.ForEach(storages, host.RecallProtocol);
         Array.ForEach(shards, static shard => shard.Start());
         undo.Keep();
         log.Flush();
@@ -269,6 +275,25 @@ internal sealed class EngineHost
         }
 
         return host;
+    }
+
+    private void RecallProtocol(ShardStorage storage)
+    {
+        foreach (uint group in storage.Recovery.Groups)
+        {
+            if (storage.Recovery.Peek(group)?.Descriptor is { } descriptor)
+            {
+                RequireProtocol(descriptor.Protocol, descriptor.Name);
+            }
+        }
+    }
+
+    private void RequireProtocol(ProtocolKind protocol, string name)
+    {
+        if (_faultModel.Require(protocol, name) && protocol == ProtocolKind.HotStuff)
+        {
+            Array.ForEach(_shards, static shard => shard.Loop.Post(shard.Loop.EnterByzantineMode));
+        }
     }
 
     /// <summary>A shard whose directory came from elsewhere has promised other things than this replica.</summary>

@@ -2,7 +2,9 @@ using System;
 using System.Collections.Generic;
 using System.Net;
 using CoreEngine.Diagnostics;
+using CoreEngine.HotStuff;
 using CoreEngine.Model;
+using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
 using CoreEngine.Raft;
 using CoreEngine.Recovery;
@@ -238,6 +240,22 @@ public sealed record GroupOptions
 
     /// <summary>Selects the group's protocol.</summary>
     internal IProtocolFactory Factory { get; init; } = RaftFactory.Instance;
+
+    /// <summary>The keys that the group signs with, or null.</summary>
+    internal GroupKeys? Keys { get; init; }
+
+    /// <summary>Null for a Raft group.</summary>
+    internal HotStuffOptions? Byzantine { get; init; }
+
+    /// <summary>Returns the default options for a HotStuff group, in which fewer than a third of the members may be
+    /// malicious. An engine cannot have both such groups and Raft groups or documents.</summary>
+    /// <param name="keys">This replica's private key and the public keys of the initial members.</param>
+    /// <param name="options">The protocol's settings, or null for the defaults.</param>
+    public static GroupOptions HotStuff(GroupKeys keys, HotStuffOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(keys);
+        return new() { Factory = HotStuffFactory.Instance, Keys = keys, Byzantine = options ?? new() };
+    }
 
     /// <summary>Returns the default options for a Raft group.</summary>
     public static GroupOptions Raft() => new();

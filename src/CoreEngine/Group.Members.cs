@@ -32,6 +32,7 @@ public sealed partial class Group
                     Address = MemberAddress.Parse(row.Address),
                     IsPromoted = row.IsPromoted,
                     IsOutgoing = row.IsOutgoingVoter,
+                    Key = row.Key,
                 });
             }
 

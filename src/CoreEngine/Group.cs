@@ -26,7 +26,7 @@ namespace CoreEngine;
 public readonly record struct GroupStatus(
     string Role, ulong Term, uint Leader, Mode Mode, FrontierValues Frontiers, int PendingProposals);
 
-/// <summary>A Raft group that replicates commands to a state machine. All members are thread-safe.</summary>
+/// <summary>A Raft or HotStuff group that replicates commands to a state machine. All members are thread-safe.</summary>
 /// <remarks>
 /// <para>Await a returned <see cref="ValueTask{TResult}"/> at most once. Reading its result early or twice throws
 /// <see cref="InvalidOperationException"/> and does not affect the operation; call <c>AsTask()</c> to block on it or
@@ -176,7 +176,7 @@ public sealed partial class Group
         options ??= new SessionOptions();
         OptionsCheck.Verify(options);
         cancellationToken.ThrowIfCancellationRequested();
-        var open = EntryIdentity.OfControl(SessionControl.Open, 0, options.TimeoutMs);
+        var open = EntryIdentity.OfControl(SessionControl.Open, options.Pinned ? 1UL : 0, options.TimeoutMs);
         Receipt receipt = await _runtime.Inbox.AskAsync(
             new ProposalTerms(open), default, default, cancellationToken).ConfigureAwait(false);
         return new Session(_runtime, options, receipt, receipt.Coordinate.Index, next: 1);

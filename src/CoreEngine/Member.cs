@@ -34,6 +34,9 @@ public sealed record Member
 
     /// <summary>Whether the member votes in the old half of a joint configuration.</summary>
     public bool IsOutgoing { get; init; }
+
+    /// <summary>The member's public key in a HotStuff group.</summary>
+    public Model.Signing.MemberKey? Key { get; init; }
 }
 
 /// <summary>A group's configuration.</summary>

@@ -228,7 +228,7 @@ internal static class OptionsCheck
             $"has more than {Limits.ReplicasMax - 1} replicas");
     }
 
-    private static void Require([DoesNotReturnIf(false)] bool holds, string setting, string complaint)
+    internal static void Require([DoesNotReturnIf(false)] bool holds, string setting, string complaint)
     {
         if (!holds)
         {

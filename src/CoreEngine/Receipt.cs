@@ -115,6 +115,7 @@ public readonly record struct Receipt
     /// <summary>The consistency guarantee of the result.</summary>
     public Guarantee Guarantee => (Outcome, _keys) switch
     {
+        (Outcome.Committed, _) when _contract == Contract.HotStuffFingerprint => Guarantee.Certified(Idempotence),
         (Outcome.Committed, KeySpaces.None) => Guarantee.CommittedLine,
         (Outcome.Committed, _) => Guarantee.CommittedOnce(Idempotence),
         _ => Guarantee.Floor,

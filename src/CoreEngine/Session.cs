@@ -19,6 +19,11 @@ public sealed record SessionOptions
     /// <summary>Whether an idle handle sends a keep-alive every third of the timeout. The default is true.</summary>
     public bool KeepAlive { get; init; } = true;
 
+    /// <summary>Whether only the opening replica may use the session, so that a faulty member of a HotStuff group
+    /// cannot close it or consume its sequences. It then cannot be resumed elsewhere. Raft groups ignore this. The
+    /// default is false.</summary>
+    public bool Pinned { get; init; }
+
     internal ulong TimeoutMs => (ulong)Timeout.TotalMilliseconds;
 }
 

@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using CoreEngine.Documents;
+using CoreEngine.HotStuff;
 using CoreEngine.Loop;
 using CoreEngine.Raft;
 using CoreEngine.Recovery;
@@ -12,7 +13,7 @@ namespace CoreEngine;
 internal static class ShardBuilder
 {
     /// <summary>The replay of each protocol's own log records.</summary>
-    internal static IReadOnlyList<IProtocolRecovery> Recoveries { get; } = [new RaftRecords()];
+    internal static IReadOnlyList<IProtocolRecovery> Recoveries { get; } = [new RaftRecords(), new HotStuffRecords()];
 
     internal static EngineLoop Create(LoopSetup setup)
     {

@@ -83,6 +83,15 @@ public readonly record struct Guarantee
         idempotence,
         default);
 
+    /// <summary>The guarantee of a proposal whose commit a quorum has signed.</summary>
+    internal static Guarantee Certified(Idempotence idempotence) => new(
+        Scope.Range,
+        Order.StrictSerializable,
+        Visibility.Serializable,
+        Recency.Fresh(FreshAssumptions.None),
+        idempotence,
+        Auth.By(AuthKind.Cert));
+
     /// <summary>The guarantee of a read confirmed by a quorum: strict serializability within one group.</summary>
     /// <remarks>The state includes every entry committed before the call (Raft thesis, 6.4).</remarks>
     public static Guarantee LinearizableRead => CommittedLine;

@@ -29,6 +29,8 @@ public sealed class GroupKeys
     /// <summary>This replica's newest public key.</summary>
     public MemberKey Member { get; private set; }
 
+    internal ReadOnlySpan<ISigner> Signers => _signers;
+
     /// <summary>Adds a private key. The replica uses it once a membership change names the returned key.</summary>
     /// <remarks>May be called while groups are open, by one thread at a time.</remarks>
     public MemberKey AddSigner(ISigner signer)

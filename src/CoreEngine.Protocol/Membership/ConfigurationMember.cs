@@ -37,6 +37,9 @@ internal sealed record ConfigurationMember
     /// <summary>Learner: becomes a voter of weight 1 by itself, once it has caught up.</summary>
     internal bool IsPromoted { get; init; }
 
+    /// <summary>Its key in a HotStuff group. Not part of the encoded configuration.</summary>
+    internal Model.Signing.MemberKey? Key { get; init; }
+
     /// <summary>It votes in the incoming half.</summary>
     internal bool IsVoter => Kind is MemberKind.Voter or MemberKind.Witness;
 

@@ -10,6 +10,9 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <summary>The group rests: it wants no tick, sends nothing, and relies on <see cref="PeerChanged"/>.</summary>
     bool IsQuiescent { get; }
 
+    /// <summary>A message arrived.</summary>
+    ReceiveResult Receive(in Message message, Outputs outputs);
+
     /// <summary>Copies of entries are on their way to the medium.</summary>
     bool IsCopying { get; }
 

@@ -15,6 +15,12 @@ internal sealed class ClientSession(ulong number, uint timeoutMs)
     /// <summary>Without an entry for so long, by stamps, it may be expired.</summary>
     internal uint TimeoutMs => timeoutMs;
 
+    /// <summary>The member that opened it in a HotStuff group; otherwise 0.</summary>
+    internal uint Signer { get; init; }
+
+    /// <summary>Only <see cref="Signer"/> may use it.</summary>
+    internal bool IsPinned { get; init; }
+
     /// <summary>Stamp of its newest entry.</summary>
     internal ulong LastStamp { get; set; }
 
@@ -68,9 +74,12 @@ internal readonly record struct TakenSequence(
     uint Checksum,
     int ReplyLength,
     ulong ReplyPosition,
-    uint ReplyChecksum)
+    uint ReplyChecksum,
+    ulong Fingerprint = 0)
 {
     internal bool IsVoid => Term == 0;
+
+    internal bool Matches(in SessionEntry entry) => Checksum == entry.Checksum && Fingerprint == entry.Fingerprint;
 
     internal ulong Hash(ulong owner) => unchecked(
         StateHash.Of(owner, Sequence, Index, Term, Checksum)

@@ -11,7 +11,7 @@ namespace CoreEngine.Protocol.Sessions;
 /// <param name="ForgetIndex">From this index on it may be forgotten.</param>
 /// <param name="ForgetMs">And from this time on, by stamps.</param>
 internal readonly record struct TakenKey(
-    ulong High, ulong Low, ulong ForgetIndex, ulong ForgetMs, TakenSequence Taken)
+    ulong High, ulong Low, ulong ForgetIndex, ulong ForgetMs, TakenSequence Taken, uint Signer = 0)
 {
     internal ulong Hash() => unchecked(StateHash.Of(High, Low, ForgetIndex, ForgetMs, 0) + Taken.Hash(High ^ ~Low));
 }
@@ -39,6 +39,8 @@ internal sealed class IdempotencyKeys
 
     /// <summary>Whether some key was due to expire before its predecessor. Not replicated state.</summary>
     internal bool HasMixedRetentions { get; private set; }
+
+    internal SignerQuota Quota { get; } = new();
 
     internal int Count => (int)(_tail - _head);
 
@@ -116,6 +118,7 @@ internal sealed class IdempotencyKeys
             && (key.ForgetMs < At(_tail - 1).ForgetMs || key.ForgetIndex < At(_tail - 1).ForgetIndex);
         _nextExpiryMs = ulong.Min(_nextExpiryMs, key.ForgetMs);
         Grow();
+        Quota.Add(key.Signer, 1);
         _serials.Add((key.High, key.Low), _tail);
         At(_tail) = key;
         _tail++;
@@ -149,6 +152,7 @@ internal sealed class IdempotencyKeys
     private void Remove(in TakenKey key)
     {
         Digest = unchecked(Digest - key.Hash());
+        Quota.Add(key.Signer, -1);
         bool held = _serials.Remove((key.High, key.Low));
         Invariant.Holds(held);
     }

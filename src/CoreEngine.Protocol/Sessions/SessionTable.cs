@@ -12,8 +12,18 @@ namespace CoreEngine.Protocol.Sessions;
 /// <param name="Stamp">The leader's clock.</param>
 /// <param name="Identity">Its session, key or control.</param>
 /// <param name="Checksum">CRC-32C of its command.</param>
+/// <param name="Signer">The member that signed it in a HotStuff group; otherwise 0.</param>
+/// <param name="Fingerprint">With a signer, this and the checksum are 96 bits of the command's SHA-256.</param>
 internal readonly record struct SessionEntry(
-    ulong Index, ulong Term, ulong Stamp, EntryIdentity Identity, uint Checksum);
+    ulong Index, ulong Term, ulong Stamp, EntryIdentity Identity, uint Checksum, uint Signer = 0, ulong Fingerprint = 0)
+{
+    /// <summary>A faulty member could match a CRC, and its command would pass for a retry of another one.</summary>
+    internal SessionEntry SignedBy(uint signer, ReadOnlySpan<byte> command)
+    {
+        var digest = Digest.Of(command);
+        return this with { Signer = signer, Fingerprint = digest.First, Checksum = (uint)(digest.Second >> 32) };
+    }
+}
 
 /// <summary>
 /// The client sessions of a group: replicated state beside the host's machine, moved by committed entries alone (Raft
@@ -31,7 +41,14 @@ internal sealed class SessionTable
 {
     private readonly Dictionary<ulong, ClientSession> _sessions = [];
     private readonly List<ClientSession> _ordered = [];
+    private readonly SignerQuota _quota = new();
     private ulong _digest;
+
+    /// <summary>Whether the table has seen a signed entry, and so belongs to a HotStuff group.</summary>
+    internal bool IsSigned { get; set; }
+
+    /// <summary>When a signed entry last caused a sweep of the keys, in Unix seconds.</summary>
+    internal uint SweptAt { get; set; }
 
     /// <summary>Sessions that are open.</summary>
     internal int Count => _ordered.Count;
@@ -47,6 +64,7 @@ internal sealed class SessionTable
     /// <summary>Judges the next entry that carries an identity, in the order of the log.</summary>
     internal SessionDecision Take(in SessionEntry entry) => entry.Identity.Kind switch
     {
+        _ when entry.Signer != 0 && RejectSigned(entry) is { } verdict => Verdict(verdict, entry),
         EntryFlags.Session => TakeSequence(entry),
         EntryFlags.SessionControl => TakeControl(entry),
         _ => TakeKey(entry),
@@ -120,6 +138,7 @@ internal sealed class SessionTable
 
         _sessions.Add(session.Number, session);
         _ordered.Add(session);
+        _quota.Add(session.Signer, 1);
         Add(session);
         foreach (ref readonly TakenSequence taken in session.Window)
         {
@@ -127,6 +146,43 @@ internal sealed class SessionTable
         }
 
         return true;
+    }
+
+    /// <summary>Keeps one member from filling the table or using another's pinned session.</summary>
+    private SessionVerdict? RejectSigned(in SessionEntry entry)
+    {
+        IsSigned = true;
+        EntryIdentity identity = entry.Identity;
+        if (identity.Kind == EntryFlags.Key)
+        {
+            return HasKeyQuota(entry) || Keys.TryFind(identity.First, identity.Second, out _)
+                ? null
+                : SessionVerdict.Full;
+        }
+
+        if (identity.Control == SessionControl.Open)
+        {
+            return _quota.IsExhausted(entry.Signer, Limits.SessionsMax - Count) ? SessionVerdict.Full : null;
+        }
+
+        bool isForeign = _sessions.TryGetValue(identity.Session, out ClientSession? session)
+            && session.IsPinned && session.Signer != entry.Signer;
+        return isForeign && identity.Control != SessionControl.Expire ? SessionVerdict.Pinned : null;
+    }
+
+    /// <summary>Sweeps at most once a second, so that a member cannot force a scan with every entry.</summary>
+    private bool HasKeyQuota(in SessionEntry entry)
+    {
+        ulong nowMs = HybridClock.MillisecondsOf(entry.Stamp);
+        uint second = unchecked((uint)(nowMs / 1000));
+        Keys.Forget(entry.Index, nowMs);
+        if (second != SweptAt && Keys.Quota.IsExhausted(entry.Signer, Limits.IdempotencyKeysMax - Keys.Count))
+        {
+            SweptAt = second;
+            Keys.Sweep(entry.Index, nowMs);
+        }
+
+        return !Keys.Quota.IsExhausted(entry.Signer, Limits.IdempotencyKeysMax - Keys.Count);
     }
 
     private SessionDecision TakeSequence(in SessionEntry entry)
@@ -156,13 +212,13 @@ internal sealed class SessionTable
         if (taken.Sequence == sequence)
         {
             SessionVerdict known = taken.IsVoid ? SessionVerdict.Voided
-                : taken.Checksum != entry.Checksum ? SessionVerdict.Differs
-                : SessionVerdict.Repeat;
+                : taken.Matches(entry) ? SessionVerdict.Repeat
+                : SessionVerdict.Differs;
             return Verdict(known, entry, session) with { Index = taken.Index, Term = taken.Term };
         }
 
         Replace(session, new TakenSequence(
-            sequence, entry.Index, entry.Term, entry.Checksum, 0, ReplyRing.NotKept, 0));
+            sequence, entry.Index, entry.Term, entry.Checksum, 0, ReplyRing.NotKept, 0, entry.Fingerprint));
         return Verdict(SessionVerdict.Fresh, entry, session);
     }
 
@@ -177,7 +233,7 @@ internal sealed class SessionTable
         };
         if (Keys.TryFind(identity.First, identity.Second, out TakenKey key))
         {
-            bool isSame = key.Taken.Checksum == entry.Checksum;
+            bool isSame = key.Taken.Matches(entry);
             return fresh with
             {
                 Verdict = isSame ? SessionVerdict.Repeat : SessionVerdict.Differs,
@@ -196,7 +252,8 @@ internal sealed class SessionTable
             identity.Second,
             entry.Index + identity.RetentionEntries,
             nowMs + (identity.RetentionSeconds * 1000UL),
-            new TakenSequence(1, entry.Index, entry.Term, entry.Checksum, 0, ReplyRing.NotKept, 0)));
+            new TakenSequence(1, entry.Index, entry.Term, entry.Checksum, 0, ReplyRing.NotKept, 0, entry.Fingerprint),
+            entry.Signer));
         return added ? fresh : fresh with { Verdict = SessionVerdict.Full };
     }
 
@@ -245,10 +302,16 @@ internal sealed class SessionTable
             return Verdict(SessionVerdict.Full, entry);
         }
 
-        var session = new ClientSession(entry.Index, (uint)timeoutMs) { LastStamp = entry.Stamp };
+        var session = new ClientSession(entry.Index, (uint)timeoutMs)
+        {
+            LastStamp = entry.Stamp,
+            Signer = entry.Signer,
+            IsPinned = entry.Signer != 0 && entry.Identity.First != 0,
+        };
         Invariant.Holds(_ordered.Count == 0 || _ordered[^1].Number < entry.Index);
         _sessions.Add(session.Number, session);
         _ordered.Add(session);
+        _quota.Add(session.Signer, 1);
         Add(session);
         return Verdict(SessionVerdict.Done, entry, session);
     }
@@ -317,6 +380,7 @@ internal sealed class SessionTable
             _digest = taken.Sequence == 0 ? _digest : unchecked(_digest - taken.Hash(session.Number));
         }
 
+        _quota.Add(session.Signer, -1);
         bool removed = _sessions.Remove(session.Number) && _ordered.Remove(session);
         Invariant.Holds(removed);
     }

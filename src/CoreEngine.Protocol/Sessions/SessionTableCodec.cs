@@ -11,11 +11,14 @@ namespace CoreEngine.Protocol.Sessions;
 /// | u64 timeoutMs | u64 lastStamp | u64 highest | u64 tail | u64 taken</c>, then what it has taken by rising
 /// sequence. Taken: <c>u64 sequence | u64 index | u64 term | u32 checksum | u32 replyChecksum | u64 position | u32
 /// replyLength | u32 held | reply</c>, the reply only when held is 1. A key: <c>u64 high | u64 low | u64 forgetIndex |
-/// u64 forgetMs</c>, then what it has taken; in the order of the log.
+/// u64 forgetMs</c>, then what it has taken; in the order of the log. Version 2, for HotStuff groups, has <c>u32
+/// sweptAt</c> in place of the zero. It puts <c>u32 signer | u32 pinned</c> before each session, <c>u32 signer | u32
+/// zero</c> before each key, and <c>u64 fingerprint</c> before each taken sequence.
 /// </remarks>
 internal static class SessionTableCodec
 {
     private const uint Version = 1;
+    private const uint SignedVersion = 2;
     private const int HeadBytes = 24;
     private const int SessionBytes = 48;
     private const int KeyBytes = 32;
@@ -25,26 +28,29 @@ internal static class SessionTableCodec
     internal static void Write(SessionTable table, IBufferWriter<byte> target)
     {
         Span<byte> head = target.GetSpan(HeadBytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(head, Version);
+        BinaryPrimitives.WriteUInt32LittleEndian(head, table.IsSigned ? SignedVersion : Version);
         BinaryPrimitives.WriteInt32LittleEndian(head[4..], table.Count);
         BinaryPrimitives.WriteInt32LittleEndian(head[8..], table.Keys.Count);
-        BinaryPrimitives.WriteUInt32LittleEndian(head[12..], 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(head[12..], table.SweptAt);
         BinaryPrimitives.WriteUInt64LittleEndian(head[16..], table.Keys.Replies.Tail);
         target.Advance(HeadBytes);
         for (int i = 0; i < table.Count; i++)
         {
-            Write(table[i], target);
+            WriteIfSigned(table, table[i].Signer | (table[i].IsPinned ? 1UL << 32 : 0), target);
+            Write(table, table[i], target);
         }
 
         for (int i = 0; i < table.Keys.Count; i++)
         {
             TakenKey key = table.Keys.Oldest(i);
+            WriteIfSigned(table, key.Signer, target);
             Span<byte> fields = target.GetSpan(KeyBytes);
             BinaryPrimitives.WriteUInt64LittleEndian(fields, key.High);
             BinaryPrimitives.WriteUInt64LittleEndian(fields[8..], key.Low);
             BinaryPrimitives.WriteUInt64LittleEndian(fields[16..], key.ForgetIndex);
             BinaryPrimitives.WriteUInt64LittleEndian(fields[24..], key.ForgetMs);
             target.Advance(KeyBytes);
+            WriteIfSigned(table, key.Taken.Fingerprint, target);
             Write(key.Taken, table.Keys.Replies, target);
         }
     }
@@ -56,10 +62,13 @@ internal static class SessionTableCodec
     {
         table = new SessionTable();
         var reader = new Fields(source);
-        bool isSound = reader.U32() == Version;
+        uint version = reader.U32();
+        table.IsSigned = reader.IsSigned = version == SignedVersion;
         int sessions = (int)uint.Min(reader.U32(), int.MaxValue);
         int keys = (int)uint.Min(reader.U32(), int.MaxValue);
-        isSound &= reader.U32() == 0 && sessions <= Limits.SessionsMax && keys <= Limits.IdempotencyKeysMax;
+        table.SweptAt = reader.U32();
+        bool isSound = (version, table.SweptAt) is (Version, 0) or (SignedVersion, _);
+        isSound &= sessions <= Limits.SessionsMax && keys <= Limits.IdempotencyKeysMax;
         ulong keyTail = reader.U64();
         isSound &= reader.IsSound && keyTail <= long.MaxValue;
         for (int i = 0; i < sessions && isSound; i++)
@@ -82,7 +91,16 @@ internal static class SessionTableCodec
         return isSound;
     }
 
-    private static void Write(ClientSession session, IBufferWriter<byte> target)
+    private static void WriteIfSigned(SessionTable table, ulong value, IBufferWriter<byte> target)
+    {
+        if (table.IsSigned)
+        {
+            BinaryPrimitives.WriteUInt64LittleEndian(target.GetSpan(sizeof(ulong)), value);
+            target.Advance(sizeof(ulong));
+        }
+    }
+
+    private static void Write(SessionTable table, ClientSession session, IBufferWriter<byte> target)
     {
         int count = 0;
         ulong first = session.Highest >= Limits.SessionWindow ? session.Highest - Limits.SessionWindow + 1 : 1;
@@ -105,6 +123,7 @@ internal static class SessionTableCodec
             ulong sequence = first + i;
             if (session.At(sequence).Sequence == sequence)
             {
+                WriteIfSigned(table, session.At(sequence).Fingerprint, target);
                 Write(session.At(sequence), session.Replies, target);
             }
         }
@@ -133,6 +152,7 @@ internal static class SessionTableCodec
 
     private static bool TryReadSession(ref Fields reader, SessionTable table)
     {
+        ulong owner = reader.IfSigned();
         ulong number = reader.U64();
         ulong timeoutMs = reader.U64();
         ulong lastStamp = reader.U64();
@@ -141,6 +161,7 @@ internal static class SessionTableCodec
         ulong count = reader.U64();
         bool isSound = reader.IsSound
             && timeoutMs is >= Limits.SessionTimeoutMsMin and <= Limits.SessionTimeoutMsMax
+            && owner >> 32 <= 1
             && count <= Limits.SessionWindow
             && tail <= long.MaxValue;
         if (!isSound)
@@ -148,7 +169,12 @@ internal static class SessionTableCodec
             return false;
         }
 
-        var session = new ClientSession(number, (uint)timeoutMs) { LastStamp = lastStamp };
+        var session = new ClientSession(number, (uint)timeoutMs)
+        {
+            LastStamp = lastStamp,
+            Signer = unchecked((uint)owner),
+            IsPinned = owner > uint.MaxValue,
+        };
         session.Restore(highest, tail);
         ulong before = 0;
         for (ulong i = 0; i < count; i++)
@@ -168,18 +194,21 @@ internal static class SessionTableCodec
 
     private static bool TryReadKey(ref Fields reader, SessionTable table)
     {
+        ulong signer = reader.IfSigned();
         ulong high = reader.U64();
         ulong low = reader.U64();
         ulong forgetIndex = reader.U64();
         ulong forgetMs = reader.U64();
         return TryReadTaken(ref reader, table.Keys.Replies, out TakenSequence taken)
             && taken.Sequence == 1
+            && signer <= uint.MaxValue
             && !table.Keys.TryFind(high, low, out _)
-            && table.Keys.TryAdd(new TakenKey(high, low, forgetIndex, forgetMs, taken));
+            && table.Keys.TryAdd(new TakenKey(high, low, forgetIndex, forgetMs, taken, (uint)signer));
     }
 
     private static bool TryReadTaken(ref Fields reader, ReplyRing ring, out TakenSequence taken)
     {
+        ulong fingerprint = reader.IfSigned();
         ulong sequence = reader.U64();
         ulong index = reader.U64();
         ulong term = reader.U64();
@@ -196,7 +225,7 @@ internal static class SessionTableCodec
             return false;
         }
 
-        taken = new TakenSequence(sequence, index, term, checksum, (int)length, position, replyChecksum);
+        taken = new TakenSequence(sequence, index, term, checksum, (int)length, position, replyChecksum, fingerprint);
         if (held == 0)
         {
             return true;
@@ -220,6 +249,10 @@ internal static class SessionTableCodec
         internal bool IsSound { get; private set; } = true;
 
         internal readonly bool IsAtEnd => _rest.IsEmpty;
+
+        internal bool IsSigned { get; set; }
+
+        internal ulong IfSigned() => IsSigned ? U64() : 0;
 
         internal uint U32() =>
             BinaryPrimitives.TryReadUInt32LittleEndian(Bytes(sizeof(uint)), out uint value) ? value : 0;

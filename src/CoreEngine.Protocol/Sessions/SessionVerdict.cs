@@ -29,6 +29,9 @@ internal enum SessionVerdict : byte
 
     /// <summary>A control that means nothing.</summary>
     Senseless,
+
+    /// <summary>The session is pinned to another replica than the one that signed the entry.</summary>
+    Pinned,
 }
 
 /// <summary>An entry's verdict, with what the answer needs.</summary>

@@ -9,6 +9,9 @@ internal static class ConfigurationSection
 {
     private const int EpochBytes = 8;
 
+    /// <summary>In place of the epoch, marks a section that only the group's protocol can read.</summary>
+    internal static ReadOnlySpan<byte> OpaqueTag => [1, 255, 255, 255, 255, 255, 255, 255];
+
     /// <summary>The configuration at an index: <c>u64 epoch</c>, then the body of its entry.</summary>
     internal static bool TryWrite(ConfigurationLog log, ulong index, out ReadOnlyMemory<byte> section)
     {
@@ -30,11 +33,11 @@ internal static class ConfigurationSection
     }
 
     /// <summary>Reads what <see cref="TryWrite"/> wrote.</summary>
-    /// <param name="configuration">Null when the section is empty.</param>
+    /// <param name="configuration">Null when the section is empty or opaque.</param>
     internal static bool TryRead(ReadOnlySpan<byte> section, out Configuration? configuration)
     {
         configuration = null;
-        if (section.IsEmpty)
+        if (section.IsEmpty || section.StartsWith(OpaqueTag))
         {
             return true;
         }

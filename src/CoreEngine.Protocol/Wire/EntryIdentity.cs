@@ -8,7 +8,8 @@ internal enum SessionControl : byte
 {
     None = 0,
 
-    /// <summary>Opens a session, numbered by the index of this entry. Argument: its timeout in milliseconds.</summary>
+    /// <summary>Opens a session, numbered by the index of this entry. Argument: its timeout in milliseconds. A
+    /// nonzero session field pins it to its signer.</summary>
     Open = 1,
 
     /// <summary>The client lives. Answers with the highest sequence that was taken.</summary>

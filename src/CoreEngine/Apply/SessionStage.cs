@@ -29,6 +29,9 @@ internal sealed class SessionStage
     /// <summary>Which of them was asked for last.</summary>
     private int _found = -1;
 
+    /// <summary>Whether each entry's origin is a member that signed it and may be malicious.</summary>
+    internal bool HasSignedEntries { get; set; }
+
     /// <summary>The replicated table. Another one may be put in its place only while nobody applies.</summary>
     internal SessionTable Table
     {
@@ -182,6 +185,7 @@ internal sealed class SessionStage
         Invariant.Holds(read);
         var seen = new SessionEntry(
             header.Index, header.Term, entry.Stamp, entry.Identity, entry.Checksum);
+        seen = HasSignedEntries ? seen.SignedBy(entry.Origin.Replica, entry.Payload) : seen;
         SessionDecision decision = Table.Take(seen);
         if (_count == _answers.Length)
         {

@@ -17,9 +17,10 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly ProposalQueue _queue = group.Queue;
     private readonly ProposalSlots _slots = group.Slots;
     private readonly Refusal _subQuorumRefusal = group.Driver.SubQuorumRefusal;
+    private readonly int _commandBytesMax = group.Driver.CommandBytesMax;
     private bool _isHurried;
 
-    internal CommandCompressor Compressor { get; } = new(group.Options.CompressCommands);
+    internal CommandCompressor Compressor { get; } = new(group.Options is { CompressCommands: true, Byzantine: null });
 
     /// <summary>Any thread: what was queued last waits for no medium, so it is taken at once. Set behind the queue,
     /// cleared before it is looked at.</summary>
@@ -189,7 +190,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
 
     private bool IsTooLarge(int length, out Refusal refusal)
     {
-        int limit = int.Min(Limits.EntryBytesMax, _queue.PayloadBytesMax - EntryIdentity.BytesMax);
+        int limit = int.Min(_commandBytesMax, _queue.PayloadBytesMax - EntryIdentity.BytesMax);
         refusal = length > limit ? new Refusal(RefusalCode.EntryTooLarge, (ulong)length, (ulong)limit) : default;
         return length > limit;
     }

@@ -146,7 +146,8 @@ internal sealed class GroupRuntime : IGroupControl
         if (status.Role != _lastStatus.Role || status.Term != _lastStatus.Term || status.Leader != _lastStatus.Leader)
         {
             _loop.Counters.ViewChanges += status.Term != _lastStatus.Term ? 1 : 0;
-            options.Log?.Invoke(
+            bool isRotation = Options.Byzantine is { RoundsPerLeader: > 0 } && status.Mode == _lastStatus.Mode;
+            (isRotation ? null : options.Log)?.Invoke(
                 $"group {Number} '{Name}': {status.Role} in term {status.Term}, leader {status.Leader}");
         }
 

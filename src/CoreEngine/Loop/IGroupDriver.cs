@@ -32,6 +32,9 @@ internal interface IGroupDriver : IApplyObserver
     /// <summary>The refusal for durability levels below quorum; default if they are supported. Read once.</summary>
     Refusal SubQuorumRefusal { get; }
 
+    /// <summary>The size of the largest command. Read once.</summary>
+    int CommandBytesMax => Limits.EntryBytesMax;
+
     /// <summary>Read once, when the group is assembled.</summary>
     ISnapshotTransfer SnapshotTransfer { get; }
 

@@ -174,7 +174,8 @@ internal static class Ingress
             group.QueueHeldSince = loop.Now;
         }
 
-        bool leaderless = refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader;
+        bool leaderless = refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader
+            or RefusalCode.NotSigningMember or RefusalCode.TooFewReachable;
         long patience = leaderless ? loop.LeaderlessPatienceNs : loop.ProposalTimeoutNs;
         if (loop.Now - group.QueueHeldSince >= patience || !group.Options.Forward && leaderless)
         {

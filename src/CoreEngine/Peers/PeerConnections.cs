@@ -136,7 +136,10 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         {
             ConfigurationLog known = group.Suffix.Configurations;
             isMember |= known.Latest.Find(replica) is not null;
-            isNamed |= known.Latest.Epoch == 0 && shard.AddressOf(replica) is not null;
+
+            // A HotStuff replica that lags or joins may have to catch up from members that it does not know yet.
+            bool mayLackMembers = known.Latest.Epoch == 0 || group.Options.Byzantine is not null;
+            isNamed |= mayLackMembers && shard.AddressOf(replica) is not null;
             foreach (Configuration configuration in known.All)
             {
                 isNamed |= configuration.Find(replica) is not null;

@@ -61,6 +61,7 @@ internal static class Receipts
             SessionVerdict.Full => new Refusal(
                 RefusalCode.SessionsFull,
                 (ulong)(identity.Kind == EntryFlags.Key ? Limits.IdempotencyKeysMax : Limits.SessionsMax)),
+            SessionVerdict.Pinned => new Refusal(RefusalCode.SessionPinned, identity.Session),
             SessionVerdict.Voided => new Refusal(RefusalCode.SequenceSettled, identity.Sequence),
             SessionVerdict.Differs => new Refusal(RefusalCode.RepeatDiffers, decision.Index),
             _ => new Refusal(RefusalCode.SessionExpired, identity.Session),

@@ -81,7 +81,7 @@ internal static class SessionRetry
             && ((isFirst && receipt.Refusal.Code != RefusalCode.Superseded) || IsByTable(receipt.Refusal.Code)));
 
     private static bool IsByTable(RefusalCode code) =>
-        code is >= RefusalCode.SessionExpired and <= RefusalCode.RepeatDiffers;
+        code is (>= RefusalCode.SessionExpired and <= RefusalCode.RepeatDiffers) or RefusalCode.SessionPinned;
 
     private static bool IsForgetful(RefusalCode code) =>
         code is RefusalCode.SessionExpired or RefusalCode.SequenceTooOld;

@@ -11,7 +11,8 @@ namespace CoreEngine.Recovery;
 /// </summary>
 /// <remarks>
 /// Body, little endian: <c>u64 contract | u32 version | u32 memberCount | u32 member ... | u32 nameLength | name
-/// in UTF-8</c>. Version 1 means Raft. Version 2, which older builds refuse, appends <c>u8 protocol</c>.
+/// in UTF-8</c>. Version 1 means Raft. Version 2, which older builds refuse, appends <c>u8 protocol |
+/// u64 settings</c>.
 /// </remarks>
 internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Members, ProtocolKind Protocol =
     ProtocolKind.Raft)
@@ -19,13 +20,17 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
     private const uint RaftVersion = 1;
     private const uint ProtocolVersion = 2;
     private const int FixedBytes = 20;
+    private const int ProtocolBytes = 9;
+
+    /// <summary>A hash of the protocol's permanent settings; 0 for Raft.</summary>
+    internal ulong Settings { get; init; }
 
     /// <summary>Writes the whole record.</summary>
     internal byte[] ToRecord(uint group)
     {
         byte[] name = Encoding.UTF8.GetBytes(Name);
         bool isRaft = Protocol == ProtocolKind.Raft;
-        int length = FixedBytes + (4 * Members.Length) + name.Length + (isRaft ? 0 : 1);
+        int length = FixedBytes + (4 * Members.Length) + name.Length + (isRaft ? 0 : ProtocolBytes);
         byte[] record = new byte[RecordHeader.SizeOf(length)];
         Span<byte> body = record.AsSpan(RecordHeader.Bytes);
         BinaryPrimitives.WriteUInt64LittleEndian(body, Contract);
@@ -43,6 +48,7 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
         if (!isRaft)
         {
             body[4 + name.Length] = (byte)Protocol;
+            BinaryPrimitives.WriteUInt64LittleEndian(body[(5 + name.Length)..], Settings);
         }
 
         RecordHeader.Seal(record, length, RecordType.Configuration, 0, group, 0, 0);
@@ -75,7 +81,7 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
 
         body = body[(4 * count)..];
         int nameLength = BinaryPrimitives.ReadInt32LittleEndian(body);
-        if (nameLength < 0 || nameLength > body.Length - (version == RaftVersion ? 4 : 5))
+        if (nameLength < 0 || nameLength > body.Length - (version == RaftVersion ? 4 : 4 + ProtocolBytes))
         {
             return null;
         }
@@ -83,6 +89,9 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
         ProtocolKind protocol = version == RaftVersion ? ProtocolKind.Raft : (ProtocolKind)body[4 + nameLength];
         return Enum.IsDefined(protocol)
             ? new GroupDescriptor(Encoding.UTF8.GetString(body.Slice(4, nameLength)), contract, members, protocol)
+            {
+                Settings = version == RaftVersion ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(body[^sizeof(ulong)..]),
+            }
             : null;
     }
 }

@@ -186,6 +186,13 @@ internal static class GroupOpening
                 + "use the original GroupOptions");
         }
 
+        if (found.Settings != wanted.Settings)
+        {
+            throw new EngineOpenException(
+                $"group '{found.Name}' was created with other trusted keys or another RoundsPerLeader; use the "
+                + "original values, even if the members have changed since");
+        }
+
         if (found.Contract != wanted.Contract)
         {
             throw new EngineOpenException(
@@ -243,11 +250,17 @@ internal static class GroupOpening
     {
         uint[] members = loop.Options.Join ? [] : membership.Members;
         IProtocolFactory factory = request.Options.Factory;
-        return new GroupDescriptor(
+        if (loop.Groups is [var first, ..])
+        {
+            FaultModelGuard.RequireEqual(first.Options.Factory.Kind, factory.Kind, request.Name);
+        }
+
+        var descriptor = new GroupDescriptor(
             request.Name,
             factory.ContractOf(request.Options).Fingerprint(),
             request.Options.IsLocal ? [loop.Replica] : members,
             factory.Kind);
+        return factory.Describe(request.Options, descriptor);
     }
 
     /// <summary>Notes where the log goes on when it cannot be joined, and that a new group has lost nothing.</summary>

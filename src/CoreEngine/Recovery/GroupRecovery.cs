@@ -108,6 +108,10 @@ internal sealed class GroupRecovery(
         RecoveredGroup group = Of(header.Group);
         switch (header.Type)
         {
+            case RecordType.Entry when header.Flags == (ushort)EntryFlags.Anchor:
+                PassToProtocols(group, header, record);
+                AddEntry(group, header, record);
+                break;
             case RecordType.Entry:
                 AddEntry(group, header, record);
                 break;
@@ -134,11 +138,7 @@ internal sealed class GroupRecovery(
                 group.Complaint ??= group.Descriptor is null ? "its descriptor is malformed" : null;
                 break;
             default:
-                for (int i = 0; i < protocols.Count; i++)
-                {
-                    protocols[i].OnRecord(group, header, record);
-                }
-
+                PassToProtocols(group, header, record);
                 break;
         }
     }
@@ -153,6 +153,10 @@ internal sealed class GroupRecovery(
             foreach (RecoveredGroup group in _groups.Values)
             {
                 LostRecords.OnUnknown(group);
+                foreach (IProtocolRecovery protocol in protocols)
+                {
+                    protocol.OnLost(group, default);
+                }
             }
 
             return;
@@ -172,6 +176,14 @@ internal sealed class GroupRecovery(
                     protocol.OnLost(Of(run.Group), run);
                 }
             }
+        }
+    }
+
+    private void PassToProtocols(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)
+    {
+        for (int i = 0; i < protocols.Count; i++)
+        {
+            protocols[i].OnRecord(group, header, record);
         }
     }
 

@@ -25,6 +25,9 @@ internal interface IProtocolFactory
     /// <summary>The contract of a group with these options.</summary>
     Contract ContractOf(GroupOptions options);
 
+    /// <summary>Adds the protocol's permanent settings to a group's descriptor.</summary>
+    GroupDescriptor Describe(GroupOptions options, GroupDescriptor descriptor) => descriptor;
+
     /// <summary>Continues from what recovery found, once the group's first records are staged.</summary>
     /// <exception cref="EngineOpenException">The recovered state does not fit the options.</exception>
     ProtocolInstance Open(

@@ -1,0 +1,149 @@
+using System;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.HotStuff;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.HotStuff;
+
+/// <summary>Fetches committed blocks from peers' logs. Each block is verified before it is appended.</summary>
+/// <remarks>Sources take turns, so one that lies, stalls or sends slowly costs a bounded time.</remarks>
+internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks links, Consensus consensus)
+{
+    /// <summary>A source has this many time slices to complete a block.</summary>
+    private const int SlicesPerBlock = 4;
+
+    private readonly long _sliceNs = loop.Options.ElectionMax.Ticks * 100;
+    private readonly ByteBuffer _commands = new();
+    private readonly ByteBuffer _block = new();
+    private PeerReport? _source;
+    private int _cursor;
+    private ulong _next;
+    private ulong _lastAtCheck;
+    private long _startedNs;
+    private long _requestedNs;
+    private bool _hasFailed;
+
+    /// <summary>Peers say that they have trimmed the next entry, and no other one is likely to supply it.</summary>
+    internal bool NeedsSnapshot
+    {
+        get
+        {
+            (int trimmed, int serving) = (0, 0);
+            foreach (PeerReport peer in links.Peers)
+            {
+                trimmed += peer.Trimmed > Last && peer.ValidUntilNs > loop.Now ? 1 : 0;
+                serving += CanServe(peer) ? 1 : 0;
+            }
+
+            return trimmed > (serving == 0 || _hasFailed ? 0 : consensus.Ring.Faults);
+        }
+    }
+
+    private ulong Last => group.Suffix.LastIndex;
+
+    /// <summary>Once per heartbeat: drops a stalled source, and starts if the log has stopped growing.</summary>
+    internal void Check()
+    {
+        if (_source is not null
+            && (loop.Now - _requestedNs >= _sliceNs || loop.Now - _startedNs >= SlicesPerBlock * _sliceNs))
+        {
+            (_source, _hasFailed) = (null, true);
+        }
+
+        if (_lastAtCheck == Last)
+        {
+            Start();
+        }
+
+        _lastAtCheck = Last;
+    }
+
+    /// <summary>Asks the next peer that claims to be ahead, unless a request is in flight.</summary>
+    internal void Start()
+    {
+        for (int i = 0; i < links.Peers.Count && _source is null && consensus.CanCommit; i++)
+        {
+            _cursor = (_cursor + 1) % links.Peers.Count;
+            if (CanServe(links.Peers[_cursor]))
+            {
+                (_source, _next, _startedNs) = (links.Peers[_cursor], Last + 1, loop.Now);
+                _commands.Clear();
+                Request(_source);
+            }
+        }
+    }
+
+    internal DropReason Receive(PeerReport peer, ulong first, ReadOnlySpan<byte> records)
+    {
+        if (peer != _source || first != _next)
+        {
+            return DropReason.Stale;
+        }
+
+        ulong before = Last;
+        DropReason reason = records.IsEmpty ? DropReason.Stale : Import(records);
+        _hasFailed = reason != DropReason.None || (_hasFailed && Last == before);
+        if (reason != DropReason.None || !consensus.CanCommit)
+        {
+            // The peer is not asked again before its next status.
+            (_source, peer.LastIndex) = (null, 0);
+        }
+        else if (_next <= Last || _next > peer.LastIndex || (Last > before && loop.Now - _startedNs >= _sliceNs))
+        {
+            _source = null;
+            Start();
+        }
+        else
+        {
+            Request(peer);
+        }
+
+        return reason;
+    }
+
+    private bool CanServe(PeerReport peer) =>
+        peer.ValidUntilNs > loop.Now && peer.LastIndex > Last && peer.Trimmed <= Last;
+
+    private void Request(PeerReport peer)
+    {
+        _requestedNs = loop.Now;
+        links.Send(peer.Replica, MessageType.HotStuffSyncRequest, _next, default);
+    }
+
+    private DropReason Import(ReadOnlySpan<byte> records)
+    {
+        for (; !records.IsEmpty; _next++)
+        {
+            if (!RecordHeader.TryRead(records, out RecordHeader header, out ReadOnlySpan<byte> record)
+                || header.Index != _next)
+            {
+                return DropReason.Malformed;
+            }
+
+            records = records[record.Length..];
+            DropReason reason = (EntryFlags)header.Flags == EntryFlags.Anchor ? ImportBlock(record)
+                : BlockMarker.TryAddCommand(_commands, header, record) ? DropReason.None
+                : DropReason.Malformed;
+            if (reason != DropReason.None)
+            {
+                return reason;
+            }
+        }
+
+        return DropReason.None;
+    }
+
+    private DropReason ImportBlock(ReadOnlySpan<byte> record)
+    {
+        if (!BlockMarker.TryRead(record, out BlockMarker marker) || !marker.TryRebuild(_commands.Written, _block))
+        {
+            return DropReason.Malformed;
+        }
+
+        _commands.Clear();
+        bool isSkipped = _next <= Last || !consensus.CanCommit;
+        return isSkipped || consensus.Import(_block.Written, marker.Proof) ? DropReason.None : DropReason.Forged;
+    }
+}

@@ -1,0 +1,177 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Model.Signing;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.HotStuff;
+
+namespace CoreEngine.HotStuff;
+
+/// <summary>Runs the current epoch's core and connects it to the log and the network.</summary>
+internal sealed class Consensus : IHotStuffHost
+{
+    private const int EvidenceMax = 256;
+
+    private readonly EngineLoop _loop;
+    private readonly GroupRuntime _group;
+    private readonly VoteStore _votes;
+    private readonly LogWrites _writes;
+    private readonly Ledger _ledger;
+    private readonly GroupLinks _links;
+    private readonly OwnBatches _batches;
+    private readonly long[] _dropped;
+    private volatile Evidence[] _evidence = [];
+    private ISigner? _signer;
+
+    internal Consensus(EngineLoop loop, GroupRuntime group, VoteStore votes, HotStuffDriver driver, long[] dropped)
+    {
+        (_loop, _group, _votes, _dropped) = (loop, group, votes, dropped);
+        (_writes, _ledger, _links, _batches) = (driver.Writes, driver.Ledger, driver.Links, driver.Batches);
+        CreateCore();
+    }
+
+    public bool CanCommit => _ledger.CanAppend && !_writes.IsBacklogged;
+
+    internal HotStuffCore Core { get; private set; }
+
+    /// <summary>The ring that <see cref="Core"/> was created with.</summary>
+    internal KeyRing Ring { get; private set; }
+
+    internal long Deadline => _writes.IsBacklogged ? long.MaxValue : Core.Deadline;
+
+    /// <summary>Any thread.</summary>
+    internal IReadOnlyList<Evidence> Collected => [.. _evidence];
+
+    public void Send(uint to, MessageType type, ReadOnlySpan<byte> body) => _links.Send(to, type, 0, body, Ring.Epoch);
+
+    public void SaveBlock(ulong height, ReadOnlySpan<byte> block) =>
+        _votes.SaveBlock(_writes, Ring.Epoch, Core.Height, height, block);
+
+    public ulong SaveSafety(ReadOnlySpan<byte> record) => _votes.SaveSafety(_writes, Ring.Epoch, record);
+
+    public bool IsValidBatch(ReadOnlySpan<byte> body) =>
+        CommandBatch.IsValid(body, _group.Options.Byzantine!.ValidateCommand);
+
+    public bool Commit(in CommittedBlock block) => _ledger.Append(block, _batches);
+
+    void IHotStuffHost.Evidence(uint replica, EvidenceKind kind, ReadOnlySpan<byte> evidence)
+    {
+        Log($"replica {replica} signed conflicting or invalid messages ({kind}); export the evidence and replace it");
+        _evidence = [.. _evidence.TakeLast(EvidenceMax - 1), new Evidence(Ring, replica, kind, evidence)];
+    }
+
+    public void RollbackDetected()
+    {
+        if (_group.Options.Byzantine!.IgnoresRollback)
+        {
+            return;
+        }
+
+        Log("this replica's key signed a vote that its log lacks, so the directory was restored or the key is used "
+            + "twice. It no longer votes; reconfigure the group with a new key for it");
+        _votes.Retire(_signer!.Key);
+        Core.StopVoting();
+    }
+
+    internal DropReason Receive(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        DropReason reason = header.Term != Ring.Epoch ? DropReason.Stale
+            : _writes.IsBacklogged ? DropReason.OverBudget
+            : Core.Receive(header.From, (MessageType)header.Type, body);
+        FollowLedger();
+        return reason;
+    }
+
+    internal bool Import(ReadOnlySpan<byte> block, ReadOnlySpan<byte> proof)
+    {
+        bool isImported = Core.Import(block, proof);
+        FollowLedger();
+        return isImported;
+    }
+
+    internal void Tick()
+    {
+        if (!_writes.IsBacklogged)
+        {
+            _batches.SubmitTo(Core);
+            (long malformed, long forged) = (Core.Dropped(DropReason.Malformed), Core.Dropped(DropReason.Forged));
+            Core.Tick(_loop.Now, _loop.WallNs);
+
+            // A proposed block is validated only when it is due for a vote.
+            _dropped[(int)DropReason.Malformed] += Core.Dropped(DropReason.Malformed) - malformed;
+            _dropped[(int)DropReason.Forged] += Core.Dropped(DropReason.Forged) - forged;
+            FollowLedger();
+        }
+    }
+
+    /// <summary>Starts voting if the application has added the member key since the epoch began.</summary>
+    internal void CheckKey()
+    {
+        if (_signer is null && FindSigner() is not null)
+        {
+            Restart();
+        }
+    }
+
+    /// <summary>Resumes from the ledger as after a crash, when blocks may have been skipped.</summary>
+    internal void Restart()
+    {
+        _batches.Abandon();
+        CreateCore();
+    }
+
+    private void FollowLedger()
+    {
+        if (Ring == _ledger.State.Ring)
+        {
+            return;
+        }
+
+        CreateCore();
+        _batches.EpochEnded();
+        if (!Core.IsVoting)
+        {
+            _batches.Abandon();
+        }
+
+        _links.Announce();
+        Log($"epoch {Ring.Epoch} has the members {string.Join(", ", Ring.Members.Select(static key => key.Replica))}");
+    }
+
+    [MemberNotNull(nameof(Core), nameof(Ring))]
+    private void CreateCore()
+    {
+        HotStuffOptions options = _group.Options.Byzantine!;
+        Ring = _ledger.State.Ring;
+        _signer = FindSigner();
+        if (_signer is null && Ring.IndexOf(_loop.Replica) >= 0)
+        {
+            Log($"this replica does not vote in epoch {Ring.Epoch}, because its key for it is missing or retired. If "
+                + "this is the newest epoch, add that key or reconfigure the group with a new one");
+        }
+
+        var settings = new CoreOptions
+        {
+            BaseTimeoutNs = (options.BaseTimeout ?? _loop.Options.ElectionMin).Ticks * 100,
+            MaxClockSkewNs = options.MaxClockSkew.Ticks * 100,
+            RoundsPerLeader = options.RoundsPerLeader,
+        };
+        Core = new HotStuffCore(
+            settings,
+            new Committee(Ring, _loop.Replica, _signer),
+            this,
+            _ledger.State.Core,
+            _votes.SafetyOf(Ring.Epoch),
+            _votes.BlocksOf(Ring.Epoch));
+    }
+
+    private ISigner? FindSigner() =>
+        _votes.Epoch <= Ring.Epoch && _group.Options.Keys!.SignerFor(Ring) is { } key && !_votes.IsRetired(key.Key)
+            ? key
+            : null;
+
+    private void Log(string message) => _loop.Options.Log?.Invoke($"group {_group.Number} '{_group.Name}': {message}");
+}

@@ -1,0 +1,164 @@
+using System;
+using System.Buffers.Binary;
+using System.Collections.Generic;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.HotStuff;
+
+namespace CoreEngine.HotStuff;
+
+/// <summary>Sends a group's frames and tracks what the peers report. Reports are hints and decide nothing.</summary>
+/// <remarks>The correlation field holds the hash of the group's settings, and the term field a core's epoch.</remarks>
+internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger ledger, ulong settings)
+{
+    private const int ControlBytesMax = 16 * 1024;
+
+    internal List<PeerReport> Peers { get; } = [];
+
+    internal long QuorumHeardNs { get; private set; }
+
+    /// <summary>A quorum has reported within an election timeout.</summary>
+    internal bool HasQuorum { get; private set; }
+
+    internal void Send(uint to, MessageType type, ulong index, ReadOnlySpan<byte> body, ulong epoch = 0)
+    {
+        var header = new FrameHeader((byte)type, 0, group.Number, loop.Replica, to, epoch, index, settings);
+
+        // Each type keeps to one lane, so that proposals and batches arrive in order.
+        bool isBulk = body.Length > ControlBytesMax || type is MessageType.HotStuffProposal
+            or MessageType.HotStuffBatch or MessageType.HotStuffSyncReply;
+        _ = loop.Shard.TrySend(isBulk ? Lane.Bulk : Lane.Control, header, body, default);
+    }
+
+    /// <summary>The last index that a replica may fetch, or 0 if it may fetch nothing.</summary>
+    internal ulong LastIndexFor(uint replica) =>
+        ledger.State.Ring.IndexOf(replica) >= 0 ? group.Suffix.LastIndex
+        : ledger.PreviousRing?.IndexOf(replica) >= 0 ? ledger.State.EpochIndex - 1
+        : 0;
+
+    /// <summary>Tells current and just removed members which entries this replica has.</summary>
+    internal void Announce()
+    {
+        KeyRing ring = ledger.State.Ring;
+        for (int i = 0; i < ring.Count; i++)
+        {
+            Announce(ring[i].Replica);
+        }
+
+        for (int i = 0; ledger.PreviousRing is { } previous && i < previous.Count; i++)
+        {
+            if (ring.IndexOf(previous[i].Replica) < 0)
+            {
+                Announce(previous[i].Replica);
+            }
+        }
+
+        CountQuorum();
+    }
+
+    /// <returns>The sender, or null if it was configured for another group or there are too many senders.</returns>
+    internal PeerReport? Admit(in FrameHeader header)
+    {
+        PeerReport? peer = Find(header.From);
+        if (peer is null && Peers.Count < 2 * Limits.ReplicasMax)
+        {
+            Peers.Add(peer = new PeerReport(header.From));
+        }
+
+        if (header.Correlation != settings && peer is { IsMismatchLogged: false })
+        {
+            peer.IsMismatchLogged = true;
+            loop.Options.Log?.Invoke(
+                $"group {group.Number} '{group.Name}': ignoring replica {header.From}, whose settings differ. Use the "
+                + "same name, protocol, trusted keys and HotStuffOptions.RoundsPerLeader on every replica");
+        }
+
+        return header.Correlation == settings ? peer : null;
+    }
+
+    /// <summary>Reads a status: the last index in the header, and <c>u64 trimmed</c> as the body.</summary>
+    internal DropReason ReadStatus(PeerReport peer, in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        if (body.Length != sizeof(ulong))
+        {
+            return DropReason.Malformed;
+        }
+
+        (peer.LastIndex, peer.Trimmed) = (header.Sequence, BinaryPrimitives.ReadUInt64LittleEndian(body));
+        peer.ValidUntilNs = loop.Now + (loop.Options.ElectionMax.Ticks * 100);
+        if (!HasQuorum)
+        {
+            CountQuorum();
+        }
+
+        return DropReason.None;
+    }
+
+    internal void LinkChanged(uint replica, bool isConnected)
+    {
+        _ = !isConnected && Find(replica) is { } peer && Peers.Remove(peer);
+        if (ledger.State.Ring.IndexOf(replica) >= 0)
+        {
+            Announce(replica);
+        }
+    }
+
+    private void Announce(uint replica)
+    {
+        if (replica != loop.Replica && loop.Peers.IsLinked(replica))
+        {
+            Span<byte> body = stackalloc byte[sizeof(ulong)];
+            BinaryPrimitives.WriteUInt64LittleEndian(body, group.Suffix.BaseIndex);
+            Send(replica, MessageType.HotStuffStatus, LastIndexFor(replica), body);
+        }
+    }
+
+    private PeerReport? Find(uint replica)
+    {
+        foreach (PeerReport peer in Peers)
+        {
+            if (peer.Replica == replica)
+            {
+                return peer;
+            }
+        }
+
+        return null;
+    }
+
+    private void CountQuorum()
+    {
+        KeyRing ring = ledger.State.Ring;
+        int heard = ring.IndexOf(loop.Replica) >= 0 ? 1 : 0;
+        foreach (PeerReport peer in Peers)
+        {
+            heard += peer.ValidUntilNs > loop.Now && ring.IndexOf(peer.Replica) >= 0 ? 1 : 0;
+        }
+
+        HasQuorum = heard >= ring.Quorum;
+        QuorumHeardNs = HasQuorum ? loop.Now : QuorumHeardNs;
+    }
+}
+
+/// <summary>What a connected peer claims to have, and what it has requested.</summary>
+internal sealed class PeerReport(uint replica)
+{
+    internal uint Replica => replica;
+
+    internal ulong LastIndex { get; set; }
+
+    internal ulong Trimmed { get; set; }
+
+    internal long ValidUntilNs { get; set; }
+
+    internal bool IsMismatchLogged { get; set; }
+
+    /// <summary>The first entry that the peer is waiting for, or 0.</summary>
+    internal ulong Requested { get; set; }
+
+    /// <summary>The earliest time at which its next request is served.</summary>
+    internal long NextServiceNs { get; set; }
+}

@@ -1,0 +1,259 @@
+using System;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Context;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.HotStuff;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Snapshots;
+
+namespace CoreEngine.HotStuff;
+
+/// <summary>Runs a HotStuff group in the event loop: routes frames, batches proposals and drives the timers.</summary>
+internal sealed class HotStuffDriver : IGroupDriver
+{
+    private static readonly Refusal Unsupported = new(RefusalCode.NotSupportedByProtocol);
+
+    private readonly EngineLoop _loop;
+    private readonly GroupRuntime _group;
+    private readonly IdleSessions _sessions;
+    private readonly long[] _dropped = new long[(int)DropReason.OverBudget + 1];
+    private long _heartbeatAt;
+    private ulong _copiesTicket;
+
+    internal HotStuffDriver(EngineLoop loop, GroupRuntime group, LedgerState state, VoteStore votes, ulong settings)
+    {
+        (_loop, _group) = (loop, group);
+        Writes = new LogWrites(loop, group);
+        Ledger = new Ledger(group, Writes, state);
+        Links = new GroupLinks(loop, group, Ledger, settings);
+        Batches = new OwnBatches(loop, group);
+        Reads = new OrderedReads(loop, group, Batches);
+        Reconfigurations = new Reconfigurations(loop, Ledger, Batches);
+        Consensus = new Consensus(loop, group, votes, this, _dropped);
+        CatchUp = new CatchUp(loop, group, Links, Consensus);
+        SyncServer = new SyncServer(loop, group, Links);
+        _sessions = new IdleSessions(loop, group);
+        group.Sessions.HasSignedEntries = true;
+        EndTurn();
+    }
+
+    public long Deadline => long.Min(_heartbeatAt, SyncServer.Deadline);
+
+    public bool HasWork => _group.QueueHeldSince != 0 && Obstacle.Code == RefusalCode.None && Batches.HasCapacity;
+
+    public bool DelaysClose => Batches.HasWaiters && Links.HasQuorum;
+
+    public bool IsRewriting => _copiesTicket > Writes.DurableTicket;
+
+    public int CommandBytesMax => CommandBatch.CommandBytesMax;
+
+    public Refusal SubQuorumRefusal => Unsupported;
+
+    public ISnapshotTransfer SnapshotTransfer { get; } = new NoTransfer();
+
+    internal LogWrites Writes { get; }
+
+    internal Ledger Ledger { get; }
+
+    internal GroupLinks Links { get; }
+
+    internal OwnBatches Batches { get; }
+
+    internal OrderedReads Reads { get; }
+
+    internal Reconfigurations Reconfigurations { get; }
+
+    internal Consensus Consensus { get; }
+
+    internal CatchUp CatchUp { get; }
+
+    internal SyncServer SyncServer { get; }
+
+    /// <summary>Any thread. Its fields may come from two consecutive turns.</summary>
+    internal HotStuffStatus Status { get; private set; }
+
+    /// <summary>Why a new batch could not commit now, or default.</summary>
+    private Refusal Obstacle => new(
+        !Consensus.Core.IsVoting ? RefusalCode.NotSigningMember
+        : _loop.IsLogFull ? RefusalCode.LogFull
+        : !Links.HasQuorum ? RefusalCode.TooFewReachable
+        : RefusalCode.None);
+
+    public void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        try
+        {
+            Count(Links.Admit(header) is { } peer ? Dispatch(peer, header, body) : DropReason.Malformed);
+        }
+        catch (Exception error)
+        {
+            // The group's state may be inconsistent now, but the shard's other groups are not affected.
+            _group.Fail(new EngineFault(
+                $"an internal error occurred on a message of type {header.Type} from replica {header.From}: "
+                + $"{error.Message}; restart this replica and report the error",
+                error));
+        }
+    }
+
+    public bool Step()
+    {
+        if (_loop.Now >= _heartbeatAt)
+        {
+            _heartbeatAt = _loop.Now + ShardContext.Nanoseconds(_loop.Options.Heartbeat);
+            Links.Announce();
+            Consensus.CheckKey();
+            CatchUp.Check();
+            Batches.Expire();
+            Reads.Expire(Obstacle);
+            _sessions.Expire(Obstacle);
+        }
+
+        SyncServer.Step();
+        Reconfigurations.Step(Obstacle);
+        return false;
+    }
+
+    public int Submit(Span<byte> batch, out Refusal refusal)
+    {
+        refusal = Obstacle;
+        if (refusal.Code != RefusalCode.None)
+        {
+            return 0;
+        }
+
+        if (!Batches.HasCapacity)
+        {
+            refusal = new Refusal(RefusalCode.QueueFull, (ulong)_group.Slots.InUse);
+            return 0;
+        }
+
+        Batches.Add(batch, default);
+        return batch.Length;
+    }
+
+    public bool Flush()
+    {
+        Reads.Grant();
+        if (Reads.NeedsBatch && Batches.HasControlCapacity && Obstacle.Code == RefusalCode.None)
+        {
+            Batches.Add(default, default);
+        }
+
+        Consensus.Tick();
+        Reads.Grant();
+        if (Consensus.Core.Fault is { } fault)
+        {
+            _group.Fail(new EngineFault(fault, null));
+        }
+
+        return false;
+    }
+
+    public bool TryStage(in PersistItem item) => Writes.TryStage();
+
+    public void EndTurn() => Status = new HotStuffStatus
+    {
+        Epoch = Consensus.Ring.Epoch,
+        Term = Consensus.Core.Term,
+        Height = Consensus.Core.Height,
+        IsVoting = Consensus.Core.IsVoting,
+        ToleratedFaults = Consensus.Ring.Faults,
+        Dropped = new DroppedMessages
+        {
+            Malformed = Dropped(DropReason.Malformed),
+            Forged = Dropped(DropReason.Forged),
+            Stale = Dropped(DropReason.Stale),
+            NonMember = Dropped(DropReason.NonMember),
+            OverBudget = Dropped(DropReason.OverBudget),
+        },
+    };
+
+    public void MembersChanged(Configuration before, Configuration after) => _heartbeatAt = 0;
+
+    public ulong Rewrite(ulong first, ulong last)
+    {
+        last = ulong.Min(last, _group.Frontiers.Durable);
+        if (IsRewriting || !_group.Suffix.TryRange(first, last, int.MaxValue, _loop.StageBytesMax, out var range))
+        {
+            return first - 1;
+        }
+
+        last = first + (ulong)range.Count - 1;
+        _copiesTicket = Writes.Copies(first, last, _group.Suffix.Bytes(range));
+        return last;
+    }
+
+    public void ChangeMembers(MemberChange change, TaskCompletionSource<MembershipOutcome> done) =>
+        done.SetResult(new MembershipOutcome(Outcome.Refused, 0, Unsupported));
+
+    public void ForceRecovery(TaskCompletionSource<MembershipOutcome> done) =>
+        done.SetResult(new MembershipOutcome(Outcome.Refused, 0, Unsupported));
+
+    public ValueTask<TransferResult> TransferAsync(uint target, long withinNs) =>
+        new(new TransferResult(0, 0, Unsupported));
+
+    public void Stop(Refusal refusal)
+    {
+        Batches.Abandon();
+        Reconfigurations.Fail(refusal);
+    }
+
+    public ulong EndOfBatch(ulong first, ulong last) => last;
+
+    public void Executed(ReadOnlySpan<byte> records, ulong last)
+    {
+    }
+
+    public void Applied(ReadOnlySpan<byte> records, ulong last) => Ledger.Applied(records, last);
+
+    public void Restored()
+    {
+    }
+
+    private long Dropped(DropReason reason) => _dropped[(int)reason];
+
+    private void Count(DropReason reason)
+    {
+        _dropped[(int)reason]++;
+        _loop.Counters.Count(reason switch
+        {
+            DropReason.None => ReceiveResult.Accepted,
+            DropReason.NonMember => ReceiveResult.Stranger,
+            DropReason.Malformed or DropReason.Forged => ReceiveResult.Malformed,
+            _ => ReceiveResult.Stale,
+        });
+    }
+
+    private DropReason Dispatch(PeerReport peer, in FrameHeader header, ReadOnlySpan<byte> body) =>
+        (MessageType)header.Type switch
+        {
+            MessageType.HotStuffStatus => Links.ReadStatus(peer, header, body),
+            MessageType.HotStuffSyncRequest => SyncServer.Request(peer, header.Sequence),
+            MessageType.HotStuffSyncReply => CatchUp.Receive(peer, header.Sequence, body),
+            _ => Consensus.Receive(header, body),
+        };
+
+    private sealed class NoTransfer : ISnapshotTransfer
+    {
+        public bool IsBusy => false;
+
+        public ulong OldestSent => ulong.MaxValue;
+
+        public ulong SlowestNeed => 0;
+
+        public long Deadline => long.MaxValue;
+
+        public bool Step() => false;
+
+        public void Stop()
+        {
+        }
+
+        public bool TryFastForward(in TrimCertificate proof) => false;
+    }
+}

@@ -1,0 +1,136 @@
+using System;
+using System.Linq;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.HotStuff;
+
+/// <summary>The replicated protocol state after a committed block. Block markers and snapshots store it.</summary>
+/// <remarks>
+/// <c>u64 tag | varint epoch, epochIndex, termOffset, stamp | bytes roster | bytes core</c>, then <c>bytes approval</c>
+/// for each member. It holds no certificate, so it is identical on all honest replicas.
+/// </remarks>
+internal sealed class LedgerState(Roster roster)
+{
+    private readonly ByteBuffer _core = new();
+
+    /// <summary>By member index, the digest of the roster that the member has approved, or default.</summary>
+    private Digest[] _approvals = new Digest[roster.Ring.Count];
+
+    internal Roster Roster { get; private set; } = roster;
+
+    internal KeyRing Ring => Roster.Ring;
+
+    /// <summary>The first log index of the epoch.</summary>
+    internal ulong EpochIndex { get; private set; } = Configuration.FirstEpoch;
+
+    /// <summary>Added to the core's terms, which restart in each epoch, so that log terms never decrease.</summary>
+    internal ulong TermOffset { get; private set; }
+
+    internal ulong Stamp { get; private set; }
+
+    /// <summary>What a core resumes from. Empty at the start of an epoch.</summary>
+    internal ReadOnlySpan<byte> Core => _core.Written;
+
+    internal static LedgerState Initial(KeyRing ring) =>
+        new(new Roster(ring, [.. ring.Members.Select(static _ => string.Empty)]));
+
+    /// <param name="known">Any ring of the same group.</param>
+    /// <returns>Null if the bytes are malformed.</returns>
+    internal static LedgerState? Read(KeyRing known, ReadOnlySpan<byte> source)
+    {
+        if (!source.StartsWith(ConfigurationSection.OpaqueTag))
+        {
+            return null;
+        }
+
+        var reader = new ByteReader(source[ConfigurationSection.OpaqueTag.Length..]);
+        if (!reader.TryVarint(out ulong epoch) || !reader.TryVarint(out ulong epochIndex)
+            || !reader.TryVarint(out ulong termOffset) || !reader.TryVarint(out ulong stamp)
+            || !reader.TryBytes(Roster.BytesMax, out ReadOnlySpan<byte> members)
+            || !reader.TryBytes(source.Length, out ReadOnlySpan<byte> core)
+            || Roster.Read(known, epoch, members) is not { } read)
+        {
+            return null;
+        }
+
+        var state = new LedgerState(read) { EpochIndex = epochIndex, TermOffset = termOffset };
+        state.Advance(core, stamp);
+        return state.TryReadApprovals(ref reader) ? state : null;
+    }
+
+    internal void Write(ByteBuffer target)
+    {
+        target.Raw(ConfigurationSection.OpaqueTag);
+        target.Varint(Ring.Epoch);
+        target.Varint(EpochIndex);
+        target.Varint(TermOffset);
+        target.Varint(Stamp);
+        target.Bytes(Roster.Encoded);
+        target.Bytes(Core);
+        Span<byte> digest = stackalloc byte[Digest.Bytes];
+        foreach (Digest approval in _approvals)
+        {
+            approval.Write(digest);
+            target.Bytes(digest[..(approval == default ? 0 : Digest.Bytes)]);
+        }
+    }
+
+    internal void Advance(ReadOnlySpan<byte> core, ulong stamp)
+    {
+        _core.Clear();
+        _core.Raw(core);
+        Stamp = stamp;
+    }
+
+    internal bool HasApproval(uint replica) => Ring.IndexOf(replica) is >= 0 and var i && _approvals[i] != default;
+
+    /// <summary>Encodes an approval: <c>varint epoch | roster</c>. It counts only in this epoch.</summary>
+    internal ReadOnlySpan<byte> ApprovalOf(Roster next)
+    {
+        var buffer = new ByteBuffer();
+        buffer.Varint(Ring.Epoch);
+        buffer.Raw(next.Encoded);
+        return buffer.Written;
+    }
+
+    /// <summary>Replaces a member's approval. Approving the current roster withdraws it.</summary>
+    /// <returns>The next roster once f + 1 members, and so an honest one, have approved it.</returns>
+    internal Roster? Approve(uint origin, ReadOnlySpan<byte> approval)
+    {
+        var reader = new ByteReader(approval);
+        if (!reader.TryVarint(out ulong epoch) || epoch != Ring.Epoch)
+        {
+            return null;
+        }
+
+        Digest digest = reader.Rest.SequenceEqual(Roster.Encoded) ? default : Digest.Of(reader.Rest);
+        _approvals[Ring.IndexOf(origin)] = digest;
+        bool isApproved = digest != default && _approvals.AsSpan().Count(digest) > Ring.Faults;
+        return isApproved ? Roster.Read(Ring, epoch + 1, reader.Rest) : null;
+    }
+
+    internal void BeginEpoch(Roster next, ulong firstIndex, ulong lastTerm)
+    {
+        (Roster, EpochIndex, TermOffset) = (next, firstIndex, lastTerm);
+        _approvals = new Digest[next.Ring.Count];
+        _core.Clear();
+    }
+
+    private bool TryReadApprovals(ref ByteReader reader)
+    {
+        for (int i = 0; i < _approvals.Length; i++)
+        {
+            if (!reader.TryBytes(Digest.Bytes, out ReadOnlySpan<byte> digest) || digest.Length % Digest.Bytes != 0)
+            {
+                return false;
+            }
+
+            _approvals[i] = digest.IsEmpty ? default : Digest.Read(digest);
+        }
+
+        return reader.IsAtEnd;
+    }
+}

@@ -23,7 +23,7 @@ internal sealed partial class LogSuffix
     private const int StampOffset = RecordHeader.Bytes;
 
     private readonly uint _group;
-    private readonly long _capacityBytes;
+    private long _capacityBytes;
     private long _limitBytes;
     private readonly int _chunkBytes;
     private readonly TermRuns _terms = new();
@@ -82,6 +82,9 @@ internal sealed partial class LogSuffix
 
     /// <summary>Bounds the memory below the capacity: what is held beyond goes with the next entries.</summary>
     internal void Limit(long bytes) => _limitBytes = long.Clamp(bytes, _chunkBytes, _capacityBytes);
+
+    /// <summary>Lifts the limit, and raises the capacity to a minimum, for appends that must not fail.</summary>
+    internal void EnsureCapacity(long bytes) => _limitBytes = _capacityBytes = long.Max(_capacityBytes, bytes);
 
     /// <summary>The term of any index of the log, cached or not, and of its base. TermAt(0) is 0.</summary>
     internal ulong TermAt(ulong index) => _terms.TermAt(index);

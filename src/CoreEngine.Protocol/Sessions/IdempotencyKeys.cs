@@ -26,7 +26,13 @@ internal sealed class IdempotencyKeys
 {
     private const int FirstKeys = 64;
 
-    private readonly Dictionary<(ulong High, ulong Low), long> _serials = [];
+    /// <summary>The default hash folds each half to 32 bits first, so a client could make all keys collide.</summary>
+    private static readonly EqualityComparer<(ulong High, ulong Low)> Comparer =
+        EqualityComparer<(ulong High, ulong Low)>.Create(
+            static (left, right) => left == right,
+            static key => (key.High, key.High >> 32, key.Low, key.Low >> 32).GetHashCode());
+
+    private readonly Dictionary<(ulong High, ulong Low), long> _serials = new(Comparer);
     private TakenKey[] _ring = [];
 
     /// <summary>Serial of the oldest key held, and of the next one.</summary>

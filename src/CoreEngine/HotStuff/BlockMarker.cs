@@ -56,7 +56,7 @@ internal readonly ref struct BlockMarker
             return false;
         }
 
-        marker = new BlockMarker { Signers = signers, State = state, Proof = proof, Head = head, Batches = reader.Rest };
+        marker = new() { Signers = signers, State = state, Proof = proof, Head = head, Batches = reader.Rest };
         return true;
     }
 

@@ -23,7 +23,11 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
     private ulong _lastAtCheck;
     private long _startedNs;
     private long _requestedNs;
+    private long _sampleAt;
     private bool _hasFailed;
+
+    /// <summary>More than f peers, and so an honest one, have been ahead for half a time slice.</summary>
+    private bool _isLagging;
 
     /// <summary>Peers say that they have trimmed the next entry, and no other one is likely to supply it.</summary>
     internal bool NeedsSnapshot
@@ -37,13 +41,13 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
                 serving += CanServe(peer) ? 1 : 0;
             }
 
-            return trimmed > (serving == 0 || _hasFailed ? 0 : consensus.Ring.Faults);
+            return _isLagging && trimmed > (serving == 0 || _hasFailed ? 0 : consensus.Ring.Faults);
         }
     }
 
     private ulong Last => group.Suffix.LastIndex;
 
-    /// <summary>Once per heartbeat: drops a stalled source, and starts if the log has stopped growing.</summary>
+    /// <summary>Once per heartbeat: drops a stalled source, and starts if the log lags or stalls.</summary>
     internal void Check()
     {
         if (_source is not null
@@ -52,7 +56,12 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
             (_source, _hasFailed) = (null, true);
         }
 
-        if (_lastAtCheck == Last)
+        if (loop.Now >= _sampleAt)
+        {
+            SampleLag();
+        }
+
+        if (_lastAtCheck == Last || _isLagging)
         {
             Start();
         }
@@ -101,6 +110,18 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
         }
 
         return reason;
+    }
+
+    private void SampleLag()
+    {
+        int ahead = 0;
+        foreach (PeerReport peer in links.Peers)
+        {
+            ahead += peer.EarlierLastIndex > Last ? 1 : 0;
+            peer.EarlierLastIndex = peer.LastIndex;
+        }
+
+        (_isLagging, _sampleAt) = (ahead > consensus.Ring.Faults, loop.Now + (_sliceNs / 2));
     }
 
     private bool CanServe(PeerReport peer) =>

@@ -46,7 +46,7 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
             recovered.WriteRepairs(_driver.Writes, state.Ring.Epoch);
         }
 
-        _driver.Consensus.Tick();
+        _driver.Tick();
     }
 
     public void Persisted(ulong ticket, Outputs outputs)

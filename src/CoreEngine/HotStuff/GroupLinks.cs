@@ -36,7 +36,7 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
     /// <summary>The last index that a replica may fetch, or 0 if it may fetch nothing.</summary>
     internal ulong LastIndexFor(uint replica) =>
         ledger.State.Ring.IndexOf(replica) >= 0 ? group.Suffix.LastIndex
-        : ledger.PreviousRing?.IndexOf(replica) >= 0 ? ledger.State.EpochIndex - 1
+        : ledger.State.Removed.Contains(replica) ? ledger.State.EpochIndex - 1
         : 0;
 
     /// <summary>Tells current and just removed members which entries this replica has.</summary>
@@ -48,12 +48,9 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
             Announce(ring[i].Replica);
         }
 
-        for (int i = 0; ledger.PreviousRing is { } previous && i < previous.Count; i++)
+        foreach (uint replica in ledger.State.Removed)
         {
-            if (ring.IndexOf(previous[i].Replica) < 0)
-            {
-                Announce(previous[i].Replica);
-            }
+            Announce(replica);
         }
 
         CountQuorum();
@@ -149,6 +146,9 @@ internal sealed class PeerReport(uint replica)
     internal uint Replica => replica;
 
     internal ulong LastIndex { get; set; }
+
+    /// <summary>An earlier sample of <see cref="LastIndex"/>, which a healthy replica has reached by now.</summary>
+    internal ulong EarlierLastIndex { get; set; }
 
     internal ulong Trimmed { get; set; }
 

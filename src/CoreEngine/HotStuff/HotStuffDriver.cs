@@ -92,11 +92,7 @@ internal sealed class HotStuffDriver : IGroupDriver
         }
         catch (Exception error)
         {
-            // The group's state may be inconsistent now, but the shard's other groups are not affected.
-            _group.Fail(new EngineFault(
-                $"an internal error occurred on a message of type {header.Type} from replica {header.From}: "
-                + $"{error.Message}; restart this replica and report the error",
-                error));
+            Fail($"on a message of type {header.Type} from replica {header.From}", error);
         }
     }
 
@@ -144,7 +140,7 @@ internal sealed class HotStuffDriver : IGroupDriver
             Batches.Add(default, default);
         }
 
-        Consensus.Tick();
+        Tick();
         Reads.Grant();
         if (Consensus.Core.Fault is { } fault)
         {
@@ -214,6 +210,23 @@ internal sealed class HotStuffDriver : IGroupDriver
     public void Restored()
     {
     }
+
+    /// <summary>Ticks the core, which then validates and delivers blocks from peers.</summary>
+    internal void Tick()
+    {
+        try
+        {
+            Consensus.Tick();
+        }
+        catch (Exception error)
+        {
+            Fail("while voting or committing", error);
+        }
+    }
+
+    /// <summary>The group's state may be inconsistent, but the shard's other groups are not affected.</summary>
+    private void Fail(string when, Exception error) => _group.Fail(new EngineFault(
+        $"an internal error occurred {when}: {error.Message}; restart this replica and report the error", error));
 
     private long Dropped(DropReason reason) => _dropped[(int)reason];
 

@@ -2,7 +2,6 @@ using System;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
-using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Log;
@@ -15,7 +14,8 @@ namespace CoreEngine.HotStuff;
 internal sealed class Ledger(GroupRuntime group, LogWrites writes, LedgerState state)
 {
     /// <summary>Leaves enough of the log's cache free for the entries of the largest block.</summary>
-    private const int UnwrittenBytesMax = 8 * 1024 * 1024;
+    private const int UnwrittenBytesMax = 4 * 1024 * 1024;
+    private const int CacheBytesMin = 20 * 1024 * 1024;
 
     private readonly ulong _contract = group.Contract.Fingerprint();
     private readonly ByteBuffer _encodedState = new();
@@ -25,16 +25,13 @@ internal sealed class Ledger(GroupRuntime group, LogWrites writes, LedgerState s
 
     internal LedgerState State { get; private set; } = state;
 
-    /// <summary>The previous epoch's members, which may fetch the log up to the end of that epoch.</summary>
-    internal KeyRing? PreviousRing { get; private set; }
-
     internal bool CanAppend => group.Suffix.BytesAfter(group.Frontiers.Durable) < UnwrittenBytesMax;
 
     /// <returns>False if the block ends the epoch.</returns>
     internal bool Append(in CommittedBlock block, OwnBatches own)
     {
         LogSuffix log = group.Suffix;
-        log.Limit(long.MaxValue);
+        log.EnsureCapacity(CacheBytesMin);
         ulong first = log.LastIndex + 1;
         ulong term = ulong.Max(log.LastTerm, State.TermOffset + block.Term);
         ulong stamp = new HybridClock(State.Stamp).Next(block.TimestampNs);
@@ -54,7 +51,6 @@ internal sealed class Ledger(GroupRuntime group, LogWrites writes, LedgerState s
         State.Advance(block.State, stamp);
         if (next is not null)
         {
-            PreviousRing = State.Ring;
             State.BeginEpoch(next, last + 1, term);
             log.Configurations.SetBase(next.ToConfiguration(State.EpochIndex));
         }
@@ -111,7 +107,7 @@ internal sealed class Ledger(GroupRuntime group, LogWrites writes, LedgerState s
             return true;
         }
 
-        (State, PreviousRing) = (installed, null);
+        State = installed;
         group.Outputs.VoidLog();
         group.Suffix.Reset(index, proof.SnapshotTerm);
         group.Suffix.Configurations.SetBase(installed.Roster.ToConfiguration(installed.EpochIndex));

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
@@ -10,7 +11,7 @@ namespace CoreEngine.HotStuff;
 /// <summary>The replicated protocol state after a committed block. Block markers and snapshots store it.</summary>
 /// <remarks>
 /// <c>u64 tag | varint epoch, epochIndex, termOffset, stamp | bytes roster | bytes core</c>, then <c>bytes approval</c>
-/// for each member. It holds no certificate, so it is identical on all honest replicas.
+/// for each member and <c>varint replica</c> for each removed one. It is identical on all honest replicas.
 /// </remarks>
 internal sealed class LedgerState(Roster roster)
 {
@@ -28,6 +29,9 @@ internal sealed class LedgerState(Roster roster)
 
     /// <summary>Added to the core's terms, which restart in each epoch, so that log terms never decrease.</summary>
     internal ulong TermOffset { get; private set; }
+
+    /// <summary>The members that this epoch removed. They may fetch the log up to its start.</summary>
+    internal List<uint> Removed { get; private set; } = [];
 
     internal ulong Stamp { get; private set; }
 
@@ -58,7 +62,7 @@ internal sealed class LedgerState(Roster roster)
 
         var state = new LedgerState(read) { EpochIndex = epochIndex, TermOffset = termOffset };
         state.Advance(core, stamp);
-        return state.TryReadApprovals(ref reader) ? state : null;
+        return state.TryReadLists(ref reader) ? state : null;
     }
 
     internal void Write(ByteBuffer target)
@@ -75,6 +79,11 @@ internal sealed class LedgerState(Roster roster)
         {
             approval.Write(digest);
             target.Bytes(digest[..(approval == default ? 0 : Digest.Bytes)]);
+        }
+
+        foreach (uint replica in Removed)
+        {
+            target.Varint(replica);
         }
     }
 
@@ -114,12 +123,13 @@ internal sealed class LedgerState(Roster roster)
 
     internal void BeginEpoch(Roster next, ulong firstIndex, ulong lastTerm)
     {
+        Removed = [.. Ring.Members.Select(static key => key.Replica).Where(id => next.Ring.IndexOf(id) < 0)];
         (Roster, EpochIndex, TermOffset) = (next, firstIndex, lastTerm);
         _approvals = new Digest[next.Ring.Count];
         _core.Clear();
     }
 
-    private bool TryReadApprovals(ref ByteReader reader)
+    private bool TryReadLists(ref ByteReader reader)
     {
         for (int i = 0; i < _approvals.Length; i++)
         {
@@ -131,6 +141,16 @@ internal sealed class LedgerState(Roster roster)
             _approvals[i] = digest.IsEmpty ? default : Digest.Read(digest);
         }
 
-        return reader.IsAtEnd;
+        while (!reader.IsAtEnd)
+        {
+            if (!reader.TryVarint(out ulong replica) || replica > uint.MaxValue || Removed.Count == Limits.ReplicasMax)
+            {
+                return false;
+            }
+
+            Removed.Add((uint)replica);
+        }
+
+        return true;
     }
 }

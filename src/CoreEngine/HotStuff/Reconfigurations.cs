@@ -1,3 +1,4 @@
+using System;
 using System.Threading.Tasks;
 using CoreEngine.Loop;
 using CoreEngine.Model;

@@ -83,11 +83,12 @@ internal sealed class Roster
         return reader.IsAtEnd ? new Roster(ring, addresses) : null;
     }
 
-    /// <summary>Requires f + 1 members to stay, so that an honest one can hand over the state.</summary>
+    /// <summary>Requires f + 1 honest members to stay, which endorse the new keys for checkpoints.</summary>
     internal Refusal CheckSuccessor(Roster next)
     {
         int kept = next.Ring.Members.Count(member => Ring.IndexOf(member.Replica) >= 0);
-        return kept > Ring.Faults ? default : new(RefusalCode.TooFewMembersKept, (ulong)kept, (ulong)Ring.Faults + 1);
+        int required = Ring.Faults + 1 + int.Min(Ring.Faults, next.Ring.Faults);
+        return kept >= required ? default : new(RefusalCode.TooFewMembersKept, (ulong)kept, (ulong)required);
     }
 
     internal Configuration ToConfiguration(ulong firstIndex)

@@ -65,6 +65,16 @@ internal sealed class LedgerState(Roster roster)
         return state.TryReadLists(ref reader) ? state : null;
     }
 
+    /// <summary>Finds the epoch and its encoded roster, for tools that have no keys.</summary>
+    internal static bool TryReadRoster(ReadOnlySpan<byte> source, out ulong epoch, out ReadOnlySpan<byte> members)
+    {
+        ReadOnlySpan<byte> tag = ConfigurationSection.OpaqueTag;
+        var reader = new ByteReader(source.StartsWith(tag) ? source[tag.Length..] : default);
+        members = default;
+        return reader.TryVarint(out epoch) && reader.TryVarint(out _) && reader.TryVarint(out _)
+            && reader.TryVarint(out _) && reader.TryBytes(Roster.BytesMax, out members);
+    }
+
     internal void Write(ByteBuffer target)
     {
         target.Raw(ConfigurationSection.OpaqueTag);

@@ -3,7 +3,6 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Simulation.Monitoring;
 using Xunit;
 using Monitor = CoreEngine.Simulation.Monitoring.Monitor;
 
@@ -65,9 +64,10 @@ public sealed class EvidenceTests
     private static ReadCertificate Read(ulong round, ulong voters) =>
         new(1, 1, 1, Term: 4, Index: 9, round, voters, ReadProof.QuorumBarrier);
 
-    private static Evidence History()
+    private static Monitoring.Evidence History()
     {
-        var history = new Evidence(static (_, epoch) => epoch == 1 ? Configuration.OfVoters([1, 2, 3]) : null);
+        var history =
+            new Monitoring.Evidence(static (_, epoch) => epoch == 1 ? Configuration.OfVoters([1, 2, 3]) : null);
         history.Voted(1, 0, 4, 1);
         history.Voted(3, 0, 5, 2);
         history.Voted(2, 0, 3, 3);

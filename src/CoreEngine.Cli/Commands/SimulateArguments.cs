@@ -56,6 +56,11 @@ internal sealed class SimulateArguments
         Description = "Every replica has a document as well, and clients change it.",
     };
 
+    internal Option<bool> Byzantine { get; } = new("--byzantine")
+    {
+        Description = "Runs HotStuff clusters in which some replicas lie.",
+    };
+
     internal Option<double?> Minutes { get; } = new("--minutes")
     {
         Description = "Runs for this many minutes, from a random seed unless --first is given.",
@@ -93,7 +98,7 @@ internal sealed class SimulateArguments
     internal void AddTo(Command command)
     {
         Option[] one = [Seed, Plan, Shrink, Steps, Trace, HashEvery, Protocol];
-        Option[] many = [Seeds, First, Seconds, Documents, Minutes, Jobs, Save, Gate, Notes, Hours];
+        Option[] many = [Seeds, First, Seconds, Documents, Byzantine, Minutes, Jobs, Save, Gate, Notes, Hours];
         foreach (Option option in (Option[])[.. one, .. many])
         {
             command.Options.Add(option);

@@ -69,6 +69,11 @@ internal static class SimulateCommand
         parsed.RequireRange(arguments.Minutes, 0, OptionRange.MinutesMax);
         parsed.RequireRange(arguments.Hours, 0, 1_000_000);
         Check(Directory.Exists(directory), $"there is no directory '{directory}' for --save; make it first");
+        if (parsed.GetValue(arguments.Byzantine))
+        {
+            return RunByzantine(arguments, parsed, faultSeconds);
+        }
+
         if (parsed.GetValue(arguments.Gate))
         {
             double hours = parsed.GetValue(arguments.Hours);
@@ -90,6 +95,23 @@ internal static class SimulateCommand
         return RunMany(arguments, parsed, faultSeconds);
     }
 
+    private static int RunByzantine(SimulateArguments arguments, ParseResult parsed, int faultSeconds)
+    {
+        Option[] raftOnly =
+        [
+            arguments.Plan, arguments.Shrink, arguments.Steps, arguments.Protocol, arguments.Documents, arguments.Gate,
+        ];
+        Option? given = Array.Find(raftOnly, option => parsed.GetResult(option) is { Implicit: false });
+        Check(given is null, $"{given?.Name} does not work with --byzantine; omit one of them");
+        if (OneOf(arguments, parsed, faultSeconds) is not { } one)
+        {
+            return RunMany(arguments, parsed, faultSeconds);
+        }
+
+        one = one with { Writer = parsed.GetValue(arguments.Trace) ? Console.WriteLine : null };
+        return new ByzantineSeeds(one, 1, TimeSpan.MaxValue).Run(jobs: 1);
+    }
+
     private static int RunMany(SimulateArguments arguments, ParseResult parsed, int faultSeconds)
     {
         double? soak = parsed.GetValue(arguments.Minutes);
@@ -105,9 +127,11 @@ internal static class SimulateCommand
             FaultsNs = faultSeconds * Second,
             HasDocument = parsed.GetValue(arguments.Documents),
         };
-        var range = new SeedRange(
-            first, count ?? int.MaxValue, parsed.GetValue(arguments.Jobs), parsed.GetValue(arguments.Save)!);
-        return range.Run(soak is { } limit ? TimeSpan.FromMinutes(limit) : TimeSpan.MaxValue);
+        TimeSpan limit = soak is { } minutes ? TimeSpan.FromMinutes(minutes) : TimeSpan.MaxValue;
+        int jobs = parsed.GetValue(arguments.Jobs);
+        return parsed.GetValue(arguments.Byzantine)
+            ? new ByzantineSeeds(first, count ?? int.MaxValue, limit).Run(jobs)
+            : new SeedRange(first, count ?? int.MaxValue, jobs, parsed.GetValue(arguments.Save)!).Run(limit);
     }
 
     /// <summary>The one run that is asked for by seed or plan; null when neither is given.</summary>

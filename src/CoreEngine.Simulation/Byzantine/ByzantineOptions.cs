@@ -1,0 +1,55 @@
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.Model;
+
+namespace CoreEngine.Simulation.Byzantine;
+
+/// <summary>The shape of a simulated HotStuff cluster.</summary>
+internal sealed record ByzantineOptions
+{
+    public ulong Seed { get; init; } = 1;
+
+    /// <summary>The initial members have the IDs from 1 to this.</summary>
+    public int Members { get; init; } = 4;
+
+    /// <summary>The number of further replicas, which a reconfiguration can add.</summary>
+    public int Spares { get; init; }
+
+    /// <summary>The IDs of the replicas that may break the protocol.</summary>
+    public IReadOnlyList<uint> Faulty { get; init; } = [];
+
+    /// <summary>Each faulty replica runs twice, with one key and separate disks.</summary>
+    public bool HasTwins { get; init; }
+
+    public int RoundsPerLeader { get; init; }
+
+    public int DigestEvery { get; init; } = 64;
+
+    public bool IsInline { get; init; } = true;
+
+    public long ScrubBytesPerSecond { get; init; }
+
+    public SnapshotOptions Snapshots { get; init; } = WorldOptions.NoSnapshots;
+
+    internal static ByzantineOptions Draw(Prng random)
+    {
+        int members = random.Pick([4, 4, 4, 5, 7]);
+        int spares = members == 4 ? random.Pick([0, 0, 3]) : 0;
+        int faulty = random.Chance(1, 8) ? 0 : (members - 1) / 3;
+
+        // Replica 1 leads first, so it is faulty more often than the others.
+        uint first = random.Chance(1, 3) ? 1 : (uint)random.Between(1, members);
+        return new ByzantineOptions
+        {
+            Seed = random.Next(),
+            Members = members,
+            Spares = spares,
+            Faulty = [.. Enumerable.Range(0, faulty).Select(i => first + (uint)i)],
+            HasTwins = random.Chance(1, 2),
+            RoundsPerLeader = random.Pick([0, 0, 0, 1, 2, 10]),
+            DigestEvery = random.Pick([32, 256, 4096]),
+            IsInline = random.Chance(2, 3),
+            ScrubBytesPerSecond = random.Pick([0, 0, 4 << 20]),
+        };
+    }
+}

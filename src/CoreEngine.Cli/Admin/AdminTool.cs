@@ -7,8 +7,10 @@ using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Config;
+using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Server;
 using CoreEngine.Cli.Workload;
+using CoreEngine.Crypto;
 
 namespace CoreEngine.Cli.Admin;
 
@@ -53,8 +55,50 @@ internal static class AdminTool
         return new Command("admin", "Administers running replicas.")
         {
             Connect, AsJson, status, transfer, Members(), Documents(), Add(), Remove(), Snapshot(), ForceRecover(),
+            Proof(), Evidence(), RotateKey(),
+            Plain("reload-keys", "Makes the replica load new private keys and shares from its key directory."),
+            Plain("withdraw", "HotStuff: cancels this member's approval of a change that is not in effect yet."),
         };
     }
+
+    private static Command Plain(string name, string description)
+    {
+        var command = new Command(name, description);
+        command.SetAction((parsed, stop) => AskAsync(parsed, stop, name));
+        return command;
+    }
+
+    private static Command Proof()
+    {
+        var index = new Option<ulong?>("--index") { Description = "The write's log index. Default: the latest write." };
+        var file = new Option<string>("--out") { Description = "The file to create.", Required = true };
+        var proof = new Command("proof", "Exports proof of a write, for 'verify-certificate'.") { index, file };
+        proof.SetAction((parsed, stop) => AskAsync(
+            parsed,
+            parsed.GetValue(index) is { } wanted ? ["PROOF", $"{wanted}"] : ["PROOF"],
+            reply => Exports.SaveProof(reply, parsed.GetRequiredValue(file)),
+            stop));
+        return proof;
+    }
+
+    private static Command Evidence()
+    {
+        var folder = new Option<string?>("--out") { Description = "Also exports the evidence to this directory." };
+        var evidence = new Command("evidence", "HotStuff: lists the members caught equivocating.") { folder };
+        evidence.SetAction((parsed, stop) => AskAsync(
+            parsed, ["EVIDENCE"], reply => Exports.SaveEvidence(reply, parsed.GetValue(folder)), stop));
+        return evidence;
+    }
+
+    private static Command RotateKey()
+    {
+        var file = new Argument<string>("FILE") { Description = "The member's new .pub file." };
+        var rotate = new Command("rotate-key", "HotStuff: approves a member's new key.") { file };
+        rotate.SetAction((parsed, stop) => AskAsync(parsed, stop, "ROTATE-KEY", KeyOf(parsed.GetRequiredValue(file))));
+        return rotate;
+    }
+
+    private static string KeyOf(string file) => KeyInput.Read(() => KeyFiles.LoadMember(file)).ToString();
 
     private static Command Members()
     {
@@ -75,12 +119,18 @@ internal static class AdminTool
     {
         var replica = new Argument<uint>("REPLICA") { Description = "The ID of a replica running with --join." };
         var address = new Argument<string>("ADDRESS") { Description = "Its peer address, as ADDRESS:PORT." };
-        var add = new Command("add", "Adds a replica as a learner, which becomes a voter once it catches up.")
+        var key = new Option<string?>("--key") { Description = "HotStuff: the replica's .pub file." };
+        var add = new Command("add", "Adds a replica. With Raft it is a learner until it catches up.")
         {
-            replica, address,
+            replica, address, key,
         };
         add.SetAction((parsed, stop) => AskAsync(
-            parsed, stop, "ADD", Number(parsed.GetRequiredValue(replica)), parsed.GetRequiredValue(address)));
+            parsed,
+            stop,
+            [
+                "ADD", Number(parsed.GetRequiredValue(replica)), parsed.GetRequiredValue(address),
+                .. parsed.GetValue(key) is { } file ? [KeyOf(file)] : Array.Empty<string>(),
+            ]));
         return add;
     }
 
@@ -117,7 +167,12 @@ internal static class AdminTool
 
     private static string Number(uint value) => value.ToString(CultureInfo.InvariantCulture);
 
-    private static async Task<int> AskAsync(ParseResult parsed, CancellationToken stop, params string[] words)
+    private static Task<int> AskAsync(ParseResult parsed, CancellationToken stop, params string[] words) =>
+        AskAsync(parsed, words, static reply => reply, stop);
+
+    /// <param name="export">Turns a successful reply into the JSON to show.</param>
+    private static async Task<int> AskAsync(
+        ParseResult parsed, string[] words, Func<string, string> export, CancellationToken stop)
     {
         string address = parsed.GetRequiredValue(Connect);
         if (!EndpointText.TryParse(address, out IPEndPoint? endpoint))
@@ -130,7 +185,12 @@ internal static class AdminTool
         {
             using RespConnection connection = await RespConnection.ConnectAsync(endpoint, Patience, stop);
             RespReply reply = await connection.CallAsync(["ce.admin", .. words]);
-            return Show(reply, asJson);
+            return Show(reply, export, asJson);
+        }
+        catch (BadInputException error)
+        {
+            Fail("error", error.Message, asJson);
+            return ExitCode.BadInput;
         }
         catch (IOException error)
         {
@@ -139,12 +199,12 @@ internal static class AdminTool
         }
     }
 
-    private static int Show(in RespReply reply, bool asJson)
+    private static int Show(in RespReply reply, Func<string, string> export, bool asJson)
     {
         string text = reply.String ?? string.Empty;
         if (reply.Type != RespReplyType.Error)
         {
-            Console.WriteLine(asJson ? text : Lines(text));
+            Console.WriteLine(asJson ? export(text) : Lines(export(text)));
             return ExitCode.Ok;
         }
 

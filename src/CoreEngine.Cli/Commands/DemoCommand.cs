@@ -37,11 +37,23 @@ internal static class DemoCommand
         {
             Description = "Runs the CRDT demo instead: replicas edit a document during a partition, then merge.",
         };
+        var byzantine = new Option<bool>("--byzantine")
+        {
+            Description = "Runs four HotStuff replicas instead, one of which equivocates, and prints the evidence.",
+        };
         var command =
             new Command("demo", "Runs three replicas under load, kills them and checks the clients' history.")
         {
-            seconds, history, keep, tls, documents,
+            seconds, history, keep, tls, documents, byzantine,
         };
+        command.Validators.Add(result =>
+        {
+            if (result.GetResult(documents) is { Implicit: false }
+                && result.GetResult(byzantine) is { Implicit: false })
+            {
+                result.AddError("--byzantine: cannot be combined with --crdt; documents tolerate only crashes");
+            }
+        });
         command.SetAction((parsed, _) => parsed.GetValue(documents)
             ? MergeAsync(parsed.GetValue(keep))
             : RunAsync(
@@ -49,7 +61,8 @@ internal static class DemoCommand
                     parsed.GetRequiredValue(seconds),
                     parsed.GetValue(history),
                     parsed.GetValue(keep),
-                    parsed.GetValue(tls))));
+                    parsed.GetValue(tls) || parsed.GetValue(byzantine),
+                    parsed.GetValue(byzantine))));
         return command;
     }
 

@@ -24,6 +24,9 @@ internal static class InspectCommand
     private static int Run(string directory)
     {
         bool isSound = LogInspector.Dump(directory, Console.Out).IsSound;
+        var audit = new LogAudit();
+        _ = audit.Scan(directory);
+        isSound &= audit.Report(Console.Out);
         foreach (SnapshotVerdict verdict in SnapshotInspector.Verify(directory))
         {
             Console.WriteLine(SnapshotInspector.Describe(verdict));

@@ -5,9 +5,12 @@ using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Config;
+using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Documents;
+using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Server;
+using CoreEngine.Diagnostics;
 using CoreEngine.IO.Pools;
 using CoreEngine.Simulation.Tracing;
 
@@ -43,24 +46,37 @@ internal static class RunCommand
             Description = "Stops when standard input closes, so that the replica cannot outlive its parent.",
             Hidden = true,
         };
+        var equivocate = new Option<bool>("--equivocate")
+        {
+            Description = "Makes this HotStuff replica faulty, for the demo and tests.",
+            Hidden = true,
+        };
         var command = new Command(
             "run",
             "Runs one replica of the key-value store and serves it over RESP2. READLEVEL and SESSION control how a "
             + "connection reads and writes.")
         {
-            config, trace, join, withParent,
+            config, trace, join, withParent, equivocate,
         };
         command.SetAction((parsed, _) => RunAsync(
             parsed.GetRequiredValue(config),
             parsed.GetValue(trace),
             parsed.GetValue(join),
-            parsed.GetValue(withParent)));
+            parsed.GetValue(withParent),
+            parsed.GetValue(equivocate)));
         return command;
     }
 
-    private static async Task<int> RunAsync(string path, string? tracePath, bool joins, bool withParent)
+    private static async Task<int> RunAsync(
+        string path, string? tracePath, bool joins, bool withParent, bool equivocates)
     {
         ReplicaConfig config = ReplicaConfigReader.Load(path);
+        if (config.IsHotStuff && tracePath is not null)
+        {
+            throw new BadInputException("--protocol-trace: records only Raft; omit it for a HotStuff replica");
+        }
+
+        ServedKeys? keys = config.Keys.Length == 0 ? null : new ServedKeys(config.Keys, config.Replica);
         using var stop = new StopSignal();
         if (withParent)
         {
@@ -69,11 +85,14 @@ internal static class RunCommand
 
         using ProcessTrace? trace = ProtocolTraceFile.Append(tracePath);
         using var console = new ReplicaConsole();
-        EngineOptions options =
-            config.ToEngineOptions(console.Log) with { Taps = trace?.Taps, Join = config.Join || joins };
+        EngineOptions options = config.ToEngineOptions(console.Log) with
+        {
+            Taps = equivocates ? Equivocate(config, keys) : trace?.Taps,
+            Join = config.Join || joins,
+        };
         try
         {
-            if (await RunAsync(config, options, console, stop.Token) is not { } fault)
+            if (await RunAsync(config, options, keys, console, stop.Token) is not { } fault)
             {
                 return ExitCode.Ok;
             }
@@ -89,23 +108,33 @@ internal static class RunCommand
         }
     }
 
+    private static EngineTaps Equivocate(ReplicaConfig config, ServedKeys? keys) =>
+        config is { IsHotStuff: true, Cluster: { } cluster }
+            ? new(static core => core, transport => new EquivocatingTransport(transport, keys!.Keys, cluster))
+            : throw new BadInputException("--equivocate: needs a HotStuff configuration that sets \"cluster\"");
+
     /// <summary>Opens the replica, which may take long where others are not up, and serves.</summary>
     private static async Task<string?> RunAsync(
-        ReplicaConfig config, EngineOptions options, ReplicaConsole console, CancellationToken stop)
+        ReplicaConfig config, EngineOptions options, ServedKeys? keys, ReplicaConsole console, CancellationToken stop)
     {
         await RuntimeWarmup.RunAsync();
         await using Engine engine = await Engine.OpenAsync(options, stop);
-        var machine = new KeyValueMachine(new KeyValueStoreOptions());
-        Group group = await engine.OpenGroupAsync(GroupName, machine, GroupOptions.Raft(), stop);
+        var machine = new KeyValueMachine(new KeyValueStoreOptions()) { SortsSnapshots = config.IsHotStuff };
+        GroupOptions protocol = keys is null ? GroupOptions.Raft()
+            : config.ToHotStuffOptions() is { } hotStuff ? GroupOptions.HotStuff(keys.Keys, hotStuff)
+            : throw new BadInputException("keys: needs the hotstuff protocol");
+        Group group = await engine.OpenGroupAsync(GroupName, machine, protocol, stop);
         long heapBytes = HeapLimit.Bytes;
         var memory = new MemoryBudget(
             machine.Store, heapBytes, config.MaxMemoryBytes, config.Peers.Count * config.Shards);
 
-        await using ServedDocument document = ServedDocument.Begin(engine, console.Log);
+        // Documents tolerate only crashes, so a Byzantine engine has none.
+        await using ServedDocument? document = config.IsHotStuff ? null : ServedDocument.Begin(engine, console.Log);
         var state = new ServerState(
             new ServedEngine(engine, options), group, memory, config.ConnectionsMax, console.Log)
         {
             Documents = document,
+            Keys = keys,
         };
         await using RespServer server = RespServer.Start(config.Client, state);
         console.Log($"cluster {engine.Cluster}; {engine.Recovery}; {engine.Backends}");

@@ -14,7 +14,7 @@ internal static class VerifyCommand
         var directory =
             new Argument<string>("DIR") { Description = "The data directory of a replica; it should not be in use." };
         var command =
-            new Command("verify", "Verifies every checksum in a data directory and reports torn writes and corruption.")
+            new Command("verify", "Verifies a data directory's checksums and HotStuff block certificates.")
         {
             directory,
         };
@@ -24,7 +24,8 @@ internal static class VerifyCommand
 
     private static int Run(string directory)
     {
-        LogVerdict verdict = LogVerifier.Verify(directory);
+        var audit = new LogAudit();
+        LogVerdict verdict = audit.Scan(directory);
         Console.WriteLine(string.Create(CultureInfo.InvariantCulture, $"{directory}: {verdict.Report}"));
         foreach (string note in verdict.Report.Notes)
         {
@@ -40,8 +41,9 @@ internal static class VerifyCommand
             Console.WriteLine($"corrupt: {damage}");
         }
 
-        Console.WriteLine(verdict.Message);
-        bool isSound = verdict.IsSound;
+        bool isCertified = audit.Report(Console.Out);
+        Console.WriteLine(isCertified ? verdict.Message : "The log does not match its signatures.");
+        bool isSound = verdict.IsSound && isCertified;
         foreach (SnapshotVerdict snapshot in SnapshotInspector.Verify(directory))
         {
             Console.WriteLine(SnapshotInspector.Describe(snapshot));

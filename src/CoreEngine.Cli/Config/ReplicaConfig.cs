@@ -87,6 +87,19 @@ internal sealed record ReplicaConfig
     /// <summary>The limit on keys and values; null derives it from the heap limit.</summary>
     internal long? MaxMemoryBytes { get; init; }
 
+    internal bool IsHotStuff { get; init; }
+
+    /// <summary>The key directory, as an absolute path. Empty if the group is unsigned.</summary>
+    internal string Keys { get; init; } = string.Empty;
+
+    internal int RoundsPerLeader { get; init; }
+
+    internal bool AllowUnauthenticatedPeers { get; init; }
+
+    internal HotStuffOptions? ToHotStuffOptions() => IsHotStuff
+        ? new() { RoundsPerLeader = RoundsPerLeader, AllowUnauthenticatedPeers = AllowUnauthenticatedPeers }
+        : null;
+
     /// <summary>The engine's options.</summary>
     internal EngineOptions ToEngineOptions(Action<string> log) => new()
     {

@@ -25,6 +25,7 @@ internal static class ReplicaConfigCheck
         VerifyTimes(config, complaints);
         VerifySizes(config, complaints);
         VerifyTls(config, complaints);
+        VerifyProtocol(config, complaints);
         if (!config.HasTls)
         {
             VerifyLoopback("listen", config.Listen, LinkRemedy, complaints);
@@ -41,6 +42,24 @@ internal static class ReplicaConfigCheck
             "directory",
             $"{config.Directory} does not exist; create it with 'coreengine format {config.Directory} --replica "
                 + $"{config.Replica}'");
+    }
+
+    private static void VerifyProtocol(ReplicaConfig config, Complaints complaints)
+    {
+        if (!config.IsHotStuff)
+        {
+            const string Remedy = "applies only to HotStuff; remove it, or set protocol to \"hotstuff\"";
+            complaints.Require(config.RoundsPerLeader == 0, "roundsPerLeader", Remedy);
+            complaints.Require(!config.AllowUnauthenticatedPeers, "allowUnauthenticatedPeers", Remedy);
+            return;
+        }
+
+        complaints.Require(
+            config.Keys.Length > 0, "keys", "is missing; HotStuff needs the directory that 'coreengine keys' creates");
+        complaints.Require(
+            config.HasTls || config.AllowUnauthenticatedPeers,
+            "tlsCertificate",
+            "is missing; HotStuff needs TLS (see 'coreengine certificates'), or allowUnauthenticatedPeers for a test");
     }
 
     private static void VerifyTimes(ReplicaConfig config, Complaints complaints)

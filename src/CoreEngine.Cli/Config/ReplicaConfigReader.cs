@@ -19,7 +19,7 @@ internal static class ReplicaConfigReader
         "replica, directory, cluster, listen, client, remoteClientsInPlaintext, peers, join, heartbeatMs, "
         + "electionMinMs, electionMaxMs, proposalTimeoutMs, spinMicros, gatherMicros, segmentBytes, shards, cores, "
         + "diskRing, peerTransport, fabricProvider, connectionsMax, tlsCertificate, tlsKey, tlsTrust, "
-        + "tlsReloadSeconds, maxMemoryBytes";
+        + "tlsReloadSeconds, maxMemoryBytes, protocol, keys, roundsPerLeader, allowUnauthenticatedPeers";
 
     /// <summary>Reads and checks a file. A relative data directory is meant from where the file stands.</summary>
     /// <exception cref="BadInputException">Names everything that is wrong, with the remedies.</exception>
@@ -38,6 +38,7 @@ internal static class ReplicaConfigReader
         {
             Directory = Path.GetFullPath(config.Directory, folder),
             TlsCertificate = FullPath(config.TlsCertificate, folder),
+            Keys = FullPath(config.Keys, folder),
             TlsKey = FullPath(config.TlsKey, folder),
             TlsTrust = FullPath(config.TlsTrust, folder),
         };
@@ -113,11 +114,31 @@ internal static class ReplicaConfigReader
                 "tlsTrust" => config with { TlsTrust = fields.Text() },
                 "tlsReloadSeconds" => config with { TlsReloadSeconds = fields.Whole() },
                 "maxMemoryBytes" => config with { MaxMemoryBytes = fields.Number(1 << 20, 1 << 30) },
-                _ => ReadLimits(ref fields, config, key),
+                _ => ReadSigning(ref fields, config, key),
             };
         }
 
         return config;
+    }
+
+    private static ReplicaConfig ReadSigning(ref JsonFields fields, ReplicaConfig config, string key) => key switch
+    {
+        "protocol" => config with { IsHotStuff = ReadIsHotStuff(ref fields) },
+        "keys" => config with { Keys = fields.Text() },
+        "roundsPerLeader" => config with { RoundsPerLeader = (int)fields.Number(0, int.MaxValue) },
+        "allowUnauthenticatedPeers" => config with { AllowUnauthenticatedPeers = fields.Flag() },
+        _ => ReadLimits(ref fields, config, key),
+    };
+
+    private static bool ReadIsHotStuff(ref JsonFields fields)
+    {
+        string protocol = fields.Text();
+        if (protocol is not ("raft" or "hotstuff"))
+        {
+            fields.Complain("must be \"raft\" or \"hotstuff\"");
+        }
+
+        return protocol == "hotstuff";
     }
 
     private static ReplicaConfig ReadLimits(ref JsonFields fields, ReplicaConfig config, string key)

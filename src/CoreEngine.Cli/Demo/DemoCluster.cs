@@ -8,15 +8,21 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Keys;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Demo;
 
-/// <summary>Three replicas in three processes on loopback, each with its own data directory.</summary>
+/// <summary>Replicas in separate processes on loopback, each with its own data directory.</summary>
 internal sealed class DemoCluster : IDisposable
 {
     internal const int ReplicaCount = 3;
+
+    /// <summary>The faulty replica of the Byzantine demo. It is the first leader.</summary>
+    internal const uint Equivocator = 1;
+
+    internal const string KeyFolder = "keys";
 
     /// <summary>Longest silence of a leader before a replica campaigns: the measure of a failover.</summary>
     internal const int ElectionMaxMs = 600;
@@ -51,19 +57,28 @@ internal sealed class DemoCluster : IDisposable
     /// <param name="directory">Where.</param>
     /// <param name="withTls">Links by TLS, with certificates of a new authority.</param>
     /// <param name="withDoor">The others reach the last replica through a door that can be shut.</param>
-    internal static DemoCluster Format(DemoDirectory directory, bool withTls = false, bool withDoor = false)
+    /// <param name="hotStuff">Four HotStuff replicas with new keys, instead of three Raft replicas.</param>
+    internal static DemoCluster Format(
+        DemoDirectory directory, bool withTls = false, bool withDoor = false, bool hotStuff = false)
     {
-        int[] ports = FreePorts.Find(2 * ReplicaCount);
-        LinkDoor? door = withDoor ? LinkDoor.Build(new IPEndPoint(IPAddress.Loopback, ports[ReplicaCount - 1])) : null;
+        int count = hotStuff ? 4 : ReplicaCount;
+        string protocol = hotStuff ? $"  \"protocol\": \"hotstuff\",\n  \"keys\": \"{KeyFolder}\",\n" : string.Empty;
+        int[] ports = FreePorts.Find(2 * count);
+        LinkDoor? door = withDoor ? LinkDoor.Build(new IPEndPoint(IPAddress.Loopback, ports[count - 1])) : null;
         ClusterId cluster = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
-        var replicas = new ReplicaProcess[ReplicaCount];
-        for (int i = 0; i < ReplicaCount; i++)
+        var replicas = new ReplicaProcess[count];
+        for (int i = 0; i < count; i++)
         {
-            var client = new IPEndPoint(IPAddress.Loopback, ports[ReplicaCount + i]);
+            var client = new IPEndPoint(IPAddress.Loopback, ports[count + i]);
             replicas[i] = new ReplicaProcess(directory, (uint)(i + 1), client);
             Engine.Format(replicas[i].DataDirectory, cluster, replicas[i].Replica, SegmentBytes);
             string tls = withTls ? Certify(replicas[i], directory, cluster) : string.Empty;
-            File.WriteAllText(replicas[i].ConfigFile, Config(replicas[i], cluster, ports, door, tls));
+            File.WriteAllText(replicas[i].ConfigFile, Config(replicas[i], cluster, ports, door, tls + protocol));
+        }
+
+        if (hotStuff)
+        {
+            _ = KeysCommand.CreateAll(directory.File(KeyFolder), count);
         }
 
         return new DemoCluster(replicas, door);
@@ -83,7 +98,7 @@ internal sealed class DemoCluster : IDisposable
             {
                 found = views.FirstOrDefault(view => view is { IsLeader: true }
                     && views.Count(
-                        other => other?.Leader == view.Replica && other.Term == view.Term) > ReplicaCount / 2);
+                        other => other?.Leader == view.Replica && other.Term == view.Term) > views.Length / 2);
                 return found is not null;
             },
             "no leader is known to a majority",
@@ -148,7 +163,7 @@ internal sealed class DemoCluster : IDisposable
             + $"  \"tlsTrust\": \"{own.Trust}\",\n  \"tlsReloadSeconds\": 1,\n";
     }
 
-    private static string Config(ReplicaProcess replica, ClusterId cluster, int[] ports, LinkDoor? door, string tls)
+    private static string Config(ReplicaProcess replica, ClusterId cluster, int[] ports, LinkDoor? door, string extra)
     {
         var text = new StringBuilder();
         IFormatProvider invariant = CultureInfo.InvariantCulture;
@@ -158,12 +173,12 @@ internal sealed class DemoCluster : IDisposable
             invariant, $"  \"cluster\": \"{cluster}\",\n  \"listen\": \"127.0.0.1:{ports[replica.Replica - 1]}\",\n");
         text.Append(invariant, $"  \"client\": \"{replica.Client}\",\n  \"segmentBytes\": {SegmentBytes},\n");
         text.Append(invariant, $"  \"electionMinMs\": {ElectionMaxMs / 2},\n  \"electionMaxMs\": {ElectionMaxMs},\n");
-        text.Append(tls).Append(invariant, $"  \"proposalTimeoutMs\": 2000,\n  \"peers\": [\n");
-        for (int other = 1; other <= ReplicaCount; other++)
+        text.Append(extra).Append(invariant, $"  \"proposalTimeoutMs\": 2000,\n  \"peers\": [\n");
+        for (int other = 1; other <= ports.Length / 2; other++)
         {
             if (other != replica.Replica)
             {
-                int port = other == ReplicaCount && door is not null ? door.Port : ports[other - 1];
+                int port = other == ports.Length / 2 && door is not null ? door.Port : ports[other - 1];
                 text.Append(invariant, $"    {{ \"replica\": {other}, \"address\": \"127.0.0.1:{port}\" }},\n");
             }
         }

@@ -9,7 +9,8 @@ namespace CoreEngine.Cli.Demo;
 /// <param name="Keep">Where everything is done and kept; null takes a new directory and removes it after a
 /// success.</param>
 /// <param name="Tls">Links by TLS, with certificates made for the demonstration.</param>
-internal sealed record DemoOptions(int Seconds, string? History, string? Keep, bool Tls = false)
+/// <param name="Byzantine">Four HotStuff replicas, one of which equivocates.</param>
+internal sealed record DemoOptions(int Seconds, string? History, string? Keep, bool Tls = false, bool Byzantine = false)
 {
     /// <summary>A part of the clients' time.</summary>
     internal TimeSpan Part(double fraction) => TimeSpan.FromSeconds(Seconds * fraction);

@@ -20,10 +20,15 @@ internal static class DemoReport
     internal static IReadOnlyList<string> Write(
         TextWriter output, DemoResults results, DemoDirectory directory, DemoOptions options)
     {
-        WriteThroughput(output, results);
-        WriteFailovers(output, results);
+        WriteThroughput(output, results, options.Byzantine ? "with one faulty replica" : "without failures");
+        if (!options.Byzantine)
+        {
+            WriteFailovers(output, results);
+        }
+
         WriteReplicas(output, results, directory);
         WriteHistory(output, results, options);
+        results.Evidence.ForEach(line => Line(output, line.Label, line.Text));
         List<string> failures = [.. FindFailures(results)];
         output.WriteLine();
         foreach (string failure in failures)
@@ -35,7 +40,7 @@ internal static class DemoReport
         return failures;
     }
 
-    private static void WriteThroughput(TextWriter output, DemoResults results)
+    private static void WriteThroughput(TextWriter output, DemoResults results, string condition)
     {
         ClientTotals steady = results.Steady!;
         output.WriteLine();
@@ -44,7 +49,7 @@ internal static class DemoReport
             output,
             "throughput",
             $"{steady.Answered / results.SteadyTime.TotalSeconds:N0} operations/s over "
-                + $"{results.SteadyTime.TotalSeconds:0.0} s without failures "
+                + $"{results.SteadyTime.TotalSeconds:0.0} s {condition} "
             + $"(checked {steady.Counts.Ok / results.SteadyTime.TotalSeconds:N0}/s, load "
                 + $"{steady.Counts.Load / results.SteadyTime.TotalSeconds:N0}/s)");
         Line(output, "latency", $"one operation in flight, under that load: {Quantiles(steady.Single)}");

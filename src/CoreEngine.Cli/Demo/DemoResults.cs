@@ -22,6 +22,9 @@ internal sealed class DemoResults
     /// <summary>The replicas at the end, when nothing was in flight any more.</summary>
     internal IReadOnlyList<ReplicaView> Final { get; set; } = [];
 
+    /// <summary>The report's lines about verified evidence and proofs.</summary>
+    internal List<(string Label, string Text)> Evidence { get; } = [];
+
     internal int FinalReads { get; set; }
 
     internal HistoryJudgement? Judgement { get; set; }

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Diagnostics;
 using System.Globalization;
 using System.Linq;
+using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Commands;
@@ -29,11 +30,16 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
 
     private DemoClients Clients => _clients!;
 
+    /// <summary>The number of replicas, at the start of the list, that clients must not trust.</summary>
+    private int Faulty => options.Byzantine ? 1 : 0;
+
+    private IPEndPoint[] Honest => [.. Cluster.Endpoints.Skip(Faulty)];
+
     /// <summary>Runs all phases.</summary>
     /// <exception cref="DemoException">Something did not happen in time, or ended that should not.</exception>
     internal async Task<DemoResults> RunAsync(CancellationToken stop)
     {
-        _cluster = DemoCluster.Format(directory, options.Tls);
+        _cluster = DemoCluster.Format(directory, options.Tls, hotStuff: options.Byzantine);
         screen.Note(string.Create(
             CultureInfo.InvariantCulture,
             $"formatted {Cluster.Replicas.Count} data directories in {directory.Path} ({directory.FileSystem})"));
@@ -46,11 +52,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         Task display = screen.RunAsync(Cluster.Endpoints, () => _clients?.Read(), end.Token);
         try
         {
-            await StartAsync(stop);
-            await LoadAsync(stop);
-            await KillLeaderAsync(stop);
-            await KillAllAsync(stop);
-            await FinishAsync(stop);
+            await (options.Byzantine ? RunByzantineAsync(stop) : RunCrashesAsync(stop));
         }
         finally
         {
@@ -67,6 +69,34 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         _cluster?.Dispose();
     }
 
+    private async Task RunCrashesAsync(CancellationToken stop)
+    {
+        await StartAsync(stop);
+        await LoadAsync(SteadyPart, stop);
+        await KillLeaderAsync(stop);
+        await KillAllAsync(stop);
+        await FinishAsync(stop);
+    }
+
+    private async Task RunByzantineAsync(CancellationToken stop)
+    {
+        Cluster.Replicas[0].Flags = ["--equivocate"];
+        await Cluster.StartAsync();
+        screen.Note($"four HotStuff replicas run as four processes; replica {DemoCluster.Equivocator} leads first and "
+            + "signs conflicting proposals and votes");
+        foreach (IPEndPoint endpoint in Honest)
+        {
+            _ = await LeaderProbe.WaitForWriteAsync([endpoint], Patience, stop);
+        }
+
+        _clients = DemoClients.Start(directory, Honest);
+        screen.Note($"clients of the three honest replicas: {DemoClients.Description}");
+        await Cluster.WaitAsync(_ => Clients.Read().Counts.Ok > 0, "no client was served", Patience, stop);
+        await LoadAsync(1 - WarmUpPart, stop);
+        await FinishAsync(stop);
+        _results.Evidence.AddRange(await DemoEvidence.CollectAsync(directory, Honest, stop));
+    }
+
     private async Task StartAsync(CancellationToken stop)
     {
         await Cluster.StartAsync();
@@ -77,13 +107,13 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     }
 
     /// <summary>Warm-up, then the phase whose throughput is reported.</summary>
-    private async Task LoadAsync(CancellationToken stop)
+    private async Task LoadAsync(double steadyPart, CancellationToken stop)
     {
         await Task.Delay(options.Part(WarmUpPart), stop);
         Clients.RequireAlive();
         ClientTotals before = Clients.Read();
         long start = Stopwatch.GetTimestamp();
-        await Task.Delay(options.Part(SteadyPart), stop);
+        await Task.Delay(options.Part(steadyPart), stop);
         _results.Steady = Clients.Read().Since(before);
         _results.SteadyTime = Stopwatch.GetElapsedTime(start);
     }
@@ -148,7 +178,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     }
 
     private async Task MeasureAsync(
-        string name, long killed, IReadOnlyList<System.Net.IPEndPoint> endpoints, CancellationToken stop)
+        string name, long killed, IReadOnlyList<IPEndPoint> endpoints, CancellationToken stop)
     {
         long written = await LeaderProbe.WaitForWriteAsync(endpoints, Patience, stop);
         var window = new FailoverWindow(name, killed, written);
@@ -167,16 +197,16 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
             [.. HistoryFiles.Load(files).Select(static e => e.Key).Distinct().Order(StringComparer.Ordinal)];
         string last = directory.File("history-final.jsonl");
         _results.FinalReads =
-            await FinalReads.RecordAsync(last, keys, Cluster.Endpoints, DemoClients.FreeProcessId, stop);
+            await FinalReads.RecordAsync(last, keys, Honest, DemoClients.FreeProcessId, stop);
         files.Add(last);
         ReplicaView?[] views = await Cluster.WaitAsync(
-            static views => views.All(
-                view => view is not null && view.Applied == views[0]?.Applied && view.Committed == view.Applied
+            views => views.Skip(Faulty).All(
+                view => view is not null && view.Applied == views[^1]?.Applied && view.Committed == view.Applied
                 && view.Durable == view.Appended && view.Appended == view.Committed),
             "the replicas did not converge on one index",
             Patience,
             stop);
-        _results.Final = [.. views.Select(static view => view!)];
+        _results.Final = [.. views.Skip(Faulty).Select(static view => view!)];
         screen.Note($"clients stopped; {keys.Count} keys read back at every replica; checking the history");
         IReadOnlyList<HistoryEvent> events = HistoryFiles.Load(files);
         _results.HistoryPath = options.History ?? directory.File("history.jsonl");

@@ -16,6 +16,9 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
     /// <summary>Where its clients connect.</summary>
     internal IPEndPoint Client { get; } = client;
 
+    /// <summary>Additional options for <c>coreengine run</c>.</summary>
+    internal string[] Flags { get; set; } = [];
+
     internal bool IsRunning => _process is { HasExited: false };
 
     internal string ConfigFile =>
@@ -30,7 +33,8 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _process?.Dispose();
         string log = directory.File(string.Create(CultureInfo.InvariantCulture, $"replica-{Replica}.log"));
-        ToolProcess process = ToolProcess.Start(["run", "--config", ConfigFile, "--stop-with-parent"], log, line =>
+        string[] arguments = ["run", "--config", ConfigFile, "--stop-with-parent", .. Flags];
+        ToolProcess process = ToolProcess.Start(arguments, log, line =>
         {
             if (line.StartsWith(RunCommand.ReadyWord, StringComparison.Ordinal))
             {

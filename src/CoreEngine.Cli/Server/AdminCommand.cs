@@ -32,11 +32,16 @@ internal static class AdminCommand
     private static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(20);
     private static readonly TimeSpan ChangePause = TimeSpan.FromMilliseconds(50);
 
+    /// <param name="lastWrite">The log index of the connection's last committed write, or 0.</param>
+    internal static Task<AdminReply> AnswerAsync(ServerState server, string[] words, ulong lastWrite) =>
+        HotStuffAdmin.TryAnswer(server.Group, words) ?? SignatureAdmin.TryAnswer(server, words, lastWrite)
+        ?? AnswerAsync(server, words).AsTask();
+
     /// <summary>Answers <c>STATUS</c>, <c>MEMBERS</c>, <c>DOCUMENTS</c>,
     /// <c>TRANSFER [replica] [milliseconds]</c> with 0 for nobody,
     /// <c>ADD replica address</c>, <c>REMOVE replica</c>, <c>SNAPSHOT</c>,
     /// <c>FORCE-RECOVER accept-data-loss</c>.</summary>
-    internal static async ValueTask<AdminReply> AnswerAsync(ServerState server, string[] words)
+    private static async ValueTask<AdminReply> AnswerAsync(ServerState server, string[] words)
     {
         switch (words[0].ToUpperInvariant())
         {
@@ -62,8 +67,8 @@ internal static class AdminCommand
             default:
                 return AdminReply.Error(
                     "ERR unknown subcommand or wrong arguments for 'ce.admin'; use STATUS, MEMBERS, DOCUMENTS, "
-                    + "TRANSFER [replica] [ms], ADD replica address, REMOVE replica, SNAPSHOT, FORCE-RECOVER "
-                    + "accept-data-loss");
+                    + "TRANSFER [replica] [ms], ADD replica address [key], REMOVE replica, SNAPSHOT, FORCE-RECOVER "
+                    + "accept-data-loss, PROOF [index], EVIDENCE, RELOAD-KEYS, ROTATE-KEY key, WITHDRAW");
         }
     }
 
@@ -141,7 +146,9 @@ internal static class AdminCommand
             : outcome;
     }
 
-    private static async ValueTask<AdminReply> ChangeAsync(Func<CancellationToken, Task<MembershipOutcome>> change)
+    internal static async ValueTask<AdminReply> ChangeAsync(
+        Func<CancellationToken, Task<MembershipOutcome>> change,
+        string unknown = "UNKNOWN the change timed out; check the members before repeating it")
     {
         using var patience = new CancellationTokenSource(ChangePatience);
         try
@@ -151,12 +158,12 @@ internal static class AdminCommand
             {
                 Outcome.Committed => Json(writer => writer.WriteNumber("epoch", outcome.Epoch)),
                 Outcome.Refused => Refused(outcome.Refusal),
-                _ => AdminReply.Error("UNKNOWN the change timed out; check the members before repeating it"),
+                _ => AdminReply.Error(unknown),
             };
         }
         catch (OperationCanceledException)
         {
-            return AdminReply.Error("UNKNOWN the change timed out; check the members before repeating it");
+            return AdminReply.Error(unknown);
         }
     }
 
@@ -221,10 +228,10 @@ internal static class AdminCommand
         });
     }
 
-    private static bool TryReplica(string word, out uint replica) =>
+    internal static bool TryReplica(string word, out uint replica) =>
         uint.TryParse(word, NumberStyles.None, CultureInfo.InvariantCulture, out replica) && replica > 0;
 
-    private static AdminReply NoReplica() => AdminReply.Error("ERR the replica ID must be from 1 to 4294967295");
+    internal static AdminReply NoReplica() => AdminReply.Error("ERR the replica ID must be from 1 to 4294967295");
 
     private static void WriteMembers(Utf8JsonWriter writer, Membership membership)
     {
@@ -241,6 +248,11 @@ internal static class AdminCommand
             writer.WriteNumber("weight", member.Weight);
             writer.WriteNumber("priority", member.Priority);
             writer.WriteBoolean("outgoing", member.IsOutgoing);
+            if (member.Key is { } key)
+            {
+                writer.WriteString("key", key.Key.ToString());
+            }
+
             writer.WriteEndObject();
         }
 
@@ -274,7 +286,7 @@ internal static class AdminCommand
             : Refused(result.Refusal);
     }
 
-    private static AdminReply Refused(Refusal refusal) => AdminReply.Error($"{RefusedWord} {refusal}");
+    internal static AdminReply Refused(Refusal refusal) => AdminReply.Error($"{RefusedWord} {refusal}");
 
     private static void WriteStatus(Utf8JsonWriter writer, ServerState server)
     {
@@ -302,9 +314,10 @@ internal static class AdminCommand
         writer.WriteString("failing", progress.Failing.ToString().ToLowerInvariant());
         writer.WriteNumber("failing_ms", (long)progress.For.TotalMilliseconds);
         writer.WriteString("explanation", progress.Statement);
+        SignatureAdmin.WriteStatus(writer, server);
     }
 
-    private static AdminReply Json(Action<Utf8JsonWriter> write)
+    internal static AdminReply Json(Action<Utf8JsonWriter> write)
     {
         var buffer = new ArrayBufferWriter<byte>(1024);
         using var writer = new Utf8JsonWriter(buffer);

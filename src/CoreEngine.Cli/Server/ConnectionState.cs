@@ -35,6 +35,9 @@ internal sealed class ConnectionState : IDisposable
     /// <summary>What the last read was given; null before the first.</summary>
     internal ReadResult? Last { get; private set; }
 
+    /// <summary>The log index of this connection's last committed write, or 0.</summary>
+    internal ulong LastWrite { get; set; }
+
     internal void Use(Read level, bool isOwn)
     {
         _level = level;

@@ -118,6 +118,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
             case Outcome.Committed:
                 _committed++;
                 connection.Wrote(receipt.Token);
+                connection.LastWrite = receipt.Token.Index;
                 int start = place * KeyValueReply.CommandReplyBytesMax;
                 WriteReply(
                     output, _replies.AsSpan(start, int.Min(receipt.ReplyLength, KeyValueReply.CommandReplyBytesMax)));

@@ -26,6 +26,7 @@ namespace CoreEngine.Cli.Server;
 internal sealed class RespSession : IDisposable
 {
     private const int ShownBytesMax = 64;
+    private const int AdminWordBytesMax = 256;
     private const int ShownArgumentsMax = 8;
     private const string ShuttingDown =
         "ERR refused Closing: the server is shutting down and did not run this command; retry on another replica";
@@ -344,10 +345,10 @@ internal sealed class RespSession : IDisposable
 
     private async ValueTask InquireAsync(CommandCode code)
     {
-        string[] sections = Words();
+        string[] sections = Words(code == CommandCode.Admin ? AdminWordBytesMax : ShownBytesMax);
         if (code == CommandCode.Admin)
         {
-            AdminReply reply = await AdminCommand.AnswerAsync(_server, sections);
+            AdminReply reply = await AdminCommand.AnswerAsync(_server, sections, _connection.LastWrite);
             Write(reply);
             return;
         }
@@ -357,13 +358,14 @@ internal sealed class RespSession : IDisposable
     }
 
     /// <summary>The arguments behind the name, as text.</summary>
-    private string[] Words()
+    private string[] Words(int bytesMax = ShownBytesMax)
     {
         string[] words = new string[_reader.Count - 1];
         for (int i = 0; i < words.Length; i++)
         {
             // The mark keeps the start of an overlong number from being parsed as the whole.
-            words[i] = _reader.Argument(i + 1).Length > ShownBytesMax ? Shown(i + 1) + "..." : Shown(i + 1);
+            ReadOnlySpan<byte> word = _reader.Argument(i + 1);
+            words[i] = word.Length > bytesMax ? Shown(i + 1) + "..." : Encoding.UTF8.GetString(word);
         }
 
         return words;

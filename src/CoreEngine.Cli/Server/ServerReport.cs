@@ -35,7 +35,7 @@ internal static class ServerReport
                     AddServer(text, server);
                     break;
                 case "replication":
-                    AddReplication(text, server.Group);
+                    AddReplication(text, server);
                     break;
                 case "durability":
                     AddDurability(text, server);
@@ -82,8 +82,9 @@ internal static class ServerReport
         Add(text, "fault", (server.Group.Fault ?? engine.Fault)?.Reason ?? "none");
     }
 
-    private static void AddReplication(StringBuilder text, Group group)
+    private static void AddReplication(StringBuilder text, ServerState server)
     {
+        Group group = server.Group;
         GroupStatus status = group.Status;
         FrontierValues at = status.Frontiers;
         Add(text, "group", group.Name);
@@ -97,6 +98,10 @@ internal static class ServerReport
         Add(text, "committed", at.Committed);
         Add(text, "trimmed", at.Trimmed);
         Add(text, "pending_proposals", status.PendingProposals);
+        foreach ((string name, object value) in SignatureAdmin.Status(server))
+        {
+            Add(text, name, value is bool flag ? Convert.ToInt32(flag) : value);
+        }
     }
 
     private static void AddDurability(StringBuilder text, ServerState server)

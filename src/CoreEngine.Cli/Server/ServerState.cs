@@ -4,6 +4,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Threading;
 using CoreEngine.Cli.Documents;
+using CoreEngine.Cli.Keys;
 using CoreEngine.IO.Transport;
 
 namespace CoreEngine.Cli.Server;
@@ -37,6 +38,9 @@ internal sealed class ServerState(
 
     /// <summary>The server's document; null where it serves none.</summary>
     internal ServedDocument? Documents { get; init; }
+
+    /// <summary>Null if the group is unsigned.</summary>
+    internal ServedKeys? Keys { get; init; }
 
     /// <summary>Where clients connect. Set before the first one does.</summary>
     internal IPEndPoint Endpoint { get; set; } = new(IPAddress.Loopback, 0);

@@ -1,0 +1,103 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Net;
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Commands;
+using CoreEngine.Cli.Config;
+using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Keys;
+using CoreEngine.Cli.Workload;
+using CoreEngine.Crypto;
+using CoreEngine.IO.Log;
+using CoreEngine.IO.Ring;
+using CoreEngine.Model;
+using Xunit;
+using static CoreEngine.Cli.Tests.Admin.AdminCalls;
+
+namespace CoreEngine.Cli.Tests.Admin;
+
+/// <summary>HotStuff and signed Raft servers, as real processes.</summary>
+public sealed class SignedServerTests : IDisposable
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
+
+    private readonly DemoDirectory _directory =
+        DemoDirectory.Create(Path.Combine(AppContext.BaseDirectory, $"signed-{Guid.NewGuid():N}"));
+
+    private string KeyPath => _directory.File(DemoCluster.KeyFolder);
+
+    public void Dispose() => Directory.Delete(_directory.Path, recursive: true);
+
+    [Fact]
+    public async Task Four_processes_convict_an_equivocating_leader_and_remove_it()
+    {
+        using DemoCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
+        cluster.Replicas[0].Flags = ["--equivocate"];
+        await cluster.StartAsync();
+        ReplicaProcess[] honest = [.. cluster.Replicas.Skip(1)];
+        await UntilAsync(async () =>
+        {
+            await CallAsync(honest[0], "SET", "greeting", "hello");
+            return (await CallAsync(honest[1], "CE.ADMIN", "EVIDENCE")).Contains("Double", StringComparison.Ordinal);
+        });
+        await UntilAsync(async () => await CallAsync(honest[0], "SET", "greeting", "hello") == "OK");
+        List<(string, string Text)> report = await DemoEvidence.CollectAsync(_directory, [honest[1].Client], default);
+        Assert.Matches("by replica 1", report[0].Text);
+
+        await UntilAsync(async () =>
+        {
+            await Task.WhenAll(honest[..2].Select(replica => CallAsync(replica, "CE.ADMIN", "REMOVE", "1")));
+            return JsonNode.Parse(await CallAsync(honest[2], "CE.ADMIN", "MEMBERS"))!["members"]!.AsArray().Count == 3;
+        });
+        await UntilAsync(async () => await CallAsync(honest[2], "GET", "greeting") == "hello");
+        Assert.Equal(ExitCode.Ok, await honest[2].StopAsync());
+
+        (int code, string text) = await ToolAsync("verify", honest[2].DataDirectory);
+        Assert.Matches(@"HotStuff, key epoch 2.* [1-9]\d* valid, 0 invalid", text);
+        Assert.Equal(ExitCode.Ok, code);
+        var audit = new BlockAudit(ReplicaConfigReader.Load(honest[2].ConfigFile).Cluster!.Value, 1);
+        using PortableIoRing ring = PortableIoRing.OpenReadOnly(honest[2].DataDirectory);
+        _ = LogWalk.Run(ring, new Rewriter(audit), static _ => { });
+        Assert.False(audit.Report(TextWriter.Null));
+    }
+
+    private static async Task<string> CallAsync(ReplicaProcess replica, params string[] words)
+    {
+        using RespConnection connection = await RespConnection.ConnectAsync(replica.Client, Timeout, default);
+        return (await connection.CallAsync(words)).String ?? string.Empty;
+    }
+
+    private static async Task UntilAsync(Func<Task<bool>> condition)
+    {
+        long deadline = Environment.TickCount64 + (long)Timeout.TotalMilliseconds;
+        while (!await condition())
+        {
+            Assert.True(Environment.TickCount64 < deadline, "timed out");
+            await Task.Delay(20);
+        }
+    }
+
+    /// <summary>Changes a stored value after its checksum has been verified.</summary>
+    private sealed class Rewriter(BlockAudit audit) : ILogScanObserver
+    {
+        public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn)
+        {
+            string text = Encoding.Latin1.GetString(record).Replace("hello", "jello", StringComparison.Ordinal);
+            audit.OnRecord(header, Encoding.Latin1.GetBytes(text));
+        }
+
+        public void OnSegment(in SegmentHeader header, in SegmentLife life)
+        {
+        }
+
+        public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
+        {
+        }
+
+        public void OnDamage(LogDamage damage) => Assert.Fail($"{damage}");
+    }
+}

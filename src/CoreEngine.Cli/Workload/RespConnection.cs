@@ -83,7 +83,7 @@ internal sealed class RespConnection : IDisposable
             socket.Connect(endpoint);
             return new RespConnection(socket, TimeSpan.FromMilliseconds(BlockingTimeoutMs));
         }
-        catch
+        catch (SocketException)
         {
             socket.Dispose();
             throw;

@@ -118,7 +118,7 @@ internal sealed class RestChecker(World world)
         world.Check(
             Monitor.RestTrust,
             Majorities.GoOn(core.Configuration, alive),
-            $"replica {replica.Number} leads term {core.Term}, quiescent, and reaches {BitOperations.PopCount(alive) - 1} "
+            $"replica {replica.Number} leads term {core.Term}, quiescent, with {BitOperations.PopCount(alive) - 1} "
             + $"other nodes");
         world.Check(
             Monitor.RestComplete,

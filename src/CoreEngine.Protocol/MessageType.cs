@@ -88,4 +88,16 @@ internal enum MessageType : byte
 
     /// <summary>The requested records, or none if they are unavailable.</summary>
     HotStuffSyncReply = 82,
+
+    /// <summary>Asks a peer for the certificate of its newest snapshot.</summary>
+    SnapshotQuery = 88,
+
+    /// <summary>That certificate, or nothing if the peer has no snapshot.</summary>
+    SnapshotOffer = 89,
+
+    SnapshotChunkRequest = 90,
+    SnapshotChunk = 91,
+
+    /// <summary>A step towards a checkpoint's threshold signature.</summary>
+    ThresholdSigning = 92,
 }

@@ -344,6 +344,28 @@ public sealed partial class Group
         return await done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 
+    /// <summary>Returns a proof, which anyone can verify offline, that a command was committed.</summary>
+    /// <param name="coordinate">From the command's receipt. A leader epoch of 0 matches any.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>The proof, or a refusal.</returns>
+    /// <remarks>The group needs keys, and the command must still be in this replica's log. If no checkpoint covers it
+    /// yet, the call starts one and waits up to <see cref="EngineOptions.ProposalTimeout"/>.</remarks>
+    /// <exception cref="ArgumentException">The coordinate is empty or belongs to another group.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<ProofResult> GetProofAsync(
+        LineCoordinate coordinate, CancellationToken cancellationToken = default)
+    {
+        if (coordinate.Group != Number || coordinate.Index == 0)
+        {
+            throw new ArgumentException(
+                $"{coordinate} is not a position in group {Number}. Use the coordinate of a committed receipt.",
+                nameof(coordinate));
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+        return new ValueTask<ProofResult>(_runtime.Inbox.GetProofAsync(coordinate).WaitAsync(cancellationToken));
+    }
+
     /// <summary>Returns whether this replica's log still has all entries after an index.</summary>
     /// <param name="index">The last index that the caller has.</param>
     /// <param name="refusal"><see cref="RefusalCode.BelowTrim"/> if those entries have been trimmed.</param>

@@ -14,6 +14,12 @@ internal enum SnapshotSection : byte
 
     /// <summary>The host's machine.</summary>
     Machine = 3,
+
+    /// <summary>The Merkle history and checkpoint signers of a group with keys.</summary>
+    Checkpoints = 4,
+
+    /// <summary>A quorum's signatures over all earlier chunks. HotStuff only.</summary>
+    Certificate = 5,
 }
 
 /// <summary>Sizes and names of snapshot files: a page with the manifest, then chunks, one behind the other.</summary>

@@ -29,6 +29,9 @@ internal sealed record SnapshotFile(SnapshotManifest Manifest, string Name)
 {
     /// <summary>The configuration's section, read at the open: a replica must know it before it may vote.</summary>
     internal ReadOnlyMemory<byte> Configuration { get; init; }
+
+    /// <summary>The certificate section, if any. Set once the file has been written or restored.</summary>
+    internal ReadOnlyMemory<byte> Certificate { get; set; }
 }
 
 /// <summary>The snapshots of a shard's groups: files in its directory, reached through the ring.</summary>

@@ -23,6 +23,9 @@ internal enum SessionControl : byte
 
     /// <summary>Settles a sequence (the argument): what was applied is answered, what was not never will be.</summary>
     Settle = 5,
+
+    /// <summary>The payload is for the checkpoint ledger. It names session 0, so the table ignores it.</summary>
+    Checkpoint = 6,
 }
 
 /// <summary>By what a repeated entry is recognised, or what is asked of the table: 16 or 24 bytes, by flags.</summary>

@@ -64,6 +64,9 @@ internal sealed class Applier(
     /// <inheritdoc cref="Snapshots"/>
     internal IApplyObserver Observer { get; set; } = null!;
 
+    /// <summary>Set once, if the group has keys.</summary>
+    internal IHistoryRecorder? History { get; set; }
+
     /// <summary>Client sessions: between the log and the machine.</summary>
     internal SessionStage Sessions { get; } = new();
 
@@ -110,7 +113,7 @@ internal sealed class Applier(
     /// for A to be durable: apply must not run away from D.</summary>
     private ulong Last => ulong.Min(
         ulong.Min(group.Frontiers.Committed, group.Suffix.Holes.ReadableBehind(group.Frontiers.Applied)),
-        Snapshots.IsDue ? group.Frontiers.Durable : ulong.MaxValue);
+        Snapshots.IsDue ? group.Frontiers.Durable : History?.Limit ?? ulong.MaxValue);
 
     /// <summary>The group stopped: queries held by a worker are refused, since it may never return.</summary>
     internal void Abandon(RefusalCode code)
@@ -352,18 +355,21 @@ internal sealed class Applier(
             Invariant.Holds(held);
             _count = range.Count;
             _plain = next >= group.Suffix.PlainFrom ? range.Count : 0;
-            return group.Suffix.Bytes(range);
+            return Record(group.Suffix.Bytes(range));
         }
 
         if (window.TryRange(next, end, out ReadOnlySpan<byte> records, out int count))
         {
             _count = count;
-            return records;
+            return Record(records);
         }
 
         window.Start(next, last);
         return default;
     }
+
+    private ReadOnlySpan<byte> Record(ReadOnlySpan<byte> records) =>
+        History is null ? records : History.Take(records, out _count);
 
     private void Apply(ReadOnlySpan<byte> records)
     {
@@ -377,6 +383,7 @@ internal sealed class Applier(
         _progress.Restored = _memory!.Restored;
         Sessions.Apply(group.Machine, records, _progress, _memory!.Replies, _repliesWanted, _plain);
         Observer.Executed(records, _first + (ulong)_count - 1);
+        History?.Executed(_first + (ulong)_count - 1);
     }
 
     private void ReturnMemory()
@@ -422,6 +429,7 @@ internal sealed class Applier(
         Snapshots.Applied(records.Length);
         Completer.Complete(records, last, _memory!.Replies);
         Observer.Applied(records, last);
+        History?.Applied();
     }
 
     private void Fail(Exception error) => group.Control.Fail(new EngineFault(

@@ -1,20 +1,19 @@
 using System;
-using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Checkpoints;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
-using CoreEngine.Model.Certificates;
+using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Membership;
-using CoreEngine.Snapshots;
 
 namespace CoreEngine.HotStuff;
 
 /// <summary>Runs a HotStuff group in the event loop: routes frames, batches proposals and drives the timers.</summary>
-internal sealed class HotStuffDriver : IGroupDriver
+internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 {
     private static readonly Refusal Unsupported = new(RefusalCode.NotSupportedByProtocol);
 
@@ -54,7 +53,9 @@ internal sealed class HotStuffDriver : IGroupDriver
 
     public Refusal SubQuorumRefusal => Unsupported;
 
-    public ISnapshotTransfer SnapshotTransfer { get; } = new NoTransfer();
+    public KeyRing Ring => Ledger.State.Ring;
+
+    public bool NeedsSnapshot => CatchUp.NeedsSnapshot;
 
     internal LogWrites Writes { get; }
 
@@ -250,23 +251,4 @@ internal sealed class HotStuffDriver : IGroupDriver
             MessageType.HotStuffSyncReply => CatchUp.Receive(peer, header.Sequence, body),
             _ => Consensus.Receive(header, body),
         };
-
-    private sealed class NoTransfer : ISnapshotTransfer
-    {
-        public bool IsBusy => false;
-
-        public ulong OldestSent => ulong.MaxValue;
-
-        public ulong SlowestNeed => 0;
-
-        public long Deadline => long.MaxValue;
-
-        public bool Step() => false;
-
-        public void Stop()
-        {
-        }
-
-        public bool TryFastForward(in TrimCertificate proof) => false;
-    }
 }

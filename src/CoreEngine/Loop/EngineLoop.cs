@@ -276,6 +276,7 @@ internal sealed class EngineLoop
         Ingress.RefuseAll(group, new Refusal(code));
         group.Reads.DrainRefused(new Refusal(code), Completions);
         group.Driver.Stop(new Refusal(code));
+        group.Checkpoints?.Stop(new Refusal(code));
         Completions.Flush(Now);
     }
 
@@ -452,6 +453,7 @@ internal sealed class EngineLoop
         group.Outputs.Clear();
         bool any = group.Applier.Step();
         any |= group.Snapshots.Step();
+        group.Checkpoints?.Step();
         group.Publish(Options);
         return any;
     }

@@ -151,23 +151,23 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         Action<TaskCompletionSource<MembershipOutcome>> start,
         TaskCompletionSource<MembershipOutcome> done)
     {
-        if (_context.IsStopped(out Refusal refusal))
+        Post(group.Checkpoints is { } signed ? () => signed.Handover.Defer(Start, Refuse) : Start, Refuse);
+
+        void Start() => start(done);
+
+        void Refuse(Refusal refusal) => done.SetResult(new MembershipOutcome(Outcome.Refused, 0, refusal));
+    }
+
+    internal Task<ProofResult> GetProofAsync(LineCoordinate coordinate)
+    {
+        if (IsWitness(out Refusal refusal) || group.Checkpoints is not { } signed)
         {
-            done.SetResult(new MembershipOutcome(Outcome.Refused, 0, refusal));
-            return;
+            return Task.FromResult(new ProofResult(null, refusal != default ? refusal : new(RefusalCode.NoKeys)));
         }
 
-        loop.Post(() =>
-        {
-            if (_context.IsStopped(out Refusal late))
-            {
-                done.SetResult(new MembershipOutcome(Outcome.Refused, 0, late));
-                return;
-            }
-
-            loop.Activate(group);
-            start(done);
-        }, () => done.SetResult(new MembershipOutcome(Outcome.Refused, 0, new Refusal(RefusalCode.Closing))));
+        var done = new TaskCompletionSource<ProofResult>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Post(() => signed.Proofs.Add(coordinate, done), reason => done.SetResult(new ProofResult(null, reason)));
+        return done.Task;
     }
 
     /// <summary>The queue is about to be emptied.</summary>
@@ -186,6 +186,28 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         {
             Volatile.Write(ref _isHurried, true);
         }
+    }
+
+    /// <summary>Runs an action in the group's next turn, unless the group stops first.</summary>
+    private void Post(Action start, Action<Refusal> refuse)
+    {
+        if (_context.IsStopped(out Refusal refusal))
+        {
+            refuse(refusal);
+            return;
+        }
+
+        loop.Post(() =>
+        {
+            if (_context.IsStopped(out Refusal late))
+            {
+                refuse(late);
+                return;
+            }
+
+            loop.Activate(group);
+            start();
+        }, () => refuse(new Refusal(RefusalCode.Closing)));
     }
 
     private bool IsTooLarge(int length, out Refusal refusal)

@@ -1,5 +1,6 @@
 using System;
 using CoreEngine.Apply;
+using CoreEngine.Checkpoints;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -37,7 +38,10 @@ internal sealed class GroupRuntime : IGroupControl
         Inbox = new GroupInbox(loop, this);
         Applier.Snapshots = Snapshots;
         Applier.Observer = Driver;
-        Snapshots.Transfer = Driver.SnapshotTransfer;
+        Checkpoints = Options.Keys is null
+            ? null
+            : new GroupCheckpoints(Context, Queue, Applier, Snapshots, Driver as IByzantineDriver);
+        Snapshots.Transfer = Checkpoints?.SnapshotTransfer ?? Driver.SnapshotTransfer!;
     }
 
     internal GroupContext Context { get; }
@@ -53,6 +57,9 @@ internal sealed class GroupRuntime : IGroupControl
     internal Applier Applier { get; }
 
     internal GroupSnapshots Snapshots { get; }
+
+    /// <summary>Null unless the group has keys.</summary>
+    internal GroupCheckpoints? Checkpoints { get; }
 
     internal IGroupDriver Driver { get; }
 
@@ -116,7 +123,8 @@ internal sealed class GroupRuntime : IGroupControl
     internal bool IsAwaitingLog => Fault is null && (!Backlog.IsEmpty || Backlog.IsAwaited || Queue.Bytes > 0);
 
     /// <summary>When the group wants a turn at the latest. Monotonic nanoseconds.</summary>
-    internal long Deadline => long.Min(Core.Deadline, long.Min(Driver.Deadline, Snapshots.Deadline));
+    internal long Deadline => long.Min(
+        long.Min(Core.Deadline, Driver.Deadline), long.Min(Snapshots.Deadline, Checkpoints?.Deadline ?? long.MaxValue));
 
     /// <summary>Any thread: adds identity conflicts to the reason for a stall.</summary>
     internal ProgressReport WithConflicts(ProgressReport report) => _loop.Identities.Explain(Number, report);

@@ -43,7 +43,8 @@ internal sealed class GroupWork(EngineLoop loop)
     /// <summary>The turn is over and the group is not through: it takes part in the next one.</summary>
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null
         && (HasWork(group) || group.QueueHeldSince != 0 || Gathers(group) || group.Reads.IsHeld || group.Applier.HasMore
-            || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty);
+            || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
+            || group.Checkpoints is { Proofs.IsBusy: true });
 
     /// <summary>The log has moved: the group, which waited for that, can go on.</summary>
     internal bool MayLogServe(GroupRuntime group) =>

@@ -36,7 +36,8 @@ internal interface IGroupDriver : IApplyObserver
     int CommandBytesMax => Limits.EntryBytesMax;
 
     /// <summary>Read once, when the group is assembled.</summary>
-    ISnapshotTransfer SnapshotTransfer { get; }
+    /// <remarks>Null for a Byzantine protocol, whose snapshots are certified by checkpoints.</remarks>
+    ISnapshotTransfer? SnapshotTransfer => null;
 
     /// <summary>Runs before the core's tick.</summary>
     void BeginTurn()

@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Checkpoints;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
@@ -163,6 +164,12 @@ internal static class Ingress
         }
 
         loop.Activate(group);
+        if (group.Checkpoints is { } checkpoints && GroupCheckpoints.Handles(header))
+        {
+            loop.Counters.Count(checkpoints.Receive(header, body));
+            return;
+        }
+
         group.Driver.Receive(header, body);
     }
 

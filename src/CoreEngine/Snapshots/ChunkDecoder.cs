@@ -15,6 +15,8 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
     private readonly byte[] _raw = new byte[SnapshotFormat.ChunkBytesMax];
     private readonly ArrayBufferWriter<byte> _configuration = new();
     private readonly ArrayBufferWriter<byte> _sessions = new();
+    private readonly ArrayBufferWriter<byte> _checkpoints = new();
+    private readonly ArrayBufferWriter<byte> _certificate = new();
     private uint _ordinal;
     private ulong _content;
     private long _machineBytes;
@@ -24,6 +26,10 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
 
     /// <summary>The sessions' section, once everything was decoded.</summary>
     internal ReadOnlyMemory<byte> Sessions => _sessions.WrittenMemory;
+
+    internal ReadOnlyMemory<byte> Checkpoints => _checkpoints.WrittenMemory;
+
+    internal ReadOnlyMemory<byte> Certificate => _certificate.WrittenMemory;
 
     /// <summary>All chunks were decoded, and together they are what the manifest says.</summary>
     internal bool IsAtEnd => _ordinal == manifest.Chunks;
@@ -80,6 +86,12 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
             case SnapshotSection.Sessions:
                 _sessions.Write(raw);
                 return _sessions.WrittenCount <= manifest.SessionsBytes;
+            case SnapshotSection.Checkpoints:
+                _checkpoints.Write(raw);
+                return _checkpoints.WrittenCount <= SnapshotFormat.SmallSectionBytesMax;
+            case SnapshotSection.Certificate:
+                _certificate.Write(raw);
+                return _certificate.WrittenCount <= SnapshotFormat.SmallSectionBytesMax;
             default:
                 machine.Write(raw);
                 _machineBytes += raw.Length;

@@ -4,12 +4,15 @@ using System.Collections.Generic;
 using System.IO.Pipelines;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
+using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Checkpoints;
 
 namespace CoreEngine.Snapshots;
 
 /// <summary>Cuts the sections of a snapshot into sealed chunks, one at a time.</summary>
 /// <remarks>One thread at a time: a worker fills <see cref="Chunk"/>, the shard takes it away.</remarks>
-internal sealed class ChunkEncoder(PipeReader machine, SnapshotCodec wanted = SnapshotCodec.None)
+internal sealed class ChunkEncoder(
+    PipeReader? machine, SnapshotCodec wanted = SnapshotCodec.None, bool isHashed = false)
 {
     private readonly byte[] _raw = new byte[SnapshotFormat.ChunkBytesMax];
     private readonly byte[] _chunk = new byte[SnapshotFormat.SlabBytes];
@@ -17,12 +20,16 @@ internal sealed class ChunkEncoder(PipeReader machine, SnapshotCodec wanted = Sn
     private int _filled;
     private int _length;
     private uint _ordinal;
+    private bool _isMachineAtEnd = machine is null;
 
     /// <summary>A sealed chunk with header and padding; empty when there is none.</summary>
     internal ReadOnlySpan<byte> Chunk => _chunk.AsSpan(0, _length);
 
     /// <summary>The machine has written everything, and all of it was taken.</summary>
-    internal bool IsAtEnd { get; private set; }
+    internal bool IsAtEnd => _isMachineAtEnd && _small.Count == 0;
+
+    /// <summary>Covers the chunks encoded so far. Default unless they are hashed.</summary>
+    internal SnapshotSummary Summary { get; private set; }
 
     internal ulong Content { get; private set; }
 
@@ -34,12 +41,21 @@ internal sealed class ChunkEncoder(PipeReader machine, SnapshotCodec wanted = Sn
 
     internal long MachineBytes { get; private set; }
 
-    /// <summary>Adds a section that is in memory; before anything is encoded.</summary>
+    internal static ChunkEncoder For(SnapshotOptions options, PipeReader? machine, bool isHashed) => new(
+        machine, options.Compression == SnapshotCompression.None ? SnapshotCodec.None : SnapshotCodec.Lz4, isHashed);
+
+    internal SnapshotManifest Manifest(
+        ulong index, ulong term, ulong stamp, in CommitCertificate commit, ulong digest, long fileBytes) => new(
+        index, term, stamp, commit, digest, Content, fileBytes,
+        ConfigurationBytes, SessionsBytes, MachineBytes, Chunks);
+
+    /// <summary>Queues bytes from memory. They are encoded before any more of the state machine's stream.</summary>
     internal void Add(SnapshotSection section, ReadOnlyMemory<byte> bytes)
     {
         Invariant.Holds(bytes.Length <= SnapshotFormat.SmallSectionBytesMax);
         ConfigurationBytes += section == SnapshotSection.Configuration ? bytes.Length : 0;
         SessionsBytes += section == SnapshotSection.Sessions ? bytes.Length : 0;
+        MachineBytes += section == SnapshotSection.Machine ? bytes.Length : 0;
         if (!bytes.IsEmpty)
         {
             _small.Enqueue((section, bytes));
@@ -60,7 +76,7 @@ internal sealed class ChunkEncoder(PipeReader machine, SnapshotCodec wanted = Sn
         }
 
         bool isOver = false;
-        while (_filled < _raw.Length && !isOver && machine.TryRead(out System.IO.Pipelines.ReadResult read))
+        while (_filled < _raw.Length && !isOver && machine!.TryRead(out System.IO.Pipelines.ReadResult read))
         {
             ReadOnlySequence<byte> bytes = read.Buffer;
             ReadOnlySequence<byte> part = bytes.Slice(0, long.Min(bytes.Length, _raw.Length - _filled));
@@ -77,7 +93,7 @@ internal sealed class ChunkEncoder(PipeReader machine, SnapshotCodec wanted = Sn
             _filled = 0;
         }
 
-        IsAtEnd = isOver;
+        _isMachineAtEnd = isOver;
     }
 
     private void EncodeSmall(SnapshotSection section, ReadOnlyMemory<byte> bytes)
@@ -105,6 +121,7 @@ internal sealed class ChunkEncoder(PipeReader machine, SnapshotCodec wanted = Sn
         SnapshotCodec codec = SnapshotCodecs.Compress(wanted, raw, target, out int stored);
         SnapshotChunk chunk = SnapshotChunk.Seal(_chunk, section, codec, _ordinal, stored, raw.Length);
         _ordinal++;
+        Summary = isHashed ? Summary.Add((byte)section, raw) : default;
         Content = chunk.ChainTo(Content);
         _length = chunk.Size;
     }

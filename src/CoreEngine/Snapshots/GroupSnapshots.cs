@@ -31,6 +31,9 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Set once, when the group is assembled.</summary>
     internal ISnapshotTransfer Transfer { get; set; } = null!;
 
+    /// <summary>Set once, if the group has keys.</summary>
+    internal SignedSnapshots? Signed { get; set; }
+
     /// <summary>A snapshot is being restored, or is about to be.</summary>
     internal bool IsInstalling => _arrived is not null || _restoring is not null;
 
@@ -48,7 +51,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     /// <summary>Something is under way, or waits to be: the group takes part in every turn.</summary>
     public bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
-        || _requests.HasNew || IsDue || Transfer.IsBusy
+        || _requests.HasNew || IsDue || Transfer.IsBusy || Signed?.Agreement?.IsPending == true
         || (ReclaimIndex > 0 && !_isAsked);
 
     /// <summary>Snapshots that became durable here.</summary>
@@ -62,6 +65,10 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     /// <summary>Those of them that came from elsewhere.</summary>
     internal long Installed { get; private set; }
+
+    private bool CanCapture => applier.IsIdle
+        && group.Frontiers.Applied <= group.Frontiers.Durable
+        && group.CommitProof.Index >= group.Frontiers.Applied;
 
     private long AgeDeadline
     {
@@ -131,17 +138,14 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         ReplaceLost();
         IsDue = IsWanted();
+        any |= Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
         if (ReclaimIndex > 0)
         {
             TrimRule.TrimThrough(shard, group, ReclaimIndex);
             ReclaimIndex = _isAsked ? ReclaimIndex : 0;
         }
 
-        bool mayTake = IsDue
-            && applier.IsIdle
-            && group.Frontiers.Applied <= group.Frontiers.Durable
-            && group.CommitProof.Index >= group.Frontiers.Applied;
-        return (mayTake && TryBegin()) || any;
+        return (IsDue && CanCapture && TryBegin()) || any;
     }
 
     /// <summary>The group stops.</summary>
@@ -203,6 +207,36 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         return IsDue || _isAsked || isLarge || shard.Now >= AgeDeadline;
     }
 
+    /// <summary>Turns a due snapshot into a request to the group, and starts the one that it agrees on.</summary>
+    private bool BeginIfAgreed(SnapshotAgreement agreement)
+    {
+        Refusal refusal = agreement.Want(IsDue);
+        if (IsDue)
+        {
+            (IsDue, _isAsked, _bytes, _sinceNs) = (false, true, 0, 0);
+        }
+
+        if (refusal.Code != RefusalCode.None)
+        {
+            _retry.Record(refusal, shard.Now);
+            Refuse(refusal);
+        }
+
+        if (agreement.Point == 0 || !CanCapture)
+        {
+            return false;
+        }
+
+        Invariant.Holds(agreement.Point == group.Frontiers.Applied);
+        if (agreement.Point > (shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0) && TryBegin())
+        {
+            agreement.Begin();
+        }
+
+        agreement.Point = 0;
+        return true;
+    }
+
     private bool TryBegin()
     {
         if (!group.Core.TryConfigurationAt(group.Frontiers.Applied, out ReadOnlyMemory<byte> configuration))
@@ -213,7 +247,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         IsDue = false;
         _bytes = 0;
         _sinceNs = 0;
-        _taking = new SnapshotTaking(shard, group, applier, Bell(), configuration);
+        _taking = new SnapshotTaking(shard, group, applier, Bell(), configuration, Signed);
         return true;
     }
 
@@ -222,11 +256,20 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         bool any = _taking!.Step();
         if (!_taking.IsOver)
         {
+            // A quorum was ready for the next snapshot without this replica, which skips it.
+            Signed?.Agreement?.Point = 0;
             return any;
         }
 
         SnapshotTaking ended = _taking;
         _taking = null;
+        Signed?.Agreement?.End();
+        if (ended is { File: null, Refusal.Code: RefusalCode.None })
+        {
+            _isAsked = true;
+            return true;
+        }
+
         _retry.Record(ended.Refusal, shard.Now);
         if (ended.File is null)
         {
@@ -247,6 +290,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>T rises to what the snapshot, the members and the policy allow.</summary>
     private void Trim(SnapshotFile file)
     {
+        Signed?.Published();
         TrimCertificate proof = TrimRule.Certify(shard, group, Transfer, file.Manifest);
         if (proof.IsValid && proof.Index > group.Frontiers.Trimmed)
         {
@@ -295,6 +339,12 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         ulong applied = group.Frontiers.Applied;
         if (manifest.Index <= applied)
         {
+            if (manifest.Index == Signed?.Agreement?.DownloadIndex)
+            {
+                _retry = default;
+                Trim(file);
+            }
+
             return true;
         }
 
@@ -331,6 +381,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _sinceNs = 0;
         SnapshotManifest manifest = ended.File.Manifest;
         bool isSound = applier.Sessions.TryRestore(ended.Sessions.Span);
+        isSound &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
         isSound &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
         if (!isSound)
         {

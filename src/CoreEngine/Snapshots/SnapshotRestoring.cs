@@ -73,6 +73,8 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     /// <summary>The sessions as of the snapshot; once over.</summary>
     internal ReadOnlyMemory<byte> Sessions => _decoder.Sessions;
 
+    internal ReadOnlyMemory<byte> Checkpoints => _decoder.Checkpoints;
+
     /// <summary>Goes on. Returns true when something was done.</summary>
     internal bool Step()
     {
@@ -194,7 +196,11 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
     private bool End()
     {
-        if (_digest != File.Manifest.StateDigest)
+        File.Certificate = _decoder.Certificate;
+
+        // A downloaded snapshot has no digest: its source could lie about it to stop this replica.
+        bool hasDigest = File.Certificate.IsEmpty || File.Manifest.StateDigest != 0;
+        if (hasDigest && _digest != File.Manifest.StateDigest)
         {
             string mismatch =
                 $"the restored state has digest {_digest:x16}, at the capture it was {File.Manifest.StateDigest:x16}";

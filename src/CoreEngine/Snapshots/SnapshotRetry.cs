@@ -18,7 +18,8 @@ internal struct SnapshotRetry
     /// <summary>Records how an attempt ended.</summary>
     internal void Record(in Refusal refusal, long nowNs)
     {
-        bool hasThrown = refusal is { Code: RefusalCode.SnapshotFailed, First: 0 };
+        bool hasThrown = refusal is { Code: RefusalCode.SnapshotFailed, First: 0 }
+            or { Code: RefusalCode.NoCheckpointQuorum or RefusalCode.SnapshotsDiffer };
         _delayNs = hasThrown ? long.Clamp(2 * _delayNs, DelayNsMin, DelayNsMax) : 0;
         _atNs = hasThrown ? nowNs + _delayNs : 0;
     }

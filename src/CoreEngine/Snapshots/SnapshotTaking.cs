@@ -37,6 +37,9 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private readonly CommitCertificate _proof;
     private readonly ReadOnlyMemory<byte> _configuration;
     private readonly ReadOnlyMemory<byte> _sessions;
+    private readonly ReadOnlyMemory<byte> _checkpoints;
+    private readonly SnapshotAgreement? _agreement;
+    private byte[]? _certificate;
     private SnapshotSink? _sink;
     private Exception? _error;
     private int _job;
@@ -50,8 +53,15 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     /// <param name="bell">Wakes the shard.</param>
     /// <param name="configuration">In effect at A.</param>
     internal SnapshotTaking(
-        ShardContext shard, GroupContext group, Applier applier, LoopBell bell, ReadOnlyMemory<byte> configuration)
+        ShardContext shard,
+        GroupContext group,
+        Applier applier,
+        LoopBell bell,
+        ReadOnlyMemory<byte> configuration,
+        SignedSnapshots? signed)
     {
+        _checkpoints = signed?.Capture() ?? default;
+        _agreement = signed?.Agreement;
         _configuration = configuration;
         _sessions = applier.Sessions.Capture();
         _shard = shard;
@@ -70,8 +80,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             pauseWriterThreshold: PauseBytes,
             resumeWriterThreshold: PauseBytes / 2,
             useSynchronizationContext: false));
-        bool isCompressed = group.Options.Snapshots.Compression != SnapshotCompression.None;
-        _encoder = new ChunkEncoder(_pipe.Reader, isCompressed ? SnapshotCodec.Lz4 : SnapshotCodec.None);
+        _encoder = ChunkEncoder.For(group.Options.Snapshots, _pipe.Reader, isHashed: _agreement is not null);
         _producer = new SnapshotProducer(shard, group, _pipe.Writer, BytesArrived);
         if (applier.IsInline)
         {
@@ -94,7 +103,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     /// <summary>The snapshot, once it is durable.</summary>
     internal SnapshotFile? File { get; private set; }
 
-    /// <summary>Why there is none.</summary>
+    /// <summary>Why there is none. Default if it was superseded and should be tried again.</summary>
     internal Refusal Refusal { get; private set; }
 
     /// <summary>Goes on. Returns true when something was done.</summary>
@@ -103,6 +112,12 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         if (IsOver || Volatile.Read(ref _job) == Running)
         {
             return false;
+        }
+
+        if (_agreement is { IsSuperseded: true })
+        {
+            Cancel();
+            return true;
         }
 
         if (_job == Done)
@@ -188,20 +203,14 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
     private bool EncodeOrFinish()
     {
+        if (_encoder.IsAtEnd && _agreement is not null && _certificate is null)
+        {
+            return AwaitCertificate(_agreement);
+        }
+
         if (_encoder.IsAtEnd)
         {
-            _sink!.Finish(new SnapshotManifest(
-                _index,
-                _term,
-                _stamp,
-                _proof,
-                _producer.Digest,
-                _encoder.Content,
-                _sink.Offset,
-                _encoder.ConfigurationBytes,
-                _encoder.SessionsBytes,
-                _encoder.MachineBytes,
-                _encoder.Chunks));
+            _sink!.Finish(_encoder.Manifest(_index, _term, _stamp, _proof, _producer.Digest, _sink.Offset));
             return true;
         }
 
@@ -224,6 +233,23 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         return true;
     }
 
+    private bool AwaitCertificate(SnapshotAgreement agreement)
+    {
+        _certificate = agreement.Poll(_encoder.Summary, out Refusal refusal)?.ToBytes();
+        if (_certificate is not null)
+        {
+            _encoder.Add(SnapshotSection.Certificate, _certificate);
+            Start();
+        }
+        else if (refusal.Code != RefusalCode.None)
+        {
+            Refusal = refusal;
+            Cancel();
+        }
+
+        return _certificate is not null || IsOver;
+    }
+
     /// <summary>The view stands: apply goes on, and the file is begun.</summary>
     private void Begin()
     {
@@ -231,6 +257,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _sink = new SnapshotSink(_shard.Snapshots, SnapshotFormat.TemporaryOf(_group.Number));
         _encoder.Add(SnapshotSection.Configuration, _configuration);
         _encoder.Add(SnapshotSection.Sessions, _sessions);
+        _encoder.Add(SnapshotSection.Checkpoints, _checkpoints);
         _mayHaveBytes = true;
     }
 
@@ -253,6 +280,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         IsOver = true;
         if (File is not null)
         {
+            File.Certificate = _certificate;
             return true;
         }
 

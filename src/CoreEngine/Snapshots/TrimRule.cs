@@ -17,7 +17,8 @@ internal static class TrimRule
     internal static TrimCertificate Certify(
         ShardContext shard, GroupContext group, ISnapshotTransfer transfer, in SnapshotManifest manifest)
     {
-        ulong needed = transfer.SlowestNeed;
+        // Proofs are built from the log, so a group with keys keeps it even if no member lags.
+        ulong needed = group.Options.Keys is null ? transfer.SlowestNeed : 0;
         long keptBytes = group.Options.Snapshots.KeptLogBytes;
         ulong kept = keptBytes == 0
             ? manifest.Index

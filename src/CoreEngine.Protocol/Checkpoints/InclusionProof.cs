@@ -1,0 +1,56 @@
+using System;
+using System.Collections.Generic;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Protocol.Checkpoints;
+
+/// <summary>The content of a proof file: a leaf, its path to a checkpoint's root, and the signatures.</summary>
+/// <param name="Threshold">The threshold key and its signature, or empty.</param>
+internal sealed record InclusionProof(
+    ulong Index, byte[] Leaf, List<PathStep> Path, CheckpointCertificate Certificate, byte[] Threshold)
+{
+    internal const int ThresholdBytes = VerifyingKey.Bytes + Signature.Bytes;
+
+    private const int StepsMax = 64;
+
+    internal static ReadOnlySpan<byte> Magic => "CoreEngine proof1\n"u8;
+
+    internal bool LeadsToRoot => HistoryTree.Fold(Digest.Of(Leaf), Path) == Certificate.Checkpoint.History;
+
+    internal static InclusionProof? Read(ReadOnlySpan<byte> source)
+    {
+        var reader = new FieldReader(source);
+        bool hasMagic = reader.Fixed(Magic.Length).SequenceEqual(Magic);
+        ulong index = reader.Number(long.MaxValue);
+        byte[] leaf = reader.Bytes(HistoryLeaf.BytesMax).ToArray();
+        List<PathStep> path = [];
+        for (ulong left = reader.Number(StepsMax); left > 0; left--)
+        {
+            path.Add(new PathStep(reader.Flag(), reader.Digest()));
+        }
+
+        var proof = new InclusionProof(
+            index, leaf, path, CheckpointCertificate.Read(ref reader), reader.Bytes(ThresholdBytes).ToArray());
+        return hasMagic && reader.IsComplete && proof.Threshold.Length is 0 or ThresholdBytes ? proof : null;
+    }
+
+    internal byte[] ToBytes()
+    {
+        var target = new ByteBuffer();
+        target.Raw(Magic);
+        target.Varint(Index);
+        target.Bytes(Leaf);
+        target.Varint((ulong)Path.Count);
+        foreach (PathStep step in Path)
+        {
+            target.Varint(step.IsLeft ? 1UL : 0);
+            step.Sibling.Write(target.Take(Digest.Bytes));
+        }
+
+        target.Raw(Certificate.ToBytes());
+        target.Bytes(Threshold);
+        return target.Written.ToArray();
+    }
+}

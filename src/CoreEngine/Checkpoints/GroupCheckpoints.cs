@@ -1,0 +1,116 @@
+using System;
+using CoreEngine.Apply;
+using CoreEngine.Context;
+using CoreEngine.IO.Transport;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Snapshots;
+
+namespace CoreEngine.Checkpoints;
+
+/// <summary>Assembles and steps the checkpoints, proofs and certified snapshots of a group that has keys.</summary>
+internal sealed class GroupCheckpoints
+{
+    private readonly GroupContext _group;
+    private readonly CheckpointLedger _ledger;
+    private readonly CheckpointOutbox _outbox;
+    private readonly CheckpointVoter _voter;
+    private readonly ThresholdCheckpoints _threshold;
+    private readonly SnapshotFetcher? _fetcher;
+    private readonly GroupSnapshots _snapshots;
+    private readonly ulong _lastAtOpen;
+    private bool _lackedHistory;
+
+    internal GroupCheckpoints(
+        GroupContext group, ProposalQueue queue, Applier applier, GroupSnapshots snapshots, IByzantineDriver? byzantine)
+    {
+        _group = group;
+        _snapshots = snapshots;
+        _lastAtOpen = group.Suffix.LastIndex;
+        var scope = new SigningScope(group.Shard.Log.Identity.Cluster, group.Number, 0);
+        _ledger = new CheckpointLedger(group.Options.Keys!.Trusted.CreateRing(scope), byzantine is not null);
+        _outbox = new CheckpointOutbox(group, queue);
+        SnapshotAgreement? agreement = byzantine is null ? null : new SnapshotAgreement(group.Shard, group, _ledger);
+        snapshots.Signed = new SignedSnapshots(_ledger, agreement);
+        applier.History = _voter = new CheckpointVoter(group, applier.Sessions, _ledger, _outbox, agreement);
+        _threshold = new ThresholdCheckpoints(group, _outbox);
+        Proofs = new ProofRequests(group, _ledger, snapshots.Signed, _threshold);
+        Handover = new SignerHandover(group, _ledger, _outbox, byzantine);
+        if (byzantine is not null)
+        {
+            _fetcher = new SnapshotFetcher(group, snapshots, _ledger, _outbox, byzantine);
+        }
+    }
+
+    internal ProofRequests Proofs { get; }
+
+    internal SignerHandover Handover { get; }
+
+    /// <summary>Null for Raft, whose leader sends snapshots.</summary>
+    internal ISnapshotTransfer? SnapshotTransfer => _fetcher;
+
+    internal long Deadline => _outbox.Deadline;
+
+    /// <summary>Replayed rounds are long over, and only a member with data and a leader can add to the log.</summary>
+    private bool MayPropose => !_group.IsClosing
+        && _group.Frontiers.Applied >= ulong.Min(_lastAtOpen, _group.Suffix.LastIndex)
+        && _group.Configuration.Find(_group.Shard.Replica) is { Kind: not MemberKind.Witness }
+        && (_ledger.IsByzantine || _group.Core.Status.Leader != 0);
+
+    internal static bool Handles(in FrameHeader header) =>
+        (MessageType)header.Type is >= MessageType.SnapshotQuery and <= MessageType.ThresholdSigning;
+
+    internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body) =>
+        (MessageType)header.Type == MessageType.ThresholdSigning
+            ? _threshold.Receive(header.From, body)
+            : _fetcher?.Receive(header.From, (MessageType)header.Type, body) ?? ReceiveResult.Malformed;
+
+    /// <summary>Runs after apply and snapshots in each of the group's turns.</summary>
+    internal void Step()
+    {
+        _outbox.BeginTurn();
+        if (_group.Fault is not null)
+        {
+            return;
+        }
+
+        if (_lackedHistory && _ledger.History is not null)
+        {
+            // A member that received the snapshot without a ledger would restart the history again.
+            _snapshots.Ask(null);
+        }
+
+        _lackedHistory = _ledger.History is null;
+        CheckpointRound? certified = _voter.Certified;
+        _threshold.Follow(_ledger.Signers.Ring, certified);
+        Proofs.Step(certified);
+        Handover.ReleaseWaiters();
+        if (!MayPropose)
+        {
+            return;
+        }
+
+        if (_ledger.History is not null)
+        {
+            _threshold.Coordinate(Proofs.NeedsThreshold);
+            Handover.Propose();
+            _voter.Propose(Proofs.NeedsCheckpoint && !Proofs.NeedsThreshold);
+        }
+        else if (_outbox.IsDue(OutboxSlot.Reset, 0))
+        {
+            _outbox.Log("the snapshot was taken without keys, so the signed history restarts; "
+                + "earlier commands cannot be proven");
+            _outbox.Propose(
+                OutboxSlot.Reset, CheckpointEntries.Encode(CheckpointAction.Reset, _group.Shard.Replica, 0));
+        }
+    }
+
+    internal void Stop(Refusal refusal)
+    {
+        Proofs.Stop(refusal);
+        Handover.Stop(refusal);
+    }
+}

@@ -1,0 +1,177 @@
+using System.Collections.Generic;
+using System.Threading.Tasks;
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Snapshots;
+
+namespace CoreEngine.Checkpoints;
+
+/// <summary>Builds commit proofs, one at a time, as soon as a checkpoint covers their index.</summary>
+internal sealed class ProofRequests(
+    GroupContext group, CheckpointLedger ledger, SignedSnapshots snapshots, ThresholdCheckpoints threshold)
+{
+    private const int WaitersMax = 4096;
+    private const int ProofsPerTurnMax = 16;
+
+    private readonly List<Request> _waiting = [];
+    private (Request Request, LeafLoader Loader, InclusionProof Proof)? _building;
+
+    /// <summary>A checkpoint whose threshold signature has timed out once and is not waited for again.</summary>
+    private CheckpointRound? _unsigned;
+
+    /// <summary>While this is true the group takes part in every turn, which also drives the timeouts.</summary>
+    internal bool IsBusy => _waiting.Count > 0;
+
+    internal bool NeedsCheckpoint { get; private set; }
+
+    internal bool NeedsThreshold { get; private set; }
+
+    internal void Add(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done)
+    {
+        if (_waiting.Count == WaitersMax)
+        {
+            done.SetResult(new ProofResult(null, new Refusal(RefusalCode.QueueFull, WaitersMax)));
+            return;
+        }
+
+        _waiting.Add(new Request(coordinate, done, group.Shard.Now + group.Shard.ProposalTimeoutNs));
+    }
+
+    internal void Step(CheckpointRound? certified)
+    {
+        NeedsCheckpoint = false;
+        NeedsThreshold = false;
+        int completed = 0;
+        for (int i = 0; i < _waiting.Count && completed < ProofsPerTurnMax; i++)
+        {
+            Request request = _waiting[i];
+            if (_building is null)
+            {
+                TryStart(request, certified);
+            }
+
+            if (_building?.Request == request)
+            {
+                TryFinish();
+            }
+
+            completed += request.Done.Task.IsCompleted ? 1 : 0;
+        }
+
+        if (completed > 0)
+        {
+            _ = _waiting.RemoveAll(static request => request.Done.Task.IsCompleted);
+            group.Shard.TurnAgain = true;
+        }
+    }
+
+    internal void Stop(Refusal refusal)
+    {
+        _building?.Loader.Close();
+        _building = null;
+        foreach (Request request in _waiting)
+        {
+            _ = request.Done.TrySetResult(new ProofResult(null, refusal));
+        }
+
+        _waiting.Clear();
+    }
+
+    private void TryStart(Request request, CheckpointRound? certified)
+    {
+        ulong index = request.Coordinate.Index;
+        if (ledger.History is not { } history || index >= history.Tail.Next)
+        {
+            RefuseIfLate(request, RefusalCode.NoSuchCommand);
+            return;
+        }
+
+        if (index < history.OldestIndex)
+        {
+            request.Refuse(RefusalCode.ProofUnavailable);
+            return;
+        }
+
+        ulong number = history.LeafOf(index);
+        ulong first = history.FirstOf(number);
+        HistoryLeaf? prefix = first <= group.Frontiers.Trimmed && snapshots.Tail?.First == first
+            ? snapshots.Tail
+            : null;
+        if (Choose(request, certified, ulong.Max(index, prefix?.Next - 1 ?? 0)) is not var (round, signature))
+        {
+            RefuseIfLate(request, RefusalCode.NoCheckpointQuorum);
+            return;
+        }
+
+        HistoryLeaf leaf = prefix is null ? new HistoryLeaf(first) : HistoryLeaf.Read(prefix.Bytes)!;
+        var proof = new InclusionProof(index, [], history.PathOf(number, round.Version), round.Certificate!, signature);
+        _building = (request, new LeafLoader(group, leaf, round.Own.Index), proof);
+    }
+
+    private (CheckpointRound, byte[])? Choose(Request request, CheckpointRound? certified, ulong index)
+    {
+        if (threshold.Newest?.Round.Own.Index >= index)
+        {
+            return threshold.Newest;
+        }
+
+        if (certified is null || certified.Own.Index < index)
+        {
+            NeedsCheckpoint = true;
+            return null;
+        }
+
+        request.DeadlineNs = long.Min(request.DeadlineNs, group.Shard.Now + threshold.TimeoutNs);
+        _unsigned = group.Shard.Now >= request.DeadlineNs ? certified : _unsigned;
+        NeedsThreshold = threshold.IsEnabled;
+        return threshold.IsEnabled && certified != _unsigned ? null : (certified, []);
+    }
+
+    private void TryFinish()
+    {
+        (Request request, LeafLoader loader, InclusionProof proof) = _building!.Value;
+        if (!loader.TryFinish() && group.Shard.Now < request.DeadlineNs + group.Shard.ProposalTimeoutNs)
+        {
+            return;
+        }
+
+        loader.Close();
+        _building = null;
+        proof = proof with { Leaf = loader.Leaf.Bytes.ToArray() };
+        ulong wanted = request.Coordinate.LeaderEpoch;
+        if (!proof.LeadsToRoot)
+        {
+            request.Refuse(RefusalCode.ProofUnavailable);
+        }
+        else if (!HistoryLeaf.TryFindCommand(proof.Leaf, proof.Index, out ulong term, out _, out _)
+            || (wanted != 0 && wanted != term))
+        {
+            request.Refuse(RefusalCode.NoSuchCommand);
+        }
+        else
+        {
+            request.Done.SetResult(new ProofResult(new CommitProof(proof), default));
+        }
+    }
+
+    private void RefuseIfLate(Request request, RefusalCode code)
+    {
+        if (group.Shard.Now >= request.DeadlineNs)
+        {
+            request.Refuse(code);
+        }
+    }
+
+    private sealed class Request(LineCoordinate coordinate, TaskCompletionSource<ProofResult> done, long deadlineNs)
+    {
+        internal LineCoordinate Coordinate => coordinate;
+
+        internal TaskCompletionSource<ProofResult> Done => done;
+
+        internal long DeadlineNs { get; set; } = deadlineNs;
+
+        internal void Refuse(RefusalCode code) =>
+            done.SetResult(new ProofResult(null, new Refusal(code, coordinate.Index)));
+    }
+}

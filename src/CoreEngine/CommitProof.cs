@@ -1,0 +1,178 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.IO;
+using System.Linq;
+using CoreEngine.IO.Snapshots;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine;
+
+/// <summary>The result of <see cref="Group.GetProofAsync"/>.</summary>
+/// <param name="Proof">The proof, or null if the request was refused.</param>
+/// <param name="Refusal">Why there is no proof.</param>
+public readonly record struct ProofResult(CommitProof? Proof, Refusal Refusal);
+
+/// <summary>Proves offline that a command was committed. Immutable.</summary>
+/// <remarks>A proof also reveals the commands that were hashed together with this one: up to 8 KiB, plus one.</remarks>
+public sealed class CommitProof
+{
+    internal CommitProof(InclusionProof content) => Content = content;
+
+    internal InclusionProof Content { get; }
+
+    /// <summary>Reads the output of <see cref="ToBytes"/> without verifying it.</summary>
+    /// <exception cref="InvalidDataException">The bytes are not a whole proof.</exception>
+    public static CommitProof Parse(ReadOnlySpan<byte> bytes) =>
+        new(InclusionProof.Read(bytes) ?? throw new InvalidDataException(bytes.StartsWith(InclusionProof.Magic)
+            ? "The commit proof is truncated or corrupt. Copy it again, as binary data."
+            : "The data is not a commit proof of a known version. Export one with CommitProof.ToBytes."));
+
+    /// <summary>Returns the proof in the format that <c>coreengine verify-certificate</c> reads.</summary>
+    public byte[] ToBytes() => Content.ToBytes();
+
+    /// <summary>Verifies the proof. It needs no engine, network or clock.</summary>
+    /// <param name="keys">The keys of the initial members, or of a later membership that the proof descends from.
+    /// </param>
+    /// <param name="commit">What was proven. Check that it names the expected cluster, group and command.</param>
+    /// <param name="error">Why the proof is invalid.</param>
+    public bool TryVerify(
+        TrustedKeys keys, [NotNullWhen(true)] out VerifiedCommit? commit, [NotNullWhen(false)] out string? error)
+    {
+        ArgumentNullException.ThrowIfNull(keys);
+        commit = null;
+        CheckpointCertificate certificate = Content.Certificate;
+        if (certificate.Verify(keys.CreateRing(default), out string? reason) is not { } ring)
+        {
+            error = reason!;
+            return false;
+        }
+
+        if (!Content.LeadsToRoot || ReadCommand(out ulong term) is not { } command)
+        {
+            error = $"The signed checkpoint does not contain this command at index {Content.Index}.";
+            return false;
+        }
+
+        ThresholdSignature? threshold = ReadThreshold(keys);
+        if (threshold is not null
+            && keys.Scheme.Import(threshold.Key)?.Verify(threshold.Message.Span, threshold.Signature.Span) != true)
+        {
+            error = "The checkpoint's threshold signature is invalid.";
+            return false;
+        }
+
+        error = null;
+        commit = new VerifiedCommit(certificate, ring)
+        {
+            Index = Content.Index,
+            Term = term,
+            Command = command,
+            Threshold = threshold,
+        };
+        return true;
+    }
+
+    private ThresholdSignature? ReadThreshold(TrustedKeys keys)
+    {
+        if (Content.Threshold.Length == 0)
+        {
+            return null;
+        }
+
+        var key = VerifyingKey.Read(Content.Threshold);
+        return new ThresholdSignature
+        {
+            Key = key,
+            IsKeyTrusted = keys.ThresholdKeys.Contains(key),
+            Message = Content.Certificate.ThresholdMessage(),
+            Signature = Content.Threshold.AsMemory(VerifyingKey.Bytes),
+        };
+    }
+
+    private byte[]? ReadCommand(out ulong term)
+    {
+        if (!HistoryLeaf.TryFindCommand(Content.Leaf, Content.Index, out term, out LeafItem kind, out var payload))
+        {
+            return null;
+        }
+
+        if (kind == LeafItem.Command)
+        {
+            return payload.ToArray();
+        }
+
+        byte[]? command = PackedHead.TryRead(payload, out PackedHead head) ? new byte[head.Length] : null;
+        return command is not null && Lz4Block.TryRestore(payload[PackedHead.Bytes..], command) ? command : null;
+    }
+}
+
+/// <summary>What a valid <see cref="CommitProof"/> establishes.</summary>
+public sealed class VerifiedCommit
+{
+    private readonly CheckpointCertificate _certificate;
+
+    internal VerifiedCommit(CheckpointCertificate certificate, KeyRing ring)
+    {
+        _certificate = certificate;
+        Members = [.. ring.Members];
+        Signers = [.. Members.Where((_, i) => ((certificate.Votes.Signers >> i) & 1) != 0).Select(key => key.Replica)];
+    }
+
+    /// <summary>The cluster that committed the command.</summary>
+    public ClusterId Cluster => _certificate.Chain.Scope.Cluster;
+
+    /// <summary>The group ID.</summary>
+    public uint Group => (uint)_certificate.Chain.Scope.Group;
+
+    /// <summary>True for HotStuff. A Raft proof detects rewriting, but assumes that no leader lied.</summary>
+    public bool IsByzantine => _certificate.Checkpoint.IsByzantine;
+
+    /// <summary>The command's log index.</summary>
+    public ulong Index { get; internal init; }
+
+    /// <summary>The command's <see cref="LineCoordinate.LeaderEpoch"/>.</summary>
+    public ulong Term { get; internal init; }
+
+    /// <summary>The command, as it was proposed.</summary>
+    public ReadOnlyMemory<byte> Command { get; internal init; }
+
+    /// <summary>The last index that the checkpoint covers.</summary>
+    public ulong CheckpointIndex => _certificate.Checkpoint.Index;
+
+    /// <summary>The Merkle root of the log up to <see cref="CheckpointIndex"/>.</summary>
+    public Digest CheckpointRoot => _certificate.Checkpoint.History;
+
+    /// <summary>The membership at the checkpoint. Trust these keys from now on to exclude retired ones.</summary>
+    public IReadOnlyList<MemberKey> Members { get; }
+
+    /// <summary>The IDs of the members that signed the checkpoint.</summary>
+    public IReadOnlyList<uint> Signers { get; }
+
+    /// <summary>The checkpoint's FROST signature, or null if too few members with shares were available.</summary>
+    public ThresholdSignature? Threshold { get; internal init; }
+}
+
+/// <summary>A checkpoint's FROST signature, which any Ed25519 verifier accepts.</summary>
+public sealed class ThresholdSignature
+{
+    internal ThresholdSignature()
+    {
+    }
+
+    /// <summary>The group's public key, as the proof states it.</summary>
+    public VerifyingKey Key { get; internal init; }
+
+    /// <summary>Whether the key is in <see cref="TrustedKeys.ThresholdKeys"/>. If not, anyone could have made this
+    /// signature. The proof does not depend on it.</summary>
+    public bool IsKeyTrusted { get; internal init; }
+
+    /// <summary>The signed bytes: the cluster, the group and the checkpoint.</summary>
+    public ReadOnlyMemory<byte> Message { get; internal init; }
+
+    /// <summary>The 64-byte signature.</summary>
+    public ReadOnlyMemory<byte> Signature { get; internal init; }
+}

@@ -50,6 +50,11 @@ internal sealed record ByzantineOptions
             DigestEvery = random.Pick([32, 256, 4096]),
             IsInline = random.Chance(2, 3),
             ScrubBytesPerSecond = random.Pick([0, 0, 4 << 20]),
+            Snapshots = WorldOptions.NoSnapshots with
+            {
+                LogBytes = random.Pick([0, 32 << 10, 256 << 10]),
+                KeptLogBytes = random.Pick([0, 64 << 10]),
+            },
         };
     }
 }

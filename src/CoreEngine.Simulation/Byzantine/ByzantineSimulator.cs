@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Simulation.Hosting;
 using CoreEngine.Simulation.Scripting;
 
 namespace CoreEngine.Simulation.Byzantine;
@@ -67,6 +68,10 @@ internal static class ByzantineSimulator
             world.Signatures.CheckEvidence(replica);
         }
 
+        // These need a quorum of the current signers, so they also show that every handover has completed.
+        ByzantineReplica caller = random.Pick(world.Honest);
+        RequireProof(world, caller);
+        Require(world, caller, "a snapshot", () => SnapshotAsync(caller), static result => result.IsTaken);
         int length = world.History.Entries.Count;
         world.RunUntil(
             () => world.Honest.All(replica => replica.Machine.Entries.Count >= length || IsExempt(world, replica)),
@@ -77,6 +82,33 @@ internal static class ByzantineSimulator
     }
 
     private static bool IsCommitted(Receipt receipt) => receipt.Outcome == Outcome.Committed;
+
+    /// <summary>The latest command must be provable from the initial keys, unless it has left the log.</summary>
+    private static void RequireProof(ByzantineWorld world, ByzantineReplica replica)
+    {
+        (ulong index, ulong value) = world.History.Entries is [.., var latest] ? latest : default;
+        Require(world, replica, "a proof", () => replica.Group.GetProofAsync(new(1, 0, 0, index)).AsTask(), result =>
+        {
+            if (result.Proof is null)
+            {
+                return index <= replica.Group.Frontiers.Trimmed || replica.Disk.Mishaps.IsHarmed;
+            }
+
+            bool isValid = result.Proof.TryVerify(replica.Keys.Trusted, out VerifiedCommit? commit, out string? error)
+                && commit.Index == index && CommandEnvelope.ValueOf(commit.Command.Span) == value;
+            world.Check(isValid, $"false proof: command {value} at index {index}: {error}");
+            world.Count("proofs");
+            return true;
+        });
+    }
+
+    private static Task<SnapshotResult> SnapshotAsync(ByzantineReplica replica)
+    {
+        var done = new TaskCompletionSource<SnapshotResult>();
+        replica.Group.Runtime.Snapshots.Ask(done);
+        replica.Wake();
+        return done.Task;
+    }
 
     /// <summary>Repeats a call until it succeeds.</summary>
     private static void Require<T>(

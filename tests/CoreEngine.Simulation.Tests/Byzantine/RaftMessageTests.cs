@@ -7,6 +7,7 @@ using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
+using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Recovery;
@@ -142,6 +143,29 @@ public sealed class RaftMessageTests : IDisposable
 
         AssertVictimStillVotes();
         Assert.DoesNotContain(Victim.Endpoint.Redirected.Values, address => address is null || address.Equals(wrong));
+    }
+
+    [Fact]
+    public void Bft_T19_FarFutureDigestsDoNotHideDivergence()
+    {
+        Victim.Crash();
+        Victim.CreateMachine = () => new JournalMachine { DivergesAt = 1 };
+        Victim.Start();
+        KeyRing ring = _world.History.Ring!.WithScope(new(_world.Cluster, 1, 0));
+        for (ulong index = 1UL << 40; index < (1UL << 40) + (16 * 64); index += 64)
+        {
+            byte[] notice = new byte[DigestBody.Bytes];
+            new DigestBody(index, 1, default).Write(notice);
+            AssertDropped(MessageType.DigestNotice, notice, index);
+            byte[] vote =
+                CheckpointEntries.Vote(1, SimulatedSignatures.Signer(1), ring, new(true, index, 1, 1, default), 1);
+            _world.Order(1, Forger.BatchBody(EntryIdentity.OfControl(SessionControl.Checkpoint, 0, 0), vote));
+        }
+
+        Assert.Null(Victim.Group.Fault);
+        _world.RunUntil(() => Victim.Group.Fault is not null);
+        Assert.Contains("diverged", Victim.Group.Fault!.Reason, StringComparison.Ordinal);
+        _world.CommitEverywhere();
     }
 
     [Fact]

@@ -136,6 +136,19 @@ public sealed class ReplicaFaultTests : IDisposable
         Assert.Equal([values[1], values[0]], _world.History.Entries.Skip(1).Select(entry => entry.Value));
     }
 
+    [Theory]
+    [InlineData(1u)]
+    [InlineData(4u)]
+    public void Bft_D06_AReplicaThatExecutesDifferentlyStopsAlone(uint id)
+    {
+        _world[id].Crash();
+        _world[id].CreateMachine = () => new JournalMachine { DivergesAt = 1 };
+        _world[id].Start();
+        _world.RunUntil(() => _world[id].Group.Fault is not null);
+        Assert.Contains("diverged", _world[id].Group.Fault!.Reason, StringComparison.Ordinal);
+        _world.CommitEverywhere();
+    }
+
     /// <summary>Lets checkpoints and writes in flight finish.</summary>
     private void Settle()
     {

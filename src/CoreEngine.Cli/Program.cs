@@ -27,6 +27,7 @@ internal static class Program
             CheckCommand.Create(),
             InspectCommand.Create(),
             VerifyCommand.Create(),
+            VerifyCertificateCommand.Create(),
             SimulateCommand.Create(),
             ExploreCommand.Create(),
             ShowCommand.Create(),

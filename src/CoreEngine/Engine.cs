@@ -91,6 +91,15 @@ public sealed class Engine : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(options);
         OptionsCheck.Verify(name, options);
         options = options with { Snapshots = DurationLimits.Apply(options.Snapshots) };
+        if (options is { Keys: { } keys, Byzantine: null })
+        {
+            OptionsCheck.Require(options.Forward, nameof(options.Forward), "must be true, or followers cannot sign");
+            OptionsCheck.Require(
+                keys.Replica == _host.Options.Replica,
+                nameof(keys),
+                $"belong to replica {keys.Replica}, but this engine is replica {_host.Options.Replica}");
+        }
+
         if (options.Byzantine is { } byzantine)
         {
             HotStuff.HotStuffFactory.Validate(_host.Options, options, byzantine);

@@ -259,4 +259,13 @@ public sealed record GroupOptions
 
     /// <summary>Returns the default options for a Raft group.</summary>
     public static GroupOptions Raft() => new();
+
+    /// <summary>Returns the default options for a Raft group that signs checkpoints, which enables
+    /// <see cref="CoreEngine.Group.GetProofAsync"/>. Its proofs detect rewriting but do not tolerate a lying leader.</summary>
+    /// <param name="keys">This replica's private key and the public keys of the initial members.</param>
+    public static GroupOptions Raft(GroupKeys keys)
+    {
+        ArgumentNullException.ThrowIfNull(keys);
+        return new() { Keys = keys };
+    }
 }

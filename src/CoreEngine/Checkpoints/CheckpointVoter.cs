@@ -29,6 +29,7 @@ internal sealed class CheckpointVoter(
     private (ulong Index, ulong? Value) _digest;
     private (ulong Round, long Ns)? _uncoveredSince;
     private CheckpointRound? _certified;
+    private long _voteAtNs;
 
     public ulong Limit => agreement is { Point: > 0 } ? agreement.Point : ulong.MaxValue;
 
@@ -144,8 +145,11 @@ internal sealed class CheckpointVoter(
 
     private void Vote(OutboxSlot slot, ISigner signer, CheckpointRound round, in Checkpoint checkpoint, ulong? digest)
     {
-        if (!round.HasVoted(round.Ring.IndexOf(_keys.Replica)) && outbox.IsDue(slot, checkpoint.Index))
+        if (!round.HasVoted(round.Ring.IndexOf(_keys.Replica)) && outbox.IsDue(slot, checkpoint.Index)
+            && (slot != OutboxSlot.Vote || outbox.HasReached(_voteAtNs)))
         {
+            // The next round needs this one's votes, so spacing them limits the checkpoints that a liar can cause.
+            _voteAtNs = group.Shard.Now + outbox.HeartbeatNs;
             outbox.Propose(slot, CheckpointEntries.Vote(_keys.Replica, signer, round.Ring, checkpoint, digest));
         }
     }

@@ -22,6 +22,10 @@ internal sealed class SnapshotFetcher(
     IByzantineDriver driver) : ISnapshotTransfer
 {
     private const int RetriesMax = 4;
+    private const int DoublingsMax = 16;
+
+    /// <summary>At first a source must reach this fraction of the configured rate.</summary>
+    private const int RateDivisor = 8;
 
     private readonly ShardContext _shard = group.Shard;
     private readonly List<SnapshotUpload> _uploads = [];
@@ -31,6 +35,8 @@ internal sealed class SnapshotFetcher(
     private int _retries;
     private long _timeoutAtNs;
     private long _logAtNs;
+    private double _finishByNs;
+    private int _slowSources;
 
     public bool IsBusy => _uploads.Count > 0 || _download is not null || IsNeeded;
 
@@ -156,6 +162,11 @@ internal sealed class SnapshotFetcher(
 
         _download = new SnapshotDownload(group, certificate);
         _retries = 0;
+
+        // A liar could send just fast enough to avoid timeouts. If every source is slow, the link is, so allow more.
+        double expectedNs = certificate.Checkpoint.Snapshot.Bytes * 1e9 / group.Options.Snapshots.SendBytesPerSecond;
+        int factor = 1 << int.Min(_slowSources / (driver.Ring.Faults + 1), DoublingsMax);
+        _finishByNs = _shard.Now + (factor * (_shard.ProposalTimeoutNs + (RateDivisor * expectedNs)));
         return ReceiveResult.Accepted;
     }
 
@@ -165,6 +176,7 @@ internal sealed class SnapshotFetcher(
         if (download.File is { } file)
         {
             _download = null;
+            _slowSources = 0;
             if (file.Manifest.Index == NewestIndex)
             {
                 snapshots.Offer(file);
@@ -173,6 +185,11 @@ internal sealed class SnapshotFetcher(
         else if (download.Error is not null || _retries > RetriesMax)
         {
             Abandon(download.Error ?? "the transfer timed out");
+        }
+        else if (download.IsWaitingForSource && _shard.Now >= _finishByNs)
+        {
+            _slowSources++;
+            Abandon("the transfer was too slow");
         }
         else if (download.NeedsRequest || (download.IsWaitingForSource && _shard.Now >= _timeoutAtNs))
         {

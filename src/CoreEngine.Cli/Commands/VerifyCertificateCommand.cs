@@ -1,0 +1,152 @@
+using System;
+using System.CommandLine;
+using System.IO;
+using System.Linq;
+using CoreEngine.Cli.Keys;
+using CoreEngine.Crypto;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+
+namespace CoreEngine.Cli.Commands;
+
+/// <summary><c>coreengine verify-certificate</c>: checks a commit proof or evidence offline.</summary>
+internal static class VerifyCertificateCommand
+{
+    /// <summary>Larger than any proof or evidence.</summary>
+    private const int FileBytesMax = 4 * 1024 * 1024;
+    private const int PreviewBytesMax = 128;
+
+    internal static Command Create()
+    {
+        var file = new Argument<string>("FILE") { Description = "A commit proof or exported evidence." };
+        var keys = new Option<string[]>("--keys")
+        {
+            Description = "The trusted public keys: a key directory, a members.pem, or every member's .pub file.",
+            Required = true,
+            AllowMultipleArgumentsPerToken = true,
+        };
+        var export = new Option<string?>("--export")
+        {
+            Description = "A directory for a valid proof's command.bin, checkpoint.bin and checkpoint.sig.",
+        };
+        var command = new Command("verify-certificate", "Verifies a commit proof or exported evidence offline.")
+        {
+            file, keys, export,
+        };
+        command.SetAction(
+            parsed => Run(parsed.GetRequiredValue(file), parsed.GetRequiredValue(keys), parsed.GetValue(export)));
+        return command;
+    }
+
+    private static int Run(string file, string[] paths, string? export)
+    {
+        TrustedKeys[] sets = KeyInput.Read(() => Array.ConvertAll(paths, KeyFiles.LoadTrusted));
+        MemberKey[] members = [.. sets.SelectMany(static set => set.Members).Distinct()];
+        byte[] bytes = KeyInput.Read(() => Read(file));
+        if (bytes.AsSpan().StartsWith(Evidence.Magic))
+        {
+            return export is null
+                ? VerifyEvidence(bytes, sets[0], [.. members, .. KeyInput.Read(() => LaterMembers(paths))])
+                : throw new BadInputException("--export: evidence holds no command or checkpoint; omit the option");
+        }
+
+        CommitProof proof;
+        try
+        {
+            proof = CommitProof.Parse(bytes);
+        }
+        catch (InvalidDataException malformed)
+        {
+            return Invalid(malformed.Message);
+        }
+
+        TrustedKeys trusted = Ed25519Keys.Trust(members, [.. sets.SelectMany(static set => set.ThresholdKeys)]);
+        if (!proof.TryVerify(trusted, out VerifiedCommit? commit, out string? error))
+        {
+            return Invalid(error);
+        }
+
+        Print(commit);
+        if (export is not null)
+        {
+            Export(commit, export);
+        }
+
+        return ExitCode.Ok;
+    }
+
+    private static byte[] Read(string file)
+    {
+        using FileStream stream = File.OpenRead(file);
+        byte[] bytes = new byte[FileBytesMax];
+        return bytes[..stream.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false)];
+    }
+
+    private static MemberKey[] LaterMembers(string[] paths) =>
+    [
+        .. paths.Where(Directory.Exists).SelectMany(static path => Directory.GetFiles(path, "replica-*.pub"))
+            .Select(KeyFiles.LoadMember),
+    ];
+
+    private static int VerifyEvidence(byte[] bytes, TrustedKeys initial, MemberKey[] members)
+    {
+        if (Evidence.Verify(bytes, initial, members) is not { } evidence)
+        {
+            return Invalid("The file proves no violation by a trusted key. If the accused member joined later or "
+                + "changed its key, add its .pub file to --keys.");
+        }
+
+        Console.WriteLine($"valid: {evidence}");
+        Console.WriteLine($"key          {evidence.Key.Key}");
+        return ExitCode.Ok;
+    }
+
+    private static int Invalid(string reason)
+    {
+        Console.Error.WriteLine($"invalid: {reason}");
+        return ExitCode.Fault;
+    }
+
+    private static void Print(VerifiedCommit commit)
+    {
+        ReadOnlySpan<byte> command = commit.Command.Span;
+        string preview = string.Concat(command[..int.Min(command.Length, PreviewBytesMax)].ToArray().Select(
+            static value => value is >= 0x20 and < 0x7F and not (byte)'\\' ? $"{(char)value}" : $"\\x{value:x2}"));
+        string threshold = commit.Threshold switch
+        {
+            null => "none",
+            { IsKeyTrusted: true } signature => $"valid, key {signature.Key}",
+            { } signature => $"ignored, because --keys does not include key {signature.Key}",
+        };
+        Console.WriteLine($"""
+            valid: the command was committed at index {commit.Index} in term {commit.Term}
+            cluster      {commit.Cluster}
+            group        {commit.Group}
+            protocol     {(commit.IsByzantine ? "HotStuff" : "Raft (assumes that no leader lied)")}
+            command      {command.Length} bytes: {preview}{(command.Length > PreviewBytesMax ? "..." : "")}
+            sha256       {Digest.Of(command)}
+            checkpoint   index {commit.CheckpointIndex}, root {commit.CheckpointRoot}
+            signers      {string.Join(", ", commit.Signers)} of {commit.Members.Count} members
+            threshold    {threshold}
+            """);
+    }
+
+    private static void Export(VerifiedCommit commit, string directory)
+    {
+        Directory.CreateDirectory(directory);
+        File.WriteAllBytes(Path.Combine(directory, "command.bin"), commit.Command.Span);
+        string message = Path.Combine(directory, "checkpoint.bin");
+        string signature = Path.Combine(directory, "checkpoint.sig");
+        if (commit.Threshold is { } threshold)
+        {
+            File.WriteAllBytes(message, threshold.Message.Span);
+            File.WriteAllBytes(signature, threshold.Signature.Span);
+        }
+        else
+        {
+            // Files from an earlier export would appear to belong to this command.
+            File.Delete(message);
+            File.Delete(signature);
+        }
+    }
+}

@@ -261,7 +261,8 @@ public sealed record GroupOptions
     public static GroupOptions Raft() => new();
 
     /// <summary>Returns the default options for a Raft group that signs checkpoints, which enables
-    /// <see cref="CoreEngine.Group.GetProofAsync"/>. Its proofs detect rewriting but do not tolerate a lying leader.</summary>
+    /// <see cref="CoreEngine.Group.GetProofAsync"/>. Its proofs detect rewriting but do not tolerate a lying leader.
+    /// </summary>
     /// <param name="keys">This replica's private key and the public keys of the initial members.</param>
     public static GroupOptions Raft(GroupKeys keys)
     {

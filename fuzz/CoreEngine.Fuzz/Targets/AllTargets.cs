@@ -11,6 +11,7 @@ internal static class AllTargets
         .. TransportTargets.List,
         .. LogTargets.List,
         .. SnapshotTargets.List,
+        .. CheckpointTargets.List,
         .. ProtocolTargets.List,
         .. DocumentTargets.List,
         .. SyncTargets.List,

@@ -1,0 +1,107 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics;
+using System.IO;
+using System.Linq;
+using System.Net;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Demo;
+using CoreEngine.Crypto;
+using CoreEngine.Model;
+using Xunit;
+
+namespace CoreEngine.Cli.Tests.Commands;
+
+public sealed class VerifyCertificateTests
+{
+    [Fact]
+    public async Task The_tool_verifies_a_proof_offline_and_openssl_accepts_its_checkpoint()
+    {
+        using var scratch = new TemporaryDirectory();
+        string keys = scratch.File("keys");
+        string export = scratch.File("out");
+        string file = Path.Combine(keys, "write.proof");
+        Assert.Equal(0, await Program.Main(["keys", "--dir", keys]));
+        byte[] proof = await ProveAsync(scratch, keys);
+        await File.WriteAllBytesAsync(file, proof);
+        Task<int> VerifyAsync(params string[] rest) =>
+            Program.Main(["verify-certificate", file, "--keys", .. rest]);
+
+        Assert.Equal(0, await VerifyAsync(keys, "--export", export));
+        Assert.Equal("pay alice", await File.ReadAllTextAsync(Path.Combine(export, "command.bin")));
+        Assert.Equal(0, await OpenSslAsync(keys, export, "checkpoint.bin"));
+        Assert.Equal(1, await OpenSslAsync(keys, export, "command.bin"));
+        Assert.Equal(0, await VerifyAsync(Directory.GetFiles(keys, "replica-*.pub")));
+        Assert.Equal(1, await VerifyAsync(Path.Combine(keys, "replica-1.pub")));
+        Assert.Equal(2, await VerifyAsync(Path.Combine(keys, "missing")));
+        await File.WriteAllBytesAsync(file, proof[..^1]);
+        Assert.Equal(1, await VerifyAsync(keys));
+        await File.WriteAllBytesAsync(file, (byte[])[.. Evidence.Magic, .. proof]);
+        Assert.Equal(1, await VerifyAsync(keys));
+        File.Delete(file);
+        Assert.Equal(2, await VerifyAsync(keys));
+    }
+
+    private static async Task<byte[]> ProveAsync(TemporaryDirectory scratch, string keys)
+    {
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(2));
+        Peer[] peers = [.. FreePorts.Find(4).Select((port, i) => new Peer((uint)i + 1, new(IPAddress.Loopback, port)))];
+        List<Engine> engines = [];
+        try
+        {
+            Group group = null!;
+            foreach ((uint id, IPEndPoint address) in peers)
+            {
+                Engine.Format(scratch.File($"r{id}"), new ClusterId(1, 2), id, 1 << 20);
+                engines.Add(await Engine.OpenAsync(new EngineOptions
+                {
+                    Replica = id,
+                    Directory = scratch.File($"r{id}"),
+                    Listen = address,
+                    SegmentBytes = 1 << 20,
+                    Peers = [.. peers.Where(peer => peer.Replica != id)],
+                }));
+                var protocol = new HotStuffOptions { AllowUnauthenticatedPeers = true };
+                group = await engines[^1].OpenGroupAsync(
+                    "test", new Stateless(), GroupOptions.HotStuff(KeyFiles.Load(keys, id), protocol));
+            }
+
+            while (true)
+            {
+                if (await group.ProposeAsync("pay alice"u8, timeout.Token) is { Outcome: Outcome.Committed } receipt
+                    && (await group.GetProofAsync(receipt.Coordinate)).Proof is { Content.Threshold: not [] } proof)
+                {
+                    return proof.ToBytes();
+                }
+            }
+        }
+        finally
+        {
+            await Task.WhenAll(engines.Select(engine => engine.DisposeAsync().AsTask()));
+        }
+    }
+
+    private static async Task<int> OpenSslAsync(string keys, string export, string message)
+    {
+        string[] arguments =
+        [
+            "pkeyutl", "-verify", "-rawin", "-pubin", "-inkey", Path.Combine(keys, "threshold.pub"),
+            "-in", Path.Combine(export, message), "-sigfile", Path.Combine(export, "checkpoint.sig"),
+        ];
+        using Process process = Process.Start("openssl", arguments);
+        await process.WaitForExitAsync();
+        return process.ExitCode;
+    }
+
+    private sealed class Stateless : IStateMachine
+    {
+        public bool InlineSafe => true;
+
+        public ulong StateDigest => 0;
+
+        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
+        {
+        }
+    }
+}

@@ -114,9 +114,10 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     }
 
     /// <summary>A group that wrote most of the log itself follows its own snapshot options.</summary>
+    /// <remarks>Half of what a HotStuff group writes is voted blocks, which do not count as entries.</remarks>
     private bool IsWithinOwnLimits(LogIndex.Line line, long span) =>
         loop.Find(line.Group) is { } group
         && MaySnapshot(group)
-        && line.BytesAfter(line.Trimmed) >= span / 2
+        && line.BytesAfter(line.Trimmed) >= span / (group.Options.Byzantine is null ? 2 : 4)
         && span - group.Options.Snapshots.LogBytes - Log.SegmentBytes <= group.Options.Snapshots.KeptLogBytes;
 }

@@ -78,6 +78,7 @@ public class ManualTests
     [Theory]
     [InlineData("EngineOptions")]
     [InlineData("GroupOptions")]
+    [InlineData("HotStuffOptions")]
     [InlineData("SnapshotOptions")]
     [InlineData("DocumentOptions")]
     public void The_reference_lists_every_option(string type)

@@ -26,7 +26,7 @@ namespace CoreEngine;
 public readonly record struct GroupStatus(
     string Role, ulong Term, uint Leader, Mode Mode, FrontierValues Frontiers, int PendingProposals);
 
-/// <summary>A Raft or HotStuff group that replicates commands to a state machine. All members are thread-safe.</summary>
+/// <summary>A group that replicates commands to a state machine. All members are thread-safe.</summary>
 /// <remarks>
 /// <para>Await a returned <see cref="ValueTask{TResult}"/> at most once. Reading its result early or twice throws
 /// <see cref="InvalidOperationException"/> and does not affect the operation; call <c>AsTask()</c> to block on it or

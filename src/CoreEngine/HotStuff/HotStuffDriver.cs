@@ -1,5 +1,4 @@
 using System;
-using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.IO.Transport;

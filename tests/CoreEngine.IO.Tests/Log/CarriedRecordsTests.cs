@@ -58,7 +58,8 @@ public class CarriedRecordsTests
     {
         var found = new Queue<CarriedRecords.Carried>();
         _records.AddBefore(ulong.MaxValue, found);
-        return found.ToDictionary(static record => RecordHeader.Read(record.Bytes.ToArray()).Type, static record => record.Bytes.ToArray());
+        return found.ToDictionary(
+            static record => RecordHeader.Read(record.Bytes).Type, static record => record.Bytes.ToArray());
     }
 
     private static (uint Detail, ulong Number) BodyOf(byte[] record) => (

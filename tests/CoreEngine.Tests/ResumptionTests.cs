@@ -111,7 +111,7 @@ public sealed class ResumptionTests : IAsyncLifetime
         Assert.Contains("Resumption.Inline", report.Statement, StringComparison.Ordinal);
         Assert.True(isHeld);
         Assert.Equal(Outcome.Committed, (await held).Outcome);
-        Assert.Equal(0, _cluster.Runtime(1).HostSince);
+        Assert.Equal(0, _cluster.Runtime(1).Context.Shard.Completions.InlineSince);
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using Microsoft.CodeAnalysis;
@@ -9,6 +10,7 @@ namespace CoreEngine.Tidy;
 internal static class SizeRules
 {
     internal const int FileLinesMax = 500;
+    internal const int TypeLinesMax = 500;
     internal const int FunctionLinesMax = 70;
     internal const int LineColumnsMax = 120;
     internal const int MedianLinesMax = 199;
@@ -64,6 +66,24 @@ internal static class SizeRules
                 "median-lines", "src", "-", 0, $"half of the files have {lengths[lengths.Length / 2]} lines or more");
         }
     }
+
+    /// <summary>Adds up the parts of each partial type in the product, without comment lines.</summary>
+    internal static IEnumerable<Finding> TypeLength(IEnumerable<SourceFile> files) =>
+        from file in files
+        where file.IsProduct
+        from type in file.Syntax.DescendantNodes().OfType<TypeDeclarationSyntax>()
+        where type.Modifiers.Any(modifier => modifier.Text == "partial")
+        group LinesOf(type) by (Project: file.Path.Split('/')[1], Name: type.Identifier.Text) into parts
+        where parts.Sum() > TypeLinesMax
+        select new Finding(
+            "type-lines",
+            $"src/{parts.Key.Project}",
+            parts.Key.Name,
+            0,
+            $"{parts.Key.Name} has {parts.Sum()} lines, the limit is {TypeLinesMax}");
+
+    private static int LinesOf(SyntaxNode node) =>
+        node.ToString().Split('\n').Count(line => !line.TrimStart().StartsWith("//", StringComparison.Ordinal));
 
     private static bool IsFunction(SyntaxNode node) =>
         node is BaseMethodDeclarationSyntax or LocalFunctionStatementSyntax or AccessorDeclarationSyntax

@@ -28,6 +28,15 @@ public class TreeTests
     public void Files_are_at_most_500_lines_long() => Keeps(SizeRules.FileLength);
 
     [Fact]
+    public void Types_are_at_most_500_lines_long() => Keeps(SizeRules.TypeLength(Repository.CSharp));
+
+    [Fact]
+    public void Folders_form_no_cycles() => Keeps(FolderRules.Cycles(Repository.CSharp));
+
+    [Fact]
+    public void Only_the_Raft_folder_of_the_engine_names_the_Raft_core() => Keeps(FolderRules.RaftIsolation);
+
+    [Fact]
     public void Functions_are_at_most_70_lines_long() => Keeps(SizeRules.FunctionLength);
 
     [Fact]
@@ -79,6 +88,8 @@ public class TreeTests
         [
             .. rules.SelectMany(rule => Repository.CSharp.SelectMany(rule)),
             .. SizeRules.MedianLength(Repository.CSharp),
+            .. SizeRules.TypeLength(Repository.CSharp),
+            .. FolderRules.Cycles(Repository.CSharp),
             .. AllProjectReferences(), .. AllAssemblyReferences(), .. AllPureReferences(),
         ];
         IReadOnlyList<ExceptionLine> unneeded = Exceptions.Unneeded(findings);

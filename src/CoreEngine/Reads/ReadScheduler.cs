@@ -22,10 +22,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private static readonly int Classes = Enum.GetValues<ReadClass>().Length;
 
     private readonly List<ReadBatch> _batches = [];
-    private readonly Stack<ReadBatch> _free = new();
-    private readonly ReadBatch?[] _open = new ReadBatch?[Classes];
     private readonly List<(IReadRequest Request, Refusal Refusal)> _now = [];
-    private readonly FreshnessTracker _points = new(group.Options.Lease?.Clock ?? ClockBound.Default);
     private readonly long _heartbeatNs = ShardContext.Nanoseconds(shard.Options.Heartbeat);
     private readonly IndexedReads _places = new();
     private ulong _nextId;
@@ -62,6 +59,13 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
+    // Created on first use: most groups of a large shard serve no reads.
+    private FreshnessTracker Freshness => field ??= new(group.Options.Lease?.Clock ?? ClockBound.Default);
+
+    private Stack<ReadBatch> FreeBatches => field ??= new();
+
+    private ReadBatch?[] OpenBatches => field ??= new ReadBatch?[Classes];
+
     /// <summary>When the oldest read that knows its point is given up: a replica that is cut off, or was removed, may
     /// never apply it.</summary>
     private long GivenUpNs
@@ -94,7 +98,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
 
         // Only reads that have waited in the same turn share a batch: a later one may need a later round.
-        Array.Clear(_open);
+        Array.Clear(OpenBatches);
         return true;
     }
 
@@ -139,14 +143,14 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             }
             else if (batch.IsGranted && outcome.Proof.Proof == ReadProof.QuorumBarrier)
             {
-                _points.Note(outcome.Proof, batch.AskedNs);
+                Freshness.Note(outcome.Proof, batch.AskedNs);
             }
 
             if (batch.Class == ReadClass.Pump)
             {
                 _isPumping = false;
                 _batches.Remove(batch);
-                _free.Push(batch);
+                FreeBatches.Push(batch);
             }
         }
     }
@@ -181,7 +185,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 MoveTo(ready, batch);
                 _batches.RemoveAt(i);
                 batch.Requests.Clear();
-                _free.Push(batch);
+                FreeBatches.Push(batch);
             }
         }
 
@@ -205,7 +209,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 read.Request.Run(group.Machine, LeaseLost());
                 break;
             case ReadProof.ClosedTimestamp:
-                long ageNs = _points.AgeNs(read.CurrentNs, shard.FreshNow());
+                long ageNs = Freshness.AgeNs(read.CurrentNs, shard.FreshNow());
                 bool isYoung = (ulong)ageNs <= read.Request.Level.Amount;
                 read.Request.Relabel(
                     isYoung ? ReadProofs.Aged(read.Point, ageNs) : ReadProofs.TooOld(ageNs, read.Request.Level));
@@ -321,12 +325,12 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private bool TryStale(IReadRequest request, out ReadyRead ready)
     {
         ready = default;
-        if (!_points.TryFind(group.Frontiers.Applied, out ReadCertificate proof, out long currentNs))
+        if (!Freshness.TryFind(group.Frontiers.Applied, out ReadCertificate proof, out long currentNs))
         {
             return false;
         }
 
-        long ageNs = _points.AgeNs(currentNs, shard.Now);
+        long ageNs = Freshness.AgeNs(currentNs, shard.Now);
         if ((ulong)ageNs > request.Level.Amount)
         {
             return false;
@@ -337,8 +341,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     }
 
     private TimeSpan? AgeOf(long nowNs) =>
-        _points.TryFind(group.Frontiers.Applied, out _, out long currentNs)
-            ? TimeSpan.FromTicks((_points.AgeNs(currentNs, nowNs) / 100) + 1)
+        Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs)
+            ? TimeSpan.FromTicks((Freshness.AgeNs(currentNs, nowNs) / 100) + 1)
             : null;
 
     /// <summary>While reads of bounded age come, their age is kept known: one request a heartbeat, however
@@ -379,8 +383,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             return ready;
         }
 
-        bool isKnown = _points.TryFind(group.Frontiers.Applied, out _, out long currentNs);
-        long ageNs = isKnown ? _points.AgeNs(currentNs, shard.Now) : 0;
+        bool isKnown = Freshness.TryFind(group.Frontiers.Applied, out _, out long currentNs);
+        long ageNs = isKnown ? Freshness.AgeNs(currentNs, shard.Now) : 0;
         return new ReadyRead(request, ReadProofs.TooOld(ageNs, request.Level));
     }
 
@@ -421,11 +425,11 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         return null;
     }
 
-    private ReadBatch Open(ReadClass kind, long nowNs) => _open[(int)kind] ??= Make(kind, nowNs);
+    private ReadBatch Open(ReadClass kind, long nowNs) => OpenBatches[(int)kind] ??= Make(kind, nowNs);
 
     private ReadBatch Make(ReadClass kind, long nowNs)
     {
-        ReadBatch batch = _free.Count > 0 ? _free.Pop() : new ReadBatch();
+        ReadBatch batch = FreeBatches.Count > 0 ? FreeBatches.Pop() : new ReadBatch();
         batch.Reset(++_nextId, kind, nowNs);
         _batches.Add(batch);
         return batch;

@@ -12,6 +12,8 @@
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
+#   ./build.sh twins [--random COUNT]
+#                               runs all Twins scenarios on the HotStuff core, or random ones
 #   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
 #   ./build.sh fuzz [targets]   fuzzes decoders and whole replicas; --seconds S, --seed N, --corpus DIR, --keep
 #   ./build.sh lint             checks the C# formatting and the shell scripts; the analyzers run in the build
@@ -277,6 +279,7 @@ run_project() {
 # Tests that know no clock but a simulated one: they take what time the others leave.
 is_patient() {
     case $(basename "$1" .csproj) in
+        CoreEngine.HotStuff.Tests) true ;;
         CoreEngine.Model.Tests | CoreEngine.Mutants* | CoreEngine.Protocol.Tests | CoreEngine.Simulation.Tests | CoreEngine.Tidy) true ;;
         *) false ;;
     esac
@@ -366,6 +369,10 @@ main() {
             run_nemesis soak "$@"
             ;;
         upgrade) upgrade "${1:-$released}" ;;
+        twins)
+            build_project tests/CoreEngine.HotStuff.Tests
+            exec dotnet "$root/tests/CoreEngine.HotStuff.Tests/bin/$configuration/$framework/CoreEngine.HotStuff.Tests.dll" "$@"
+            ;;
         mutants)
             build
             exec "$root/tests/CoreEngine.Mutants/bin/$configuration/$framework/CoreEngine.Mutants" "$@"
@@ -381,7 +388,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long pack bench types mutants nemesis soak upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long pack bench types mutants twins nemesis soak upgrade fuzz lint check" ;;
     esac
 }
 

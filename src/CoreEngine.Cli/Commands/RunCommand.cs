@@ -122,7 +122,7 @@ internal static class RunCommand
         var machine = new KeyValueMachine(new KeyValueStoreOptions()) { SortsSnapshots = config.IsHotStuff };
         GroupOptions protocol = keys is null ? GroupOptions.Raft()
             : config.ToHotStuffOptions() is { } hotStuff ? GroupOptions.HotStuff(keys.Keys, hotStuff)
-            : throw new BadInputException("keys: needs the hotstuff protocol");
+            : GroupOptions.Raft(keys.Keys);
         Group group = await engine.OpenGroupAsync(GroupName, machine, protocol, stop);
         long heapBytes = HeapLimit.Bytes;
         var memory = new MemoryBudget(

@@ -36,7 +36,9 @@ internal static class DemoEvidence
             throw new DemoException($"no honest replica holds evidence against replica {DemoCluster.Equivocator}");
         }
 
-        return [.. files.SelectMany(file => DescribeEvidence(file, keys))];
+        string proof = directory.File("proof.bin");
+        _ = Exports.SaveProof(await RequestAsync(honest[0], "PROOF", stop), proof);
+        return [.. files.SelectMany(file => DescribeEvidence(file, keys)), ("proof", DescribeProof(proof, keys))];
     }
 
     private static async Task<string> RequestAsync(IPEndPoint endpoint, string what, CancellationToken stop)
@@ -76,4 +78,11 @@ internal static class DemoEvidence
 
         return lines;
     }
+
+    private static string DescribeProof(string file, TrustedKeys keys) =>
+        CommitProof.Parse(File.ReadAllBytes(file)).TryVerify(keys, out VerifiedCommit? commit, out string? error)
+            ? $"the last write, at index {commit.Index}, is signed by replicas {string.Join(", ", commit.Signers)}"
+                + (commit.Threshold is { IsKeyTrusted: true } ? " and by the FROST key" : string.Empty)
+                + $", verified offline ({Path.GetFileName(file)})"
+            : throw new DemoException($"{file} is invalid: {error}");
 }

@@ -19,6 +19,10 @@ internal static class SignatureAdmin
                 AdminReply.Error("ERR this replica has no keys; set \"keys\" in its configuration")),
             ("EVIDENCE", 1) => Task.FromResult(AdminCommand.Json(writer => Write(writer, server.Group.Evidence))),
             ("RELOAD-KEYS", 1) => Task.Run(() => Reload(server.Keys!)),
+            ("PROOF", 1) => ProveAsync(server.Group, lastWrite),
+            ("PROOF", 2) => ulong.TryParse(words[1], CultureInfo.InvariantCulture, out ulong index) && index > 0
+                ? ProveAsync(server.Group, index)
+                : Task.FromResult(AdminReply.Error("ERR the log index must be a positive integer")),
             _ => null,
         };
 
@@ -65,6 +69,26 @@ internal static class SignatureAdmin
         {
             return AdminReply.Error($"ERR {error.Message}");
         }
+    }
+
+    /// <param name="index">0 selects the cluster's latest write.</param>
+    private static async Task<AdminReply> ProveAsync(Group group, ulong index)
+    {
+        if (index == 0)
+        {
+            QueryResult<ulong> latest = await group.QueryAsync(
+                static (KeyValueMachine machine, bool _) => machine.Index, false, Read.Linearizable);
+            return !latest.Point.IsGranted ? AdminCommand.Refused(latest.Point.Refusal)
+                : latest.Value == 0 ? AdminReply.Error("ERR there is no write to prove yet")
+                : await ProveAsync(group, latest.Value);
+        }
+
+        ProofResult result = await group.GetProofAsync(new LineCoordinate(group.Number, 0, 0, index));
+        return result.Proof is not { } proof ? AdminCommand.Refused(result.Refusal) : AdminCommand.Json(writer =>
+        {
+            writer.WriteNumber("index", index);
+            writer.WriteBase64String("base64", proof.ToBytes());
+        });
     }
 
     private static void Write(Utf8JsonWriter writer, IReadOnlyList<Evidence> all)

@@ -65,6 +65,34 @@ public sealed class SignedServerTests : IDisposable
         Assert.False(audit.Report(TextWriter.Null));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_client_proves_its_own_write_after_a_key_rotation(bool hotStuff)
+    {
+        using ReplicaProcess replica = FormatSingle(hotStuff);
+        await replica.StartAsync();
+        await UntilAsync(async () => await CallAsync(replica, "SET", "first", "write") == "OK");
+        await ToolAsync("keys", "add", "--replica", "1", "--dir", KeyPath);
+        string next = Path.Combine(KeyPath, "replica-1.2.pub");
+        Assert.Matches($"{KeyFiles.LoadMember(next).Key}", await CallAsync(replica, "CE.ADMIN", "RELOAD-KEYS"));
+        (int code, _) = await ToolAsync("admin", "rotate-key", next, "--connect", $"{replica.Client}");
+        Assert.Equal(hotStuff ? ExitCode.Ok : ExitCode.BadInput, code);
+
+        using RespConnection client = await RespConnection.ConnectAsync(replica.Client, Timeout, default);
+        await UntilAsync(async () =>
+        {
+            Assert.Equal("OK", (await client.CallAsync("SET", "key", "mine")).String);
+            Assert.Equal("OK", await CallAsync(replica, "SET", "key", "theirs"));
+            JsonNode reply = JsonNode.Parse((await client.CallAsync("CE.ADMIN", "PROOF")).String!)!;
+            return Verify(Convert.FromBase64String((string)reply["base64"]!), "mine").Members[0]
+                == KeyFiles.LoadMember(next);
+        });
+        await AdminAsync(replica, "proof", "--out", _directory.File("proof"));
+        Verify(await File.ReadAllBytesAsync(_directory.File("proof")), "theirs");
+        Assert.Matches("^ERR .*positive", await CallAsync(replica, "CE.ADMIN", "PROOF", "-1"));
+    }
+
     private static async Task<string> CallAsync(ReplicaProcess replica, params string[] words)
     {
         using RespConnection connection = await RespConnection.ConnectAsync(replica.Client, Timeout, default);
@@ -79,6 +107,30 @@ public sealed class SignedServerTests : IDisposable
             Assert.True(Environment.TickCount64 < deadline, "timed out");
             await Task.Delay(20);
         }
+    }
+
+    private VerifiedCommit Verify(byte[] proof, string value)
+    {
+        Assert.True(
+            CommitProof.Parse(proof).TryVerify(KeyFiles.LoadTrusted(KeyPath), out var commit, out var why), why);
+        Assert.EndsWith(value, Encoding.Latin1.GetString(commit.Command.Span), StringComparison.Ordinal);
+        return commit;
+    }
+
+    private ReplicaProcess FormatSingle(bool hotStuff)
+    {
+        int[] ports = FreePorts.Find(2);
+        var replica = new ReplicaProcess(_directory, 1, new IPEndPoint(IPAddress.Loopback, ports[0]));
+        Engine.Format(replica.DataDirectory, new ClusterId(1, 2), 1, 4 << 20);
+        _ = KeysCommand.CreateAll(KeyPath, 1);
+        File.WriteAllText(replica.ConfigFile, $$"""
+            {
+              "replica": 1, "directory": "replica-1", "keys": "keys", "segmentBytes": {{4 << 20}}, "peers": [],
+              "listen": "127.0.0.1:{{ports[1]}}", "client": "{{replica.Client}}", "proposalTimeoutMs": 50000,
+              {{(hotStuff ? "\"protocol\": \"hotstuff\", \"allowUnauthenticatedPeers\": true" : string.Empty)}}
+            }
+            """);
+        return replica;
     }
 
     /// <summary>Changes a stored value after its checksum has been verified.</summary>

@@ -11,6 +11,12 @@ namespace CoreEngine.Fuzz;
 /// <param name="Keep">Whether to update the corpus.</param>
 internal sealed record Campaign(InstrumentedCopy Copy, Corpus Corpus, double Seconds, ulong Seed, bool Keep)
 {
+    /// <summary>
+    /// A cluster runs too few inputs to raise their length gradually, and its hit counts make nearly every input look
+    /// new. The entropic schedule is quadratic in the edges covered, and would cost more than the cluster.
+    /// </summary>
+    private static readonly string[] StatefulFlags = ["-len_control=0", "-use_counters=0", "-entropic=0"];
+
     /// <returns>True if nothing was found.</returns>
     internal bool Run(Target target, CancellationToken stop)
     {
@@ -21,9 +27,7 @@ internal sealed record Campaign(InstrumentedCopy Copy, Corpus Corpus, double Sec
             .. limits,
             Seconds > 0 ? $"-max_total_time={(int)double.Min(double.Ceiling(Seconds), int.MaxValue)}" : "-runs=0",
             $"-seed={((Seed - 1) % int.MaxValue) + 1}",
-
-            // Slow targets run too few inputs for libFuzzer to raise the length gradually.
-            $"-len_control={(target.IsStateful ? 0 : 20)}",
+            .. target.IsStateful ? StatefulFlags : ["-len_control=20"],
             "-dict=tokens", "-reload=0", "inputs",
         ];
         string? crash = Copy.RunWorker(target, folder, flags, stop);

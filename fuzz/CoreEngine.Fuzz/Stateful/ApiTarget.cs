@@ -116,7 +116,7 @@ internal sealed class ApiTarget(FuzzCluster cluster)
                     cluster.World.Network.Isolate(replica.Number);
                 }
 
-                cluster.RunFor(b.Code * 5);
+                cluster.RunFor(b.Code * 2);
                 return Task.CompletedTask;
             default:
                 return _group.StartAsync(step, replica.Group, a, b, c);
@@ -127,7 +127,7 @@ internal sealed class ApiTarget(FuzzCluster cluster)
     {
         World world = cluster.World;
         world.Network.Heal();
-        cluster.RunFor(60);
+        cluster.RunFor(30);
         ThrowIfFailed();
         world.PowerCutAll();
         world.StartAll();

@@ -23,9 +23,12 @@ internal sealed class FuzzCluster : IDisposable
         var options = new WorldOptions
         {
             Seed = 1,
-            ProposalTimeoutMs = 1000,
+            HeartbeatMs = 25,
+            ElectionMinMs = 75,
+            ElectionMaxMs = 150,
+            ProposalTimeoutMs = 300,
             DigestEvery = 4,
-            QuiesceAfterMs = 300,
+            QuiesceAfterMs = 100,
             Snapshots = WorldOptions.NoSnapshots with { KeptLogBytes = 0 },
             Document = new DocumentOptions { Number = Simulation.Documents.DocumentPart.Number },
         };
@@ -55,7 +58,7 @@ internal sealed class FuzzCluster : IDisposable
         .OfType<EngineFault>();
 
     /// <summary>Runs until the condition holds or the simulated time is over.</summary>
-    internal bool RunUntil(Func<bool> condition, int timeoutMs = 1200)
+    internal bool RunUntil(Func<bool> condition, int timeoutMs = 400)
     {
         Array.ForEach(Replicas, static replica => replica.Wake());
         long end = World.Now + (timeoutMs * Millisecond);

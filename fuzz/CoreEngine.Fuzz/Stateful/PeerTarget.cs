@@ -95,7 +95,7 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
 
     private void RunWorkload()
     {
-        _ = cluster.RunUntil(() => cluster.IsReady, timeoutMs: 3000);
+        _ = cluster.RunUntil(() => cluster.IsReady, timeoutMs: 1500);
         SimulatedReplica leader = cluster.World.Leader ?? cluster.Replicas[0];
         SimulatedReplica follower = cluster.Replicas[leader.Number % 3];
         SimulatedReplica lagging = cluster.Replicas[follower.Number % 3];
@@ -112,7 +112,7 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
         Wait(lagging.Group.ProposeAsync(new byte[8]).AsTask());
         Wait(transfer);
         Wait(leader.ChangeAsync(new MembershipChange { Remove = [lagging.Number] }));
-        cluster.RunFor(700);
+        cluster.RunFor(300);
         Wait(leader.Group.ProposeAsync(new byte[8]).AsTask());
     }
 

@@ -33,10 +33,15 @@ internal enum ApiStep
 /// loss every committed command must have been applied once and no refused one at all.
 /// </summary>
 /// <remarks>A step is four bytes. The first holds the <see cref="ApiStep"/> in its low half, and in its high half the
-/// replica and whether to wait for the result. Three <see cref="Operand"/> bytes follow.</remarks>
+/// replica and the mode: wait for the result, do not wait, or burst. Three <see cref="Operand"/> bytes follow.
+/// </remarks>
 internal sealed class ApiTarget(FuzzCluster cluster)
 {
     private const int StepBytes = 4;
+    private const int StepsMax = 64;
+    private const int BurstSteps = 16;
+    private const int FirstUnawaitedMode = 9;
+    private const int FirstBurstMode = 12;
 
     private readonly GroupCalls _group = new(cluster);
     private readonly List<Task> _calls = [];
@@ -64,13 +69,32 @@ internal sealed class ApiTarget(FuzzCluster cluster)
         using var cluster = new FuzzCluster();
         Invariant.Holds(cluster.RunUntil(() => cluster.IsReady, timeoutMs: 10_000));
         var run = new ApiTarget(cluster);
-        for (; input.Length >= StepBytes; input = input[StepBytes..])
+        foreach (byte[] step in input.ToArray().Chunk(StepBytes).SelectMany(Expand).Take(StepsMax))
         {
-            run.Execute(input);
+            run.Execute(step);
         }
 
         run.Verify();
         return run._calls.Count > 0;
+    }
+
+    /// <summary>A burst becomes pseudorandom calls of four adjacent kinds, seeded by its bytes.</summary>
+    /// <remarks>Starting a cluster costs far more than a call, so one mutation should try many arguments.</remarks>
+    private static IEnumerable<byte[]> Expand(byte[] step)
+    {
+        if (step.Length < StepBytes || step[0] / 16 < FirstBurstMode)
+        {
+            return step.Length < StepBytes ? [] : [step];
+        }
+
+        var random = new Prng(BitConverter.ToUInt32(step));
+        return Enumerable.Range(0, BurstSteps).Select(_ =>
+        {
+            byte[] call = BitConverter.GetBytes(random.Next());
+            long kind = ((step[0] % 16) + random.Between(0, 4)) % (int)ApiStep.Restart;
+            call[0] = (byte)((random.Between(0, FirstBurstMode) * 16) + kind);
+            return call;
+        });
     }
 
     /// <summary>A failed bounds check on a span throws the same type, but names no parameter.</summary>
@@ -91,7 +115,7 @@ internal sealed class ApiTarget(FuzzCluster cluster)
         }
 
         _calls.Add(call);
-        _ = cluster.RunUntil(() => mode >= 12 || call.IsCompleted);
+        _ = cluster.RunUntil(() => mode >= FirstUnawaitedMode || call.IsCompleted);
         ThrowIfFailed();
     }
 

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using CoreEngine.Fuzz.Targets;
 using CoreEngine.IO.Transport;
 using CoreEngine.Protocol;
@@ -9,14 +10,24 @@ namespace CoreEngine.Fuzz.Stateful;
 /// <summary>A change to one frame in flight, read from five input bytes.</summary>
 /// <param name="Type">The frame's message type.</param>
 /// <param name="Ordinal">Selects among the frames of that type.</param>
-/// <param name="Kind">Selects the change. With its top bit set, the original frame arrives too.</param>
+/// <param name="Kind">Selects the change, and holds two flags in its top bits.</param>
 /// <param name="Position">Selects a header field or an offset in the body.</param>
 /// <param name="Value">The new value.</param>
 internal readonly record struct FrameEdit(byte Type, byte Ordinal, byte Kind, byte Position, Operand Value)
 {
     internal const int Bytes = 5;
 
+    /// <summary>Whether the unaltered frame arrives too.</summary>
     internal bool KeepsOriginal => Kind >= 128;
+
+    /// <summary>This edit, repeated at successive positions of the following frames if its flag says so.</summary>
+    internal IEnumerable<FrameEdit> Sweep()
+    {
+        for (int i = 0; i < ((Kind & 64) == 0 ? 1 : 12); i++)
+        {
+            yield return unchecked(this with { Ordinal = (byte)(Ordinal + i), Position = (byte)(Position + i) });
+        }
+    }
 
     internal void Apply(ref FrameHeader header, ref byte[] body)
     {

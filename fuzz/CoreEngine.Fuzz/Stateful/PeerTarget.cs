@@ -36,9 +36,9 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
     private static MessageType[] SentTypes =>
         [.. Enum.GetValues<MessageType>().Where(static type => Baseline.Value[(int)type] > 0)];
 
-    /// <summary>Sends an empty copy before the first frame of each type.</summary>
+    /// <summary>Precedes frames of these types with copies that have one word zeroed.</summary>
     private static byte[] Seed(MessageType[] types) =>
-        [.. types.SelectMany(static type => new byte[] { (byte)type, 0, 129, 0, 0 })];
+        [.. types.SelectMany(static type => new byte[] { (byte)type, 0, 128 + 64 + 6, 0, 0 })];
 
     /// <summary>Maps each edit to a frame that the workload sends.</summary>
     private static FrameEdit[] Parse(ReadOnlySpan<byte> input)
@@ -52,7 +52,7 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
             edits.Add(new FrameEdit(type, (byte)(input[1] % counts[type]), input[2], input[3], new(input[4])));
         }
 
-        return [.. edits];
+        return [.. edits.SelectMany(static edit => edit.Sweep())];
     }
 
     private static PeerTarget Run(FrameEdit[] edits)

@@ -39,15 +39,14 @@ public sealed class IdleGroupTests
         // The first ones bring what the shards keep for all: the others show what one group costs. A buffer of a shard
         // may still grow once, where the disk is slow, and then it grows in one of the two rounds.
         Group[] some = await OpenAsync(cluster, 2, Groups);
-        await RestAsync(some);
         var groups = new Group[Rounds][];
         long[] perGroup = new long[Rounds];
         for (int round = 0; round < Rounds; round++)
         {
-            long before = LiveBytes();
+            long before = await BytesAtRestAsync(some);
             groups[round] = await OpenAsync(cluster, 2 + (Groups * (round + 1)), Groups);
-            await RestAsync(groups[round]);
-            perGroup[round] = (LiveBytes() - before) / groups[round].Length;
+            some = [.. some, .. groups[round]];
+            perGroup[round] = (await BytesAtRestAsync(some) - before) / groups[round].Length;
             Assert.Equal(Groups, groups[round].Count(static group => group.Status.Role == "Leader"));
         }
 
@@ -167,6 +166,23 @@ public sealed class IdleGroupTests
         }
 
         return taken;
+    }
+
+    /// <summary>A missed heartbeat wakes idle groups, which then hold buffers. Such a sample does not count.</summary>
+    private static async Task<long> BytesAtRestAsync(Group[] groups)
+    {
+        using var patience = new CancellationTokenSource(Cluster.Patience);
+        while (true)
+        {
+            await RestAsync(groups);
+            long bytes = LiveBytes();
+            if (groups.All(static group => group.Runtime.Schedule.IsResting))
+            {
+                return bytes;
+            }
+
+            patience.Token.ThrowIfCancellationRequested();
+        }
     }
 
     private static long LiveBytes()

@@ -36,9 +36,9 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
     private static MessageType[] SentTypes =>
         [.. Enum.GetValues<MessageType>().Where(static type => Baseline.Value[(int)type] > 0)];
 
-    /// <summary>Sends an empty copy before the first frame of each type.</summary>
+    /// <summary>Precedes frames of these types with copies that have one word zeroed.</summary>
     private static byte[] Seed(MessageType[] types) =>
-        [.. types.SelectMany(static type => new byte[] { (byte)type, 0, 129, 0, 0 })];
+        [.. types.SelectMany(static type => new byte[] { (byte)type, 0, 128 + 64 + 6, 0, 0 })];
 
     /// <summary>Maps each edit to a frame that the workload sends.</summary>
     private static FrameEdit[] Parse(ReadOnlySpan<byte> input)
@@ -52,7 +52,7 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
             edits.Add(new FrameEdit(type, (byte)(input[1] % counts[type]), input[2], input[3], new(input[4])));
         }
 
-        return [.. edits];
+        return [.. edits.SelectMany(static edit => edit.Sweep())];
     }
 
     private static PeerTarget Run(FrameEdit[] edits)
@@ -95,7 +95,7 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
 
     private void RunWorkload()
     {
-        _ = cluster.RunUntil(() => cluster.IsReady, timeoutMs: 3000);
+        _ = cluster.RunUntil(() => cluster.IsReady, timeoutMs: 1500);
         SimulatedReplica leader = cluster.World.Leader ?? cluster.Replicas[0];
         SimulatedReplica follower = cluster.Replicas[leader.Number % 3];
         SimulatedReplica lagging = cluster.Replicas[follower.Number % 3];
@@ -112,7 +112,7 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
         Wait(lagging.Group.ProposeAsync(new byte[8]).AsTask());
         Wait(transfer);
         Wait(leader.ChangeAsync(new MembershipChange { Remove = [lagging.Number] }));
-        cluster.RunFor(700);
+        cluster.RunFor(300);
         Wait(leader.Group.ProposeAsync(new byte[8]).AsTask());
     }
 

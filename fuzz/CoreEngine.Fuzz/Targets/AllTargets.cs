@@ -16,6 +16,7 @@ internal static class AllTargets
         .. DocumentTargets.List,
         .. SyncTargets.List,
         .. ToolTargets.List,
+        .. KeyTargets.List,
         ServerTarget.Create(),
         ApiTarget.Target,
         PeerTarget.Target,

@@ -246,7 +246,7 @@ public class LogDamageTests
         string dump = text.ToString();
         Assert.Contains("superblock copy 3: Intact, version 1", dump, StringComparison.Ordinal);
         Assert.Contains("Entry group 7 index 6 term 1: 300 bytes", dump, StringComparison.Ordinal);
-        Assert.Contains("DAMAGED seg-0000000000000001", dump, StringComparison.Ordinal);
+        Assert.Contains("CORRUPT seg-0000000000000001", dump, StringComparison.Ordinal);
         Assert.Contains("Seal", dump, StringComparison.Ordinal);
         LogVerdict verdict = LogVerifier.Verify(written.Ring);
         Assert.Equal((LogOpenStatus.Damaged, 1, 0), (verdict.Status, verdict.Damages.Count, verdict.Torn));

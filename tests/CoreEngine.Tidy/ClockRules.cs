@@ -17,7 +17,10 @@ internal static class ClockRules
 
     /// <summary>Where the wall clock is wanted: hybrid timestamps begin with it, lags are shown against it.</summary>
     private static readonly string[] WallPlaces =
-        ["src/CoreEngine/EngineShard.cs", "src/CoreEngine/Diagnostics/EngineMeter.cs"];
+    [
+        "src/CoreEngine/EngineShard.cs", "src/CoreEngine/Diagnostics/EngineMeter.cs",
+        "src/CoreEngine/Typed/CommandContext.cs",
+    ];
 
     /// <summary>No file of the engine itself names another clock.</summary>
     internal static IEnumerable<Finding> OneClock(SourceFile file)

@@ -8,7 +8,7 @@ using Mono.Cecil;
 namespace CoreEngine.Tidy;
 
 /// <summary>
-/// Seven projects on five levels, arrows only downward; the two lowest know neither device, thread nor clock.
+/// Eight projects on five levels, arrows only downward; the two lowest know neither device, thread nor clock.
 /// </summary>
 internal static class LayerRules
 {
@@ -21,6 +21,7 @@ internal static class LayerRules
         ["CoreEngine.Crypto"] = ["CoreEngine.Model"],
         ["CoreEngine"] = ["CoreEngine.Protocol", "CoreEngine.IO"],
         ["CoreEngine.Simulation"] = ["CoreEngine"],
+        ["CoreEngine.Hosting"] = ["CoreEngine", "CoreEngine.Crypto"],
         ["CoreEngine.Cli"] = ["CoreEngine.Simulation", "CoreEngine", "CoreEngine.Crypto"],
     };
 
@@ -48,7 +49,7 @@ internal static class LayerRules
     {
         if (!Layers.TryGetValue(project, out string[]? allowed))
         {
-            yield return Breach(project, "stands in no layer: architecture and table know seven projects");
+            yield return Breach(project, "stands in no layer: architecture and table know eight projects");
             yield break;
         }
 

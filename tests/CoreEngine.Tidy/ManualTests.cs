@@ -15,7 +15,7 @@ namespace CoreEngine.Tidy;
 /// <summary>Checks the Markdown pages against the code. The package tests also run the complete programs.</summary>
 public class ManualTests
 {
-    /// <summary>The implicit usings of a console project, and the variables that an example may assume.</summary>
+    /// <summary>The implicit usings of a web project, and the variables that an example may assume.</summary>
     private const string Prelude =
         """
         global using System;
@@ -24,6 +24,11 @@ public class ManualTests
         global using System.Linq;
         global using System.Threading;
         global using System.Threading.Tasks;
+        global using Microsoft.AspNetCore.Builder;
+        global using Microsoft.AspNetCore.Http;
+        global using Microsoft.Extensions.DependencyInjection;
+        global using Microsoft.Extensions.Hosting;
+        global using Microsoft.Extensions.Logging;
         public class Example
         {
             protected string[] args = [];
@@ -31,8 +36,13 @@ public class ManualTests
             protected CoreEngine.EngineOptions options = null!;
             protected CoreEngine.Group group = null!;
             protected CoreEngine.Document document = null!;
+            protected WebApplicationBuilder builder = null!;
+            protected WebApplication app = null!;
         }
         """;
+
+    private static string AspNetDirectory =>
+        Path.GetDirectoryName(typeof(Microsoft.AspNetCore.Builder.WebApplication).Assembly.Location)!;
 
     [Fact]
     public void Every_example_compiles_without_warnings()
@@ -45,13 +55,21 @@ public class ManualTests
         Assert.NotEmpty(examples);
         IEnumerable<string> assemblies = Repository.ProductProjects
             .Select(project => Repository.AssemblyOf(Path.GetFileNameWithoutExtension(project)))
-            .Concat(Directory.GetFiles(RuntimeEnvironment.GetRuntimeDirectory(), "System.*.dll"));
+            .Concat(Directory.GetFiles(RuntimeEnvironment.GetRuntimeDirectory(), "System.*.dll"))
+            .Concat(Directory.GetFiles(AspNetDirectory, "Microsoft.*.dll"))
+            .Append(typeof(Microsoft.Data.Sqlite.SqliteConnection).Assembly.Location);
         var compilation = CSharpCompilation.Create(
             "Manual",
             [CSharpSyntaxTree.ParseText(Prelude), .. examples],
             assemblies.Select(path => MetadataReference.CreateFromFile(path)),
             new(OutputKind.DynamicallyLinkedLibrary, nullableContextOptions: NullableContextOptions.Enable));
-        AssertNone(compilation.GetDiagnostics().Where(found => found.Severity >= DiagnosticSeverity.Warning));
+
+        // The SDK suppresses this too: the SQLite driver targets an older runtime.
+        compilation = compilation.WithOptions(
+            compilation.Options.WithSpecificDiagnosticOptions([new("CS1701", ReportDiagnostic.Suppress)]));
+        _ = CSharpGeneratorDriver.Create(LoadJsonGenerator())
+            .RunGeneratorsAndUpdateCompilation(compilation, out Compilation complete, out _);
+        AssertNone(complete.GetDiagnostics().Where(found => found.Severity >= DiagnosticSeverity.Warning));
     }
 
     [Fact]
@@ -91,6 +109,10 @@ public class ManualTests
             .Select(option => option.Name)
             .Except(Captures(section, @"`(\w+)`")));
     }
+
+    private static IIncrementalGenerator LoadJsonGenerator() => (IIncrementalGenerator)System.Reflection.Assembly
+        .LoadFrom(Path.Combine(AppContext.BaseDirectory, "System.Text.Json.SourceGeneration.dll"))
+        .CreateInstance("System.Text.Json.SourceGeneration.JsonSourceGenerator")!;
 
     /// <summary>Moves top-level statements into a class, so that all examples fit in one compilation.</summary>
     private static SyntaxTree Wrap(string page, string code)

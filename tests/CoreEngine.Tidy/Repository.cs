@@ -21,9 +21,11 @@ internal static class Repository
     internal static IReadOnlyList<SourceFile> CSharp { get; } =
         [.. TopFolders.SelectMany(Files).Where(path => path.EndsWith(".cs", StringComparison.Ordinal)).Select(Load)];
 
-    /// <summary>Project files under src, with forward slashes, relative to the root.</summary>
+    /// <summary>Project files under src other than samples, with forward slashes, relative to the root.</summary>
     internal static IReadOnlyList<string> ProductProjects { get; } =
-        [.. Files("src").Where(path => path.EndsWith(".csproj", StringComparison.Ordinal))];
+    [
+        .. Files("src").Except(Files("src/samples")).Where(path => path.EndsWith(".csproj", StringComparison.Ordinal)),
+    ];
 
     /// <summary>All Markdown pages.</summary>
     internal static IReadOnlyList<string> Pages { get; } =

@@ -43,9 +43,10 @@ internal sealed class Failover(string directory, int rounds, Action<string> prin
         }
     }
 
-    private static EngineOptions Defaults() => new ReplicaSettings(1, "unused", [1, 2, 3], 0).ToOptions(null);
+    internal static EngineOptions Defaults() => new ReplicaSettings(1, "unused", [1, 2, 3], 0).ToOptions(null);
 
-    private async Task<double> KillAsync(LoadCluster cluster, int round, CancellationToken cancellationToken)
+    /// <summary>Kills and restarts the leader. Returns the milliseconds until the next write committed.</summary>
+    internal async Task<double> KillAsync(LoadCluster cluster, int round, CancellationToken cancellationToken)
     {
         (ReplicaProcess leader, ReplicaStatus before) = await cluster.LeaderAsync(cancellationToken);
         var load = new ReplicaCommand

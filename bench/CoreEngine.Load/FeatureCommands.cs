@@ -20,9 +20,12 @@ internal sealed record FeatureRun(string Directory, double Seconds, long Size, A
 
     internal void Add(Measurement measurement)
     {
-        var row = new Row(measurement.Key);
+        if (Rows.Find(known => known.Key == measurement.Key) is not { } row)
+        {
+            Rows.Add(row = new Row(measurement.Key));
+        }
+
         row.Add(measurement);
-        Rows.Add(row);
         Print($"  {Report.Line(measurement)}");
     }
 }
@@ -41,6 +44,12 @@ internal static class FeatureCommands
             new Option<long>("--thousands") { Description = "maximum rate, in thousands of proposals per second" },
             400,
             OfferedRows.RunAsync),
+        Of(
+            "hotstuff",
+            "HotStuff and signed Raft compared with Raft, 16 B",
+            new Option<long>("--repetitions") { Description = "interleaved repetitions" },
+            5,
+            HotStuffRows.RunAsync),
         Of("levels", "the cluster at every level of durability, 16 B", null, 0, LevelRows.RunAsync),
         Of(
             "sessions",

@@ -24,6 +24,9 @@ internal sealed record Measurement
     /// <summary>Operations per second.</summary>
     internal required double Rate { get; init; }
 
+    /// <summary>HotStuff blocks committed per second.</summary>
+    internal double BlockRate { get; init; }
+
     internal required double P50Us { get; init; }
 
     internal required double P99Us { get; init; }

@@ -85,6 +85,7 @@ internal static class ClusterRows
         {
             Key = new RowKey(LayerOf(form), command.Payload, command.Outstanding),
             Rate = run.Rate,
+            BlockRate = run.BlockRate,
             P50Us = run.P50Us,
             P99Us = run.P99Us,
             MeanUs = run.MeanUs,

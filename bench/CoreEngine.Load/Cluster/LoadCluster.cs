@@ -66,6 +66,11 @@ internal sealed class LoadCluster : IAsyncDisposable
             settings.Add(new ReplicaSettings(replica, home, ports, queueBytes) { Shape = shape ?? new() });
         }
 
+        if (shape is { Protocol: not GroupProtocol.Raft })
+        {
+            ClusterKeys.Create(directory, [.. settings.Select(static one => one.Replica)]);
+        }
+
         return new LoadCluster(directory, cluster, [.. settings.Select(ReplicaProcess.Start)]);
     }
 

@@ -338,6 +338,7 @@ internal sealed class ReplicaHost
 
         Counters before = Counters.AtStart();
         Tally first = workload.Read();
+        ulong height = _group.HotStuffStatus?.Height ?? 0;
         workload.Measure(latencies);
         ReplicaSnapshot? snapshot = null;
         if (command.WithSnapshot)
@@ -351,6 +352,7 @@ internal sealed class ReplicaHost
 
         workload.Measure(null);
         Tally last = workload.Read();
+        ulong blocks = (_group.HotStuffStatus?.Height ?? 0) - height;
         Usage usage = Counters.AtEnd().Since(before);
         await workload.StopAsync();
 
@@ -370,6 +372,7 @@ internal sealed class ReplicaHost
             CostsOf(usage))
         {
             Snapshot = snapshot,
+            BlockRate = blocks / usage.Seconds,
         };
     }
 

@@ -172,6 +172,9 @@ internal sealed record ReplicaRun(
     string? Violation,
     ReplicaCosts Costs)
 {
+    /// <summary>HotStuff blocks committed per second.</summary>
+    public double BlockRate { get; init; }
+
     /// <summary>The snapshot that was taken meanwhile; null when none was asked for.</summary>
     public ReplicaSnapshot? Snapshot { get; init; }
 }

@@ -58,7 +58,15 @@ internal sealed record ReplicaSettings(uint Replica, string Directory, int[] Por
         };
     }
 
-    internal GroupOptions ToGroupOptions() => Shape.ToOptions(QueueBytes);
+    internal GroupOptions ToGroupOptions() => Shape.ToOptions(ProtocolDefaults(), QueueBytes);
+
+    private GroupOptions ProtocolDefaults() => Shape.Protocol switch
+    {
+        GroupProtocol.SignedRaft => GroupOptions.Raft(ClusterKeys.Load(Directory, Replica)),
+        GroupProtocol.HotStuff => GroupOptions.HotStuff(
+            ClusterKeys.Load(Directory, Replica), new HotStuffOptions { AllowUnauthenticatedPeers = !Shape.IsTls }),
+        _ => GroupOptions.Raft(),
+    };
 
     internal string[] ToArguments() =>
     [

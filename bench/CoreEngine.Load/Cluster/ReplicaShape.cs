@@ -2,6 +2,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Load.Cluster;
 
+internal enum GroupProtocol
+{
+    Raft,
+    SignedRaft,
+    HotStuff,
+}
+
 /// <summary>What the replicas of a row are, where that is not the default: the same for all of a cluster.</summary>
 internal sealed record ReplicaShape
 {
@@ -50,7 +57,9 @@ internal sealed record ReplicaShape
     /// <summary>Begins outside the cluster and is added to it.</summary>
     public bool IsJoining { get; init; }
 
-    internal GroupOptions ToOptions(int queueBytes)
+    public GroupProtocol Protocol { get; init; }
+
+    internal GroupOptions ToOptions(GroupOptions defaults, int queueBytes)
     {
         var snapshots = new SnapshotOptions();
         if (SnapshotsOnDemand)
@@ -63,7 +72,7 @@ internal sealed record ReplicaShape
             snapshots = snapshots with { SendBytesPerSecond = SendBytesPerSecond };
         }
 
-        return GroupOptions.Raft() with
+        return defaults with
         {
             QueueBytes = queueBytes,
             Durability = Durability,

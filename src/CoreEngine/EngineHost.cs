@@ -337,7 +337,7 @@ internal sealed class EngineHost
             DialsAll = options.Join,
             Listen = options.Listen,
             Credentials = credentials,
-            Peers = [.. options.Peers.Select(static peer => new TransportPeer(peer.Replica, peer.Address))],
+            Peers = [.. options.Peers.Select(static peer => new TransportPeer(peer.Replica, peer.EndPoint))],
             Seed = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)),
             Shard = (byte)storage.Number,
             Shards = (byte)options.Shards,

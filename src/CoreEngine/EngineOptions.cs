@@ -11,11 +11,6 @@ using CoreEngine.Recovery;
 
 namespace CoreEngine;
 
-/// <summary>Another replica of the cluster.</summary>
-/// <param name="Replica">Its replica ID.</param>
-/// <param name="Address">The endpoint at which other replicas reach it.</param>
-public sealed record Peer(uint Replica, IPEndPoint Address);
-
 /// <summary>The settings of an engine, validated by <see cref="Engine.OpenAsync"/>.</summary>
 public sealed record EngineOptions
 {
@@ -31,6 +26,12 @@ public sealed record EngineOptions
     /// <see cref="TransportSecurity"/>.</summary>
     public required IPEndPoint Listen { get; init; }
 
+    /// <summary>The host name or IP address, with the port, at which other replicas reach this one. Raft groups store
+    /// it in place of any other address for this member. The default, null, uses <see cref="Listen"/> and leaves a
+    /// stored address unchanged.</summary>
+    /// <exception cref="ArgumentException">It is neither an IP endpoint nor a valid host name and port.</exception>
+    public EndPoint? Advertise { get; init => field = IO.Transport.PeerAddress.Normalize(value); }
+
     /// <summary>The certificates for mutual TLS 1.3, set on all replicas or none. The default, null, uses plaintext and
     /// allows only loopback addresses.</summary>
     public TransportSecurity? TransportSecurity { get; init; }
@@ -38,7 +39,7 @@ public sealed record EngineOptions
     /// <summary>The other replicas. Empty for a cluster of one.</summary>
     public IReadOnlyList<Peer> Peers { get; init; } = [];
 
-    /// <summary>Whether to wait until a member of an existing group calls <see cref="Group.AddLearnerAsync"/>. By
+    /// <summary>Whether to wait until a member of an existing group calls <c>Group.AddLearnerAsync</c>. By
     /// default, new groups are bootstrapped from this replica and <see cref="Peers"/>, which must all be online
     /// once.</summary>
     public bool Join { get; init; }

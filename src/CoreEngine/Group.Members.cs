@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
@@ -29,7 +30,7 @@ public sealed partial class Group
                     Priority = row.Priority,
                     Weight = row.Weight,
                     Domain = row.Domain,
-                    Address = MemberAddress.Parse(row.Address),
+                    EndPoint = MemberAddress.Parse(row.Address),
                     IsPromoted = row.IsPromoted,
                     IsOutgoing = row.IsOutgoingVoter,
                     Key = row.Key,
@@ -83,14 +84,21 @@ public sealed partial class Group
     /// <param name="cancellationToken">Stops the wait, not the change.</param>
     /// <inheritdoc cref="ChangeMembersAsync"/>
     public Task<MembershipOutcome> AddLearnerAsync(
-        uint replica, IPEndPoint address, bool promote = true, CancellationToken cancellationToken = default)
+        uint replica, IPEndPoint address, bool promote = true, CancellationToken cancellationToken = default) =>
+        AddLearnerAsync(replica, (EndPoint)address, promote, cancellationToken);
+
+    /// <summary>Adds a non-voting member by host name (<see cref="DnsEndPoint"/>) or IP address.</summary>
+    /// <inheritdoc cref="AddLearnerAsync(uint, IPEndPoint, bool, CancellationToken)"/>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "The overloads differ in a required parameter.")]
+    public Task<MembershipOutcome> AddLearnerAsync(
+        uint replica, EndPoint address, bool promote = true, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(address);
         var learner = new Member
         {
             Replica = replica,
             Kind = MemberKind.Learner,
-            Address = address,
+            EndPoint = address,
             IsPromoted = promote,
         };
         return ChangeMembersAsync(new MembershipChange { Set = [learner] }, cancellationToken);
@@ -158,7 +166,7 @@ public sealed partial class Group
                 Priority = member.Priority,
                 Weight = votes ? member.Weight : 0,
                 Domain = member.Domain,
-                Address = member.Address?.ToString() ?? string.Empty,
+                Address = member.EndPoint?.ToString() ?? string.Empty,
                 IsPromoted = member.IsPromoted,
             };
         }

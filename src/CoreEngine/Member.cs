@@ -26,8 +26,14 @@ public sealed record Member
     /// <summary>The failure domain, or 0 (the default) for none. No quorum may lie within one domain.</summary>
     public uint Domain { get; init; }
 
-    /// <summary>The endpoint at which other replicas reach it. Null keeps the current or configured address.</summary>
-    public IPEndPoint? Address { get; init; }
+    /// <summary>The host name or IP address, with the port, at which other replicas reach it. Null keeps the current
+    /// or configured address.</summary>
+    /// <exception cref="System.ArgumentException">It is neither an IP endpoint nor a valid host name.</exception>
+    public EndPoint? EndPoint { get; init => field = IO.Transport.PeerAddress.Normalize(value); }
+
+    /// <summary>The <see cref="EndPoint"/> if it is an IP address, otherwise null. Setting it replaces the
+    /// endpoint.</summary>
+    public IPEndPoint? Address { get => EndPoint as IPEndPoint; init => EndPoint = value; }
 
     /// <summary>Whether a learner becomes a voter automatically once it has caught up.</summary>
     public bool IsPromoted { get; init; }

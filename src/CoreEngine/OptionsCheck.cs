@@ -2,11 +2,11 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
-using System.Net.Sockets;
 using System.Numerics;
 using System.Threading;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 
 namespace CoreEngine;
 
@@ -71,6 +71,7 @@ internal static class OptionsCheck
         VerifyShards(options.Shards);
         VerifyCores(options.ShardCores, options.Shards);
         VerifySecurity(options.TransportSecurity);
+        VerifyAdvertise(options);
         VerifyPeers(options);
     }
 
@@ -199,12 +200,27 @@ internal static class OptionsCheck
         }
     }
 
+    private static void VerifyAdvertise(EngineOptions options)
+    {
+        if (options.Advertise is IPEndPoint address)
+        {
+            Require(
+                address.Port != 0 && !MemberAddress.IsWildcard(address),
+                nameof(options.Advertise),
+                $"is {address}, must be an address and port that the other replicas can connect to");
+            Require(
+                options.TransportSecurity is not null || IPAddress.IsLoopback(address.Address),
+                nameof(options.Advertise),
+                $"is {address}, but plaintext is allowed on loopback only; set TransportSecurity");
+        }
+    }
+
     private static void VerifyPeers(EngineOptions options)
     {
         Require(
             options.Peers is not null, nameof(options.Peers), "must be a list; an empty one makes a cluster of one");
         var seen = new HashSet<uint> { options.Replica };
-        var addresses = new HashSet<IPEndPoint> { options.Listen };
+        var addresses = new HashSet<EndPoint> { options.Listen, options.Advertise ?? options.Listen };
         foreach (Peer peer in options.Peers)
         {
             Require(peer.Replica > 0, nameof(options.Peers), "contains replica 0; replica IDs start at 1");
@@ -213,13 +229,11 @@ internal static class OptionsCheck
                 nameof(options.Peers),
                 $"names replica {peer.Replica} twice (this replica must not be listed as its own peer)");
             Require(
-                peer.Address.Port == 0 || addresses.Add(peer.Address),
-                nameof(options.Peers),
-                $"uses the address {peer.Address} twice");
+                peer.EndPoint is not null, nameof(options.Peers), $"has no address for replica {peer.Replica}");
             Require(
-                peer.Address.AddressFamily is AddressFamily.InterNetwork or AddressFamily.InterNetworkV6,
+                peer.EndPoint is IPEndPoint { Port: 0 } || addresses.Add(peer.EndPoint),
                 nameof(options.Peers),
-                $"contains {peer.Address}, which is not an IP address");
+                $"uses the address {peer.EndPoint} twice");
         }
 
         Require(

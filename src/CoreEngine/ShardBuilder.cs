@@ -19,6 +19,11 @@ internal static class ShardBuilder
     {
         var loop = new EngineLoop(setup, setup.Recovery.Unknown, setup.Recovery.Doubts);
         loop.Services.Add(new NodeLiveness(loop));
+        if (loop.Options.Advertise is { } advertised)
+        {
+            loop.Services.Add(new AddressAdvertiser(loop, $"{advertised}"));
+        }
+
         loop.Services.Add(new Scrubber(loop));
         loop.Services.Add(new IncarnationResolver(loop));
         loop.Services.Add(new DocumentTurns(loop.Counters));

@@ -41,7 +41,7 @@ internal sealed class EquivocatingTransport(ITransport inner, GroupKeys keys, Cl
         return inner.TrySend(peer, lane, header, isForked ? _message.Span : body, records);
     }
 
-    public void SetPeer(uint peer, IPEndPoint address) => inner.SetPeer(peer, address);
+    public void SetPeer(uint peer, EndPoint address) => inner.SetPeer(peer, address);
 
     public void ForgetPeer(uint peer) => inner.ForgetPeer(peer);
 

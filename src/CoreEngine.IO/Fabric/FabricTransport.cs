@@ -124,7 +124,7 @@ internal sealed class FabricTransport : ITransport
     }
 
     /// <inheritdoc/>
-    public void SetPeer(uint peer, IPEndPoint address) => _control.SetPeer(peer, address);
+    public void SetPeer(uint peer, EndPoint address) => _control.SetPeer(peer, address);
 
     /// <inheritdoc/>
     public void ForgetPeer(uint peer) => _control.ForgetPeer(peer);
@@ -261,7 +261,7 @@ internal sealed class FabricTransport : ITransport
         bool isLocal = IPAddress.IsLoopback(options.Listen.Address);
         foreach (TransportPeer peer in options.Peers)
         {
-            isLocal &= IPAddress.IsLoopback(peer.Address.Address);
+            isLocal &= options.Allows(peer.Address);
         }
 
         if (!isLocal || options.Credentials is not null)

@@ -1,5 +1,6 @@
 using System;
 using System.Diagnostics;
+using System.Net;
 using System.Net.Sockets;
 using System.Threading;
 using CoreEngine.IO.Transport.Tls;
@@ -22,6 +23,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     private readonly Prng _chance = new(seed);
     private HelloRefusal _lastRefusal;
     private bool _silenced;
+    private string? _lookupProblem;
 
     /// <summary>The thread's body.</summary>
     internal void Run()
@@ -30,7 +32,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         while (!state.Stopping && link.MayDial(number))
         {
             long start = Stopwatch.GetTimestamp();
-            bool carried = DialOnce();
+            bool carried = TryEachAddress(DialOnce);
 
             // Only a connection that stood for a while proves the peer well: else a peer that accepts and drops is
             // hammered.
@@ -50,27 +52,74 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
     /// <summary>Moves the connection that stands to another socket, under the credentials of now.</summary>
     /// <returns>False when it stays where it is.</returns>
-    internal bool TryMove(IConnection standing)
+    internal bool TryMove(IConnection standing) => TryEachAddress(address => TryMove(standing, address));
+
+    /// <summary>Resolves the peer's address and tries the results in order, until an attempt returns true.</summary>
+    private bool TryEachAddress(Func<IPEndPoint, bool> attempt)
+    {
+        try
+        {
+            IPEndPoint[] addresses = Resolve();
+            for (int i = 0; i < addresses.Length; i++)
+            {
+                try
+                {
+                    if (attempt(addresses[i]))
+                    {
+                        return true;
+                    }
+                }
+                catch (SocketException) when (i < addresses.Length - 1)
+                {
+                    // A name often has addresses on which the peer does not listen. Only the last failure counts.
+                }
+            }
+        }
+        catch (Exception error)
+        {
+            // No other thread dials this lane, so this one must survive every failure.
+            Failed(error);
+        }
+
+        return false;
+    }
+
+    private IPEndPoint[] Resolve()
+    {
+        IPEndPoint[] addresses = PeerResolver.Resolve(state, link.Peer.Address, out string problem);
+        if (addresses.Length == 0)
+        {
+            Interlocked.Increment(ref state.Counters.DialsFailed);
+            if (problem != _lookupProblem && !state.Stopping)
+            {
+                state.Log(Unreachable(problem));
+            }
+        }
+
+        _lookupProblem = addresses.Length == 0 ? problem : null;
+        return addresses;
+    }
+
+    private string Unreachable(string reason) =>
+        $"replica {link.Peer.Replica} ({lane}) cannot be reached at {link.Peer.Address}: {reason}";
+
+    private bool TryMove(IConnection standing, IPEndPoint address)
     {
         bool isTaken = false;
         SocketPort? port = null;
         try
         {
 #pragma warning disable CA2000 // Released below, unless the connection takes it.
-            port = NewPort();
+            port = NewPort(address);
 #pragma warning restore CA2000
             if (state.TryAdd(port))
             {
-                port.Connect(link.Peer.Address, lane);
+                port.Connect(address, lane);
                 isTaken = TryGreet(port, standing.Identity.Session, Hello.Succeeds, out Hello answer)
                     && (answer.Features & Hello.Succeeds) != 0
                     && answer.Incarnation == standing.Identity.Incarnation
                     && standing.TryMoveTo(port, answer: null);
             }
-        }
-        catch (Exception error)
-        {
-            Failed(error);
         }
         finally
         {
@@ -86,35 +135,28 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     private TimeSpan Jittered(TimeSpan pause) => TimeSpan.FromTicks(_chance.Between(pause.Ticks / 2, pause.Ticks + 1));
 
 #pragma warning disable CA2000 // The port owns the socket.
-    private SocketPort NewPort() =>
-        new(new Socket(link.Peer.Address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
+    private static SocketPort NewPort(IPEndPoint address) =>
+        new(new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
 #pragma warning restore CA2000
 
-    private bool DialOnce()
+    private bool DialOnce(IPEndPoint address)
     {
+        using SocketPort port = NewPort(address);
         try
         {
-            using SocketPort port = NewPort();
-            try
+            if (!state.TryAdd(port))
             {
-                if (!state.TryAdd(port))
-                {
-                    return false;
-                }
+                return false;
+            }
 
-                port.Connect(link.Peer.Address, lane);
-                return Carry(port);
-            }
-            finally
-            {
-                state.Remove(port);
-            }
+            port.Connect(address, lane);
+
+            // The link may have been reversed meanwhile, and a hello would make the peer close it.
+            return link.MayDial(number) && Carry(port);
         }
-        catch (Exception error)
+        finally
         {
-            // No other thread dials this lane, so this one must survive every failure.
-            Failed(error);
-            return false;
+            state.Remove(port);
         }
     }
 
@@ -123,7 +165,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         Interlocked.Increment(ref state.Counters.DialsFailed);
         if (error is SocketException or ObjectDisposedException)
         {
-            Tell($"replica {link.Peer.Replica} ({lane}) cannot be reached at {link.Peer.Address}: {error.Message}");
+            Tell(Unreachable(error.Message));
         }
         else
         {
@@ -141,7 +183,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         bool moves = (answer.Features & Hello.Moves) != 0;
         ConnectionIdentity identity = new(answer.Replica, lane, answer.Incarnation, answer.Session, moves);
         IConnection connection = state.Maker.Make(state, link, port, identity);
-        if (!link.TryInstall(connection))
+        if (!link.TryInstall(connection, isDialed: true))
         {
             // Not the peer's fault: the other lane ended meanwhile, and this one belongs to the life before.
             state.Counters.Count(HelloRefusal.Stale);

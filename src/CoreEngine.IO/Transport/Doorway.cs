@@ -88,7 +88,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
                 Moves = (hello.Features & Hello.Moves) != 0,
             };
             IConnection connection = state.Maker.Make(state, link!, port, identity);
-            if (link!.TryInstall(connection))
+            if (link!.TryInstall(connection, isDialed: false))
             {
                 return connection;
             }
@@ -145,7 +145,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
             link.Yield();
         }
 
-        if (link.IsDialer)
+        if (link.IsDialer && !link.TryReverse())
         {
             return HelloRefusal.WrongDirection;
         }

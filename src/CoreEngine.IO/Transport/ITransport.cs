@@ -41,7 +41,7 @@ internal interface ITransport : IDisposable
 
     /// <summary>A replica takes part from now on, or has moved: it is to be reached there. Nothing to do for a
     /// transport that reaches everybody anyway.</summary>
-    void SetPeer(uint peer, IPEndPoint address)
+    void SetPeer(uint peer, EndPoint address)
     {
     }
 

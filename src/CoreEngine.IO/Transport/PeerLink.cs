@@ -1,4 +1,5 @@
 using System;
+using System.Diagnostics;
 using System.Threading;
 using CoreEngine.Model;
 
@@ -45,6 +46,10 @@ internal sealed class PeerLink
     private int _isAsked;
     private bool _isPassing;
     private bool _isRetired;
+    private bool _isReversed;
+
+    /// <summary>When the peer first dialed out of turn since this side last reached it, or 0.</summary>
+    private long _calledAt;
 
     /// <summary>Both lanes, or null when the link is down. Written under the gate.</summary>
     private LinkLanes? _current;
@@ -70,6 +75,9 @@ internal sealed class PeerLink
     /// <summary>True when this side dials: its id is the lower, or it joins and the other side may not know
     /// it.</summary>
     internal bool IsDialer => Volatile.Read(ref _isDialer);
+
+    /// <summary>This side should dial, but could not reach the peer and accepts its connections instead.</summary>
+    internal bool IsReversed => Volatile.Read(ref _isReversed);
 
     /// <summary>Counts the pairs of dialers that this link has had: one of an earlier pair ends.</summary>
     internal int Dialers { get; private set; }
@@ -154,6 +162,29 @@ internal sealed class PeerLink
         }
     }
 
+    /// <summary>Stops dialing if the peer has been calling for longer than this side needs to connect. The peer is
+    /// then running, but not at the address known here.</summary>
+    /// <returns>Whether to accept the peer's connection.</returns>
+    internal bool TryReverse()
+    {
+        lock (_gate)
+        {
+            if (_isDialer && _lanes[0] is null && _lanes[1] is null)
+            {
+                _calledAt = _calledAt == 0 ? Stopwatch.GetTimestamp() : _calledAt;
+                if (Stopwatch.GetElapsedTime(_calledAt) > _state.Options.BackoffMax)
+                {
+                    Volatile.Write(ref _isReversed, true);
+                    Yield();
+                    _state.Log($"replica {Peer.Replica} is running but cannot be reached at {Peer.Address}; accepting "
+                        + "its connections instead. If it has moved, update its address");
+                }
+            }
+
+            return !_isDialer;
+        }
+    }
+
     /// <summary>This side knows the address of the other one by now, and dials from here on.</summary>
     /// <returns>False when it did already.</returns>
     internal bool TryBecomeDialer()
@@ -167,6 +198,7 @@ internal sealed class PeerLink
 
             TakeDown("this replica is connecting instead");
             Volatile.Write(ref _isDialer, true);
+            Volatile.Write(ref _isReversed, false);
             Dialers++;
             _session = _firstSession;
             return true;
@@ -232,20 +264,23 @@ internal sealed class PeerLink
 
     /// <summary>Makes a connection a lane of this link. What stands in its way is closed: the newer one wins.</summary>
     /// <returns>False when it belongs to a life that is over; the caller lets go of it.</returns>
-    internal bool TryInstall(IConnection connection)
+    internal bool TryInstall(IConnection connection, bool isDialed)
     {
         ConnectionIdentity identity = connection.Identity;
         bool up = false;
         bool again = false;
         lock (_gate)
         {
-            if (_state.Stopping || _isRetired || connection.IsClosed || IsStale(identity.Session))
+            // After a change of direction during the handshake, nobody would connect this session's other lane.
+            if (_state.Stopping || _isRetired || connection.IsClosed || isDialed != _isDialer
+                || IsStale(identity.Session))
             {
                 connection.LetGo();
                 return false;
             }
 
             MakeRoom(identity);
+            _calledAt = isDialed ? 0 : _calledAt;
             _session = identity.Session;
             _lanes[(int)identity.Lane] = connection;
             if (_lanes[0] is { } control && _lanes[1] is { } bulk)

@@ -117,10 +117,11 @@ internal sealed class PipeTransport : ITransport
     }
 
     /// <inheritdoc/>
-    public void SetPeer(uint peer, IPEndPoint address)
+    public void SetPeer(uint peer, EndPoint address)
     {
         bool dials = _state.Options.Replica < peer;
-        if (peer == _state.Options.Replica || !_state.Options.Allows(address.Address) || (dials && address.Port == 0))
+        if (peer == _state.Options.Replica || !_state.Options.Allows(address)
+            || (dials && address is IPEndPoint { Port: 0 }))
         {
             return;
         }
@@ -136,7 +137,7 @@ internal sealed class PipeTransport : ITransport
 
         link.Peer = where;
         link.IsPassing = false;
-        if (dials && (isNew || link.TryBecomeDialer()))
+        if (dials && (isNew || (!link.IsReversed && link.TryBecomeDialer())))
         {
             StartDialers(link);
         }
@@ -158,7 +159,7 @@ internal sealed class PipeTransport : ITransport
         PeerLink? link = _links.Find(peer);
 
         // If one lane is connected, the peer is dialing the other: taking over would close the first again.
-        if (link is { IsPassing: false, Peer.Address.Port: not 0 }
+        if (link is { IsPassing: false, Peer.Address: not IPEndPoint { Port: 0 } }
             && (link.Standing(Lane.Control) ?? link.Standing(Lane.Bulk)) is null
             && link.TryBecomeDialer())
         {
@@ -254,6 +255,11 @@ internal sealed class PipeTransport : ITransport
                 if (before is not null)
                 {
                     _past.Add(before);
+                }
+
+                if (!change.Connected && link.IsReversed)
+                {
+                    CallPeer(change.Peer);
                 }
 
                 _ = !change.Connected && link.IsPassing && _links.TryRemove(link);

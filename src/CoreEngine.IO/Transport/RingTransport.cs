@@ -101,7 +101,7 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
         new RingConnection(this, state, link, port, identity);
 
     /// <inheritdoc/>
-    public void SetPeer(uint peer, IPEndPoint address) => _links.SetPeer(peer, address);
+    public void SetPeer(uint peer, EndPoint address) => _links.SetPeer(peer, address);
 
     /// <inheritdoc/>
     public void ForgetPeer(uint peer) => _links.ForgetPeer(peer);

@@ -8,7 +8,7 @@ using CoreEngine.Model;
 namespace CoreEngine.IO.Transport;
 
 /// <summary>Another replica and where it listens.</summary>
-internal sealed record TransportPeer(uint Replica, IPEndPoint Address);
+internal sealed record TransportPeer(uint Replica, EndPoint Address);
 
 /// <summary>All that a transport is told when it is made.</summary>
 internal sealed record TransportOptions
@@ -97,6 +97,9 @@ internal sealed record TransportOptions
     /// <summary>Starts a thread. Tests replace it to simulate a process that is out of resources.</summary>
     public Action<Thread> StartThread { get; init; } = static thread => thread.Start();
 
+    /// <summary>Looks up a host name and may block. Tests replace it.</summary>
+    public Func<string, IPAddress[]> Resolve { get; init; } = Dns.GetHostAddresses;
+
     /// <summary>Bytes queued outbound on one connection of a lane.</summary>
     internal int QueueBytesMax(Lane lane) => lane == Lane.Control ? ControlQueueBytesMax : BulkQueueBytesMax;
 
@@ -110,7 +113,7 @@ internal sealed record TransportOptions
         {
             RequireAllowed(peer.Address, $"the address of peer {peer.Replica}");
             Require(seen.Add(peer.Replica), $"replica {peer.Replica} is named twice; every replica has its own id");
-            bool dialable = peer.Replica < Replica || peer.Address.Port != 0;
+            bool dialable = peer.Replica < Replica || peer.Address is not IPEndPoint { Port: 0 };
             Require(dialable, $"peer {peer.Replica} has port 0; name the port on which it listens");
         }
 
@@ -130,8 +133,11 @@ internal sealed record TransportOptions
     /// <summary>Plaintext does not leave this machine.</summary>
     internal bool Allows(IPAddress address) => Credentials is not null || IPAddress.IsLoopback(address);
 
-    private void RequireAllowed(IPEndPoint address, string what) => Require(
-        Allows(address.Address),
+    /// <summary>A host name passes here: its addresses are checked each time it is resolved.</summary>
+    internal bool Allows(EndPoint address) => address is not IPEndPoint numeric || Allows(numeric.Address);
+
+    private void RequireAllowed(EndPoint address, string what) => Require(
+        Allows(address),
         $"{what} is {address}: plaintext is allowed on loopback only; use a loopback address (127.0.0.1 or ::1), or "
         + "set TransportSecurity");
 

@@ -26,7 +26,7 @@ internal sealed class ReplicaEndpoint(ByzantineWorld world, ByzantineReplica rep
     internal ulong Settings { get; private set; }
 
     /// <summary>The addresses that the engine was told to dial, and null for a peer that it dropped.</summary>
-    internal Dictionary<uint, IPEndPoint?> Redirected { get; } = [];
+    internal Dictionary<uint, EndPoint?> Redirected { get; } = [];
 
     public bool TrySend(
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records)
@@ -76,7 +76,7 @@ internal sealed class ReplicaEndpoint(ByzantineWorld world, ByzantineReplica rep
         return false;
     }
 
-    public void SetPeer(uint peer, IPEndPoint address) => Redirected[peer] = address;
+    public void SetPeer(uint peer, EndPoint address) => Redirected[peer] = address;
 
     public void ForgetPeer(uint peer) => Redirected[peer] = null;
 

@@ -22,7 +22,7 @@ internal sealed class TracedTransport(ITransport transport, ProtocolTracer trace
         return transport.TrySend(peer, lane, header, body, records);
     }
 
-    public void SetPeer(uint peer, IPEndPoint address) => transport.SetPeer(peer, address);
+    public void SetPeer(uint peer, EndPoint address) => transport.SetPeer(peer, address);
 
     public void ForgetPeer(uint peer) => transport.ForgetPeer(peer);
 

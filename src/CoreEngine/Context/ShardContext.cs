@@ -97,18 +97,18 @@ internal sealed class ShardContext
     internal static long Nanoseconds(TimeSpan span) => span.Ticks * 100;
 
     /// <summary>Where a replica listens by the host's options; null when they do not name it.</summary>
-    internal IPEndPoint? AddressOf(uint replica)
+    internal EndPoint? AddressOf(uint replica)
     {
         if (replica == Replica)
         {
-            return Options.Listen;
+            return Options.Advertise ?? Options.Listen;
         }
 
         foreach (Peer peer in Options.Peers)
         {
             if (peer.Replica == replica)
             {
-                return peer.Address;
+                return peer.EndPoint;
             }
         }
 

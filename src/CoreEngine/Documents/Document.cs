@@ -41,7 +41,7 @@ public sealed class Document
 
     /// <summary>The control group, whose members hold all documents of the cluster.</summary>
     /// <remarks>A replica that is opened with <see cref="EngineOptions.Join"/> and added with
-    /// <see cref="Group.AddLearnerAsync"/> downloads each document that it opens. Changes that exist only on a removed
+    /// <c>Group.AddLearnerAsync</c> downloads each document that it opens. Changes that exist only on a removed
     /// replica are reapplied if it is added again.</remarks>
     public Group Control { get; }
 

@@ -13,9 +13,9 @@ namespace CoreEngine.HotStuff;
 /// <summary>The members of an epoch: the encoded key ring, then <c>bytes address</c> for each member.</summary>
 internal sealed class Roster
 {
-    internal const int BytesMax = 1 + (Limits.ReplicasMax * (MemberKey.Bytes + 1 + AddressBytesMax));
+    internal const int BytesMax = 1 + (Limits.ReplicasMax * (MemberKey.Bytes + 2 + AddressBytesMax));
 
-    private const int AddressBytesMax = 80;
+    private const int AddressBytesMax = ConfigurationBody.AddressBytesMax;
 
     private readonly string[] _addresses;
     private readonly byte[] _encoded;
@@ -53,7 +53,7 @@ internal sealed class Roster
 
         MemberKey[] keys = [.. members.Select(static member => member.Key!)];
         IEnumerable<string> addresses = members.OrderBy(static member => member.Replica)
-            .Select(static member => member.Address?.ToString() ?? string.Empty);
+            .Select(static member => member.EndPoint?.ToString() ?? string.Empty);
         return KeyRing.TryCreate(scheme, default, keys, out KeyRing? ring, out string? error)
             ? new Roster(ring, [.. addresses])
             : throw new ArgumentException(error, nameof(members));

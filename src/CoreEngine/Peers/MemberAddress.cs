@@ -1,4 +1,5 @@
 using System.Net;
+using CoreEngine.IO.Transport;
 
 namespace CoreEngine.Peers;
 
@@ -6,10 +7,17 @@ namespace CoreEngine.Peers;
 internal static class MemberAddress
 {
     /// <summary>Whether the address is 0.0.0.0 or [::].</summary>
-    internal static bool IsWildcard(IPEndPoint endpoint) =>
-        endpoint.Address.Equals(IPAddress.IPv6Any) || endpoint.Address.MapToIPv6().Equals(IPAddress.Any.MapToIPv6());
+    internal static bool IsWildcard(EndPoint endpoint) => endpoint is IPEndPoint { Address: var ip }
+        && (ip.Equals(IPAddress.IPv6Any) || ip.MapToIPv6().Equals(IPAddress.Any.MapToIPv6()));
 
     /// <summary>Parses the address in a stored configuration; null if it is missing or a wildcard.</summary>
-    internal static IPEndPoint? Parse(string text) =>
-        IPEndPoint.TryParse(text, out IPEndPoint? endpoint) && !IsWildcard(endpoint) ? endpoint : null;
+    internal static EndPoint? Parse(string text)
+    {
+        if (IPEndPoint.TryParse(text, out IPEndPoint? numeric))
+        {
+            return IsWildcard(numeric) ? null : numeric;
+        }
+
+        return PeerAddress.TryParse(text, out EndPoint? name) ? name : null;
+    }
 }

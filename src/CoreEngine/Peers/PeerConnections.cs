@@ -43,7 +43,9 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         {
             if (before.Find(member.Replica)?.Address != member.Address)
             {
-                Reach(member, AddressIn(member) ?? shard.AddressOf(member.Replica));
+                // A stored IP address must not replace a configured name, which stays valid when the peer moves.
+                (EndPoint? stored, EndPoint? configured) = (AddressIn(member), shard.AddressOf(member.Replica));
+                Reach(member, stored is IPEndPoint && configured is DnsEndPoint ? configured : stored ?? configured);
             }
         }
 
@@ -100,7 +102,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         }
     }
 
-    private void Reach(ConfigurationMember member, IPEndPoint? address)
+    private void Reach(ConfigurationMember member, EndPoint? address)
     {
         if (member.Replica == shard.Replica)
         {
@@ -115,7 +117,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         }
     }
 
-    private static IPEndPoint? AddressIn(ConfigurationMember member) => MemberAddress.Parse(member.Address);
+    private static EndPoint? AddressIn(ConfigurationMember member) => MemberAddress.Parse(member.Address);
 
     private void Leave(Configuration configuration, uint replica)
     {

@@ -27,7 +27,7 @@ internal static class MemberDefaults
             if (!isTouched && MemberAddress.Parse(member.Address) is null
                 && loop.Shard.AddressOf(member.Replica) is { } address && !MemberAddress.IsWildcard(address))
             {
-                rows.Add(member with { Address = address.ToString() });
+                rows.Add(member with { Address = $"{address}" });
             }
         }
 

@@ -55,7 +55,7 @@ internal sealed class PumpedTransport : ITransport
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records) =>
         Inner.TrySend(peer, lane, header, body, records);
 
-    public void SetPeer(uint peer, IPEndPoint address) => Inner.SetPeer(peer, address);
+    public void SetPeer(uint peer, EndPoint address) => Inner.SetPeer(peer, address);
 
     public void ForgetPeer(uint peer) => Inner.ForgetPeer(peer);
 

@@ -37,7 +37,7 @@ internal sealed class RigTransport : ITransport
         uint peer, Lane lane, in FrameHeader header, ReadOnlySpan<byte> body, ReadOnlySpan<byte> records) =>
         _carrier.TrySend(peer, lane, header, body, records);
 
-    public void SetPeer(uint peer, IPEndPoint address) => _carrier.SetPeer(peer, address);
+    public void SetPeer(uint peer, EndPoint address) => _carrier.SetPeer(peer, address);
 
     public void Flush() => _carrier.Flush();
 

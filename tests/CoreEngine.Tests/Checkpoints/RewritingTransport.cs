@@ -29,7 +29,7 @@ internal sealed class RewritingTransport(ITransport inner, Func<uint, MessageTyp
         return false;
     }
 
-    public void SetPeer(uint peer, IPEndPoint address) => inner.SetPeer(peer, address);
+    public void SetPeer(uint peer, EndPoint address) => inner.SetPeer(peer, address);
 
     public void Flush() => inner.Flush();
 

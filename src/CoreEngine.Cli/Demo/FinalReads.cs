@@ -31,6 +31,24 @@ internal static class FinalReads
         return counts.Sum();
     }
 
+    /// <summary>Whether a read was refused because an election is in progress or the quorum was slow.</summary>
+    internal static bool IsRetryable(RespReply reply) =>
+        reply.IsError("NOLEADER"u8) || reply.IsError("ERR refused NoQuorum"u8);
+
+    /// <summary>Reads a key, and retries such refusals for ten seconds.</summary>
+    internal static async Task<RespReply> GetAsync(RespConnection connection, string key)
+    {
+        long deadline = Environment.TickCount64 + 10_000;
+        RespReply reply = await connection.CallAsync("GET", key);
+        while (IsRetryable(reply) && Environment.TickCount64 < deadline)
+        {
+            await Task.Delay(50);
+            reply = await connection.CallAsync("GET", key);
+        }
+
+        return reply;
+    }
+
     private static async Task<int> ReadAllAsync(
         HistoryWriter history, IReadOnlyList<string> keys, IPEndPoint endpoint, int process, Func<Socket>? open,
         CancellationToken stop)
@@ -41,7 +59,7 @@ internal static class FinalReads
             foreach (string key in keys)
             {
                 history.Invoke(process, HistoryFunction.Read, key, null);
-                RespReply reply = await connection.CallAsync("GET", key);
+                RespReply reply = await GetAsync(connection, key);
                 if (reply.Type == RespReplyType.Error)
                 {
                     throw new DemoException(

@@ -72,6 +72,7 @@ internal static class Judgement
         var wanted = book.Acknowledged.Select(static one => (one.Key, Value: (string?)one.Value))
             .Concat(book.Refused.Select(static one => (one.Key, Value: (string?)null)));
         using RespConnection connection = await cluster.ConnectAsync(replica, Patience);
+        using RespConnection retries = await cluster.ConnectAsync(replica, TimeSpan.FromSeconds(30));
         foreach ((string Key, string? Value)[] batch in wanted.Chunk(Batch))
         {
             foreach ((string key, _) in batch)
@@ -85,6 +86,7 @@ internal static class Judgement
             foreach ((string key, string? value) in batch)
             {
                 RespReply reply = await connection.ReadAsync();
+                reply = FinalReads.IsRetryable(reply) ? await FinalReads.GetAsync(retries, key) : reply;
                 if (reply.Type == RespReplyType.Error || reply.String != value)
                 {
                     string was = value is null ? "was refused" : "was acknowledged";

@@ -119,7 +119,16 @@ internal sealed class Cluster : IAsyncDisposable
     /// <summary>Proposes and demands that it commits.</summary>
     internal async Task<Receipt> CommitAsync(ulong head, int length = 8, uint replica = 1)
     {
-        Receipt receipt = await Group(replica).ProposeAsync(RecordingMachine.Command(head, length));
+        // The first election may outlast a proposal's wait for a leader. Any later refusal fails the test.
+        bool isBootstrapping = Group(replica).Frontiers.Committed == 0;
+        long deadline = Environment.TickCount64 + 60_000;
+        Receipt receipt;
+        do
+        {
+            receipt = await Group(replica).ProposeAsync(RecordingMachine.Command(head, length));
+        }
+        while (isBootstrapping && receipt.Refusal.Code == RefusalCode.NoLeader && Environment.TickCount64 < deadline);
+
         Assert.True(receipt.Outcome == Outcome.Committed, receipt.ToString());
         return receipt;
     }

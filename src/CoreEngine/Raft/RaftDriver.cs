@@ -17,17 +17,21 @@ namespace CoreEngine.Raft;
 /// <remarks>These exchanges trust their sender, which is safe only under crash faults.</remarks>
 internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore core) : IGroupDriver
 {
-    private readonly EarlyAcknowledger _early = new(loop, group);
-    private readonly SessionExpiry _sessions = new(loop, group, core);
     private readonly StateDigests _digests = new(loop, group);
     private readonly SnapshotTransfers _snapshots = new(loop, group, core);
+
+    // Created on first use, to keep idle groups small.
+    private EarlyAcknowledger? _early;
+    private SessionExpiry? _sessions;
+    private MemberChanges? _memberChanges;
     private LeaderTransfers? _transfers;
 
     /// <summary>The state digest, between <see cref="Executed"/> and <see cref="Applied"/>.</summary>
     private ulong _digest;
     private bool _isStopped;
 
-    public long Deadline => long.Min(_sessions.Deadline, MemberChanges.DeadlineAfter(loop.Now));
+    public long Deadline =>
+        long.Min(Sessions?.Deadline ?? long.MaxValue, _memberChanges?.DeadlineAfter(loop.Now) ?? long.MaxValue);
 
     public bool HasWork => Volatile.Read(ref _transfers) is { HasUnasked: true };
 
@@ -43,11 +47,16 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     internal IRaftCore Core => core;
 
-    internal MemberChanges MemberChanges { get; } = new(loop, group, core);
+    internal MemberChanges MemberChanges => _memberChanges ??= new(loop, group, core);
 
     internal MemberIncarnations Incarnations { get; } = new(loop, group);
 
-    private RaftSubmitter Submitter => field ??= new RaftSubmitter(loop, group, core, _early);
+    private RaftSubmitter Submitter => field ??= new RaftSubmitter(loop, group, core, Early);
+
+    private EarlyAcknowledger Early => _early ??= new(loop, group);
+
+    private SessionExpiry? Sessions => _sessions ??=
+        group.Sessions.Open > 0 || group.Sessions.HasMixedRetentions ? new(loop, group, core) : null;
 
     private LeaderTransfers Transfers => LazyInitializer.EnsureInitialized(ref _transfers, static () => new());
 
@@ -67,7 +76,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         switch ((MessageType)header.Type)
         {
             case MessageType.ForwardAnswer:
-                _early.Take(header, body);
+                Early.Take(header, body);
                 break;
             case MessageType.ForwardReturn:
                 loop.Counters.Count(Submitter.Forwarding.Returns.Take(header, body));
@@ -91,9 +100,9 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public bool Step()
     {
-        MemberChanges.Advance();
-        bool any = _sessions.Expire();
-        _early.Release();
+        _memberChanges?.Advance();
+        bool any = Sessions?.Expire() == true;
+        _early?.Release();
         return any;
     }
 
@@ -173,7 +182,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         {
             _isStopped = true;
             loop.Service<NodeLiveness>().Faulted.Add(group);
-            MemberChanges.EndAll();
+            _memberChanges?.EndAll();
         }
 
         Volatile.Read(ref _transfers)?.EndAll(refusal);

@@ -16,6 +16,8 @@ internal sealed class RaftFactory : IProtocolFactory
     /// <summary>A shared disk may well be busy with others for most of a second, whatever the timeouts are.</summary>
     private const long DefaultStallNsMin = 1_000_000_000;
 
+    private volatile InitialMembers? _initial;
+
     internal static RaftFactory Instance { get; } = new();
 
     public ProtocolKind Kind => ProtocolKind.Raft;
@@ -71,12 +73,23 @@ internal sealed class RaftFactory : IProtocolFactory
 
     /// <summary>What the first configuration is to be, while there is none and this replica was not opened to
     /// join.</summary>
-    private static Configuration? FoundersOf(RecoveredGroup recovered, GroupDescriptor wanted, int level)
+    private Configuration? FoundersOf(RecoveredGroup recovered, GroupDescriptor wanted, int level)
     {
         bool isFounder = recovered.First is null
             && wanted.Members.Length > 0
             && recovered.Descriptor is not { Members.Length: 0 };
-        return isFounder ? Configuration.OfVoters(wanted.Members, int.Min(level, FeatureLevels.Newest)) : null;
+        return isFounder ? SharedConfiguration(wanted.Members, int.Min(level, FeatureLevels.Newest)) : null;
+    }
+
+    /// <summary>Most groups start with the same members, so they share one immutable copy. Any thread.</summary>
+    private Configuration SharedConfiguration(uint[] members, int level)
+    {
+        if (_initial is not { } last || last.Configuration.Level != level || !last.Members.SequenceEqual(members))
+        {
+            _initial = last = new InitialMembers(members, Configuration.OfVoters(members, level));
+        }
+
+        return last.Configuration;
     }
 
     private static long StallNs(EngineOptions options) => options.DiskStall is { } stall
@@ -84,4 +97,6 @@ internal sealed class RaftFactory : IProtocolFactory
         : long.Max(DefaultStallNsMin, 2 * Nanoseconds(options.ElectionMax));
 
     private static long Nanoseconds(TimeSpan span) => span.Ticks * 100;
+
+    private sealed record InitialMembers(uint[] Members, Configuration Configuration);
 }

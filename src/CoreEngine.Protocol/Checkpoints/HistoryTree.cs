@@ -29,6 +29,10 @@ internal sealed class HistoryTree(ulong first, int window = HistoryTree.DefaultW
 
     internal HistoryLeaf Tail { get; private init; } = new(first);
 
+    /// <summary>The first leaf up to entry 1, while its path is kept. A restart from a snapshot always trims that
+    /// entry, and the rest of the leaf cannot be proven without it.</summary>
+    internal HistoryLeaf? Head { get; private set; }
+
     /// <summary>The first index for which a path can be built.</summary>
     internal ulong OldestIndex => FirstOf(OldestLeaf);
 
@@ -67,7 +71,9 @@ internal sealed class HistoryTree(ulong first, int window = HistoryTree.DefaultW
             }
         }
 
-        return reader.IsValid ? tree : null;
+        ReadOnlySpan<byte> head = reader.Bytes(HistoryLeaf.BytesMax);
+        tree.Head = HistoryLeaf.Read(head);
+        return reader.IsValid && (head.IsEmpty || tree.Head is { First: 1, Next: 2 }) ? tree : null;
     }
 
     internal void Write(ByteBuffer target)
@@ -79,12 +85,19 @@ internal sealed class HistoryTree(ulong first, int window = HistoryTree.DefaultW
         {
             nodes.ForEach(node => node.Write(target.Take(Digest.Bytes)));
         }
+
+        target.Bytes(Head is null ? default : Head.Bytes);
     }
 
     /// <inheritdoc cref="HistoryLeaf.Add"/>
     internal int Add(ReadOnlySpan<byte> records, out LeafItem kind)
     {
         int size = Tail.Add(records, out kind);
+        if (Tail.Next == 2)
+        {
+            Head = HistoryLeaf.Read(Tail.Bytes);
+        }
+
         if (Tail.IsFull)
         {
             CloseLeaf();
@@ -180,6 +193,7 @@ internal sealed class HistoryTree(ulong first, int window = HistoryTree.DefaultW
         }
 
         _leaves++;
+        Head = OldestLeaf == 0 ? Head : null;
         Tail.Restart(Tail.Next);
     }
 

@@ -95,8 +95,9 @@ internal sealed class ProofRequests(
 
         ulong number = history.LeafOf(index);
         ulong first = history.FirstOf(number);
-        HistoryLeaf? prefix = first <= group.Frontiers.Trimmed && snapshots.Tail?.First == first
-            ? snapshots.Tail
+        HistoryLeaf? prefix = first > group.Frontiers.Trimmed ? null
+            : snapshots.Tail?.First == first ? snapshots.Tail
+            : group.Frontiers.Trimmed == 1 ? history.Head
             : null;
         if (Choose(request, certified, ulong.Max(index, prefix?.Next - 1 ?? 0)) is not var (round, signature))
         {

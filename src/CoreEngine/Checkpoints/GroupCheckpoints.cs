@@ -63,10 +63,23 @@ internal sealed class GroupCheckpoints
     internal static bool Handles(in FrameHeader header) =>
         (MessageType)header.Type is >= MessageType.SnapshotQuery and <= MessageType.ThresholdSigning;
 
-    internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body) =>
-        (MessageType)header.Type == MessageType.ThresholdSigning
-            ? _threshold.Receive(header.From, body)
-            : _fetcher?.Receive(header.From, (MessageType)header.Type, body) ?? ReceiveResult.Malformed;
+    internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        try
+        {
+            return (MessageType)header.Type == MessageType.ThresholdSigning
+                ? _threshold.Receive(header.From, body)
+                : _fetcher?.Receive(header.From, (MessageType)header.Type, body) ?? ReceiveResult.Malformed;
+        }
+        catch (Exception error)
+        {
+            _group.Control.Fail(new EngineFault(
+                $"an internal error occurred on a message of type {header.Type} from replica {header.From}: "
+                + $"{error.Message}; restart this replica and report the error",
+                error));
+            return ReceiveResult.Malformed;
+        }
+    }
 
     /// <summary>Runs after apply and snapshots in each of the group's turns.</summary>
     internal void Step()

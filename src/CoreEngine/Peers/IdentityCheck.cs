@@ -17,6 +17,8 @@ internal sealed class IdentityCheck(ShardContext shard)
 {
     private const ushort WantsReply = 1;
     private const long NoticePeriodNs = 1_000_000_000;
+    private const long LogPeriodNs = 60_000_000_000;
+    private const int LogBurst = 4;
 
     private readonly Dictionary<ulong, GroupContext> _byHash = [];
 
@@ -53,9 +55,9 @@ internal sealed class IdentityCheck(ShardContext shard)
 
         if (!GroupIdentity.IsCarriedBy(type) || header.Correlation == 0 || header.Correlation == group.IdentityHash)
         {
-            if (_hadConflict)
+            if (_hadConflict && _conflicts.TryGetValue((group.Number, header.From), out Conflict? resolved))
             {
-                _ = _conflicts.TryRemove((group.Number, header.From), out _);
+                resolved.Message = null;
             }
 
             return true;
@@ -126,9 +128,11 @@ internal sealed class IdentityCheck(ShardContext shard)
     private void Report(GroupContext group, uint peer, string message)
     {
         Conflict conflict = ConflictOf(group, peer);
-        if (conflict.Message != message)
+        bool isNew = conflict.Message != message;
+        conflict.Message = message;
+        if (isNew && conflict.LogRefilledAtNs - shard.Now <= (LogBurst - 1) * LogPeriodNs)
         {
-            conflict.Message = message;
+            conflict.LogRefilledAtNs = long.Max(conflict.LogRefilledAtNs, shard.Now) + LogPeriodNs;
             shard.Options.Log?.Invoke($"identity mismatch: {message}");
         }
     }
@@ -150,7 +154,11 @@ internal sealed class IdentityCheck(ShardContext shard)
     {
         internal long NextNoticeNs { get; set; }
 
-        /// <summary>Null until the peer has sent its identity.</summary>
+        /// <summary>When a full burst may be logged again. A faulty peer can vary its identity with every frame.
+        /// </summary>
+        internal long LogRefilledAtNs { get; set; }
+
+        /// <summary>Null until the peer has sent its identity, and once the conflict is resolved.</summary>
         internal string? Message { get; set; }
     }
 }

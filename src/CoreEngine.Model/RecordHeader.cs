@@ -64,6 +64,9 @@ public enum RecordType : byte
 
     /// <summary>An uncommitted HotStuff block. It replaces the previous one with the same index field.</summary>
     Block = 14,
+
+    /// <summary>Evidence against a HotStuff member. It replaces the previous one with the same index field.</summary>
+    Evidence = 16,
 }
 
 /// <summary>The 32 bytes before each record's body, alike on the disk and on the wire.</summary>

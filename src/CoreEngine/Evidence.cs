@@ -46,22 +46,8 @@ public sealed class Evidence
     {
         ArgumentNullException.ThrowIfNull(keys);
         ArgumentNullException.ThrowIfNull(laterMembers);
-        var reader = new ByteReader(bytes.StartsWith(Magic) ? bytes[Magic.Length..] : default);
-        if (!reader.TryVarint(out ulong high) || !reader.TryVarint(out ulong low)
-            || !reader.TryVarint(out ulong group) || !reader.TryVarint(out ulong epoch)
-            || !KeyRing.TryRead(keys.Scheme, new(new(high, low), group, epoch), reader.Rest, out KeyRing? ring))
-        {
-            return null;
-        }
-
-        ReadOnlySpan<byte> messages = reader.Rest[ring.EncodedBytes..];
-        if (!Equivocation.Verify(messages, new Committee(ring, 0, null), out uint replica, out EvidenceKind kind))
-        {
-            return null;
-        }
-
-        var evidence = new Evidence(ring, replica, kind, messages);
-        return keys.Members.Concat(laterMembers).Any(key => key == evidence.Key) ? evidence : null;
+        Evidence? evidence = Read(bytes, keys.Scheme);
+        return keys.Members.Concat(laterMembers).Any(key => key == evidence?.Key) ? evidence : null;
     }
 
     /// <summary>Exports the evidence for <see cref="Verify"/>.</summary>
@@ -80,4 +66,24 @@ public sealed class Evidence
 
     /// <summary>Names the violation, the member and the epoch.</summary>
     public override string ToString() => $"{Kind} by replica {Replica} in epoch {Epoch}";
+
+    /// <summary>Returns null unless the bytes prove a violation by one of the keys that they list.</summary>
+    internal static Evidence? Read(ReadOnlySpan<byte> bytes, ISignatureScheme scheme)
+    {
+        var reader = new ByteReader(bytes.StartsWith(Magic) ? bytes[Magic.Length..] : default);
+        if (!reader.TryVarint(out ulong high) || !reader.TryVarint(out ulong low)
+            || !reader.TryVarint(out ulong group) || !reader.TryVarint(out ulong epoch)
+            || !KeyRing.TryRead(scheme, new(new(high, low), group, epoch), reader.Rest, out KeyRing? ring))
+        {
+            return null;
+        }
+
+        ReadOnlySpan<byte> messages = reader.Rest[ring.EncodedBytes..];
+        if (!Equivocation.Verify(messages, new Committee(ring, 0, null), out uint replica, out EvidenceKind kind))
+        {
+            return null;
+        }
+
+        return new Evidence(ring, replica, kind, messages);
+    }
 }

@@ -13,8 +13,8 @@ public sealed partial class Group
     /// <summary>The epoch, voting state and drop counters of a HotStuff group. Null for a Raft group.</summary>
     public HotStuffStatus? HotStuffStatus => (_runtime.Driver as HotStuffDriver)?.Status;
 
-    /// <summary>The latest 256 proofs of misbehavior seen since the group was opened. They are not stored.</summary>
-    public IReadOnlyList<Evidence> Evidence => (_runtime.Driver as HotStuffDriver)?.Consensus.Collected ?? [];
+    /// <summary>The latest 256 proofs of misbehavior that this replica has seen. They survive restarts.</summary>
+    public IReadOnlyList<Evidence> Evidence => (_runtime.Driver as HotStuffDriver)?.Evidence.All ?? [];
 
     /// <summary>Approves new members, keys or addresses for a HotStuff group. The change takes effect once more members
     /// than <see cref="HotStuffStatus.ToleratedFaults"/> have approved the same list.</summary>

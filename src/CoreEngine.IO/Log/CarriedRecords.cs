@@ -33,7 +33,7 @@ internal sealed class CarriedRecords
             return;
         }
 
-        ulong key = header.Type is RecordType.Peer or RecordType.Block ? header.Index : 0;
+        ulong key = header.Type is RecordType.Peer or RecordType.Block or RecordType.Evidence ? header.Index : 0;
         if (!_records.TryGetValue((header.Group, header.Type, key), out Carried? carried))
         {
             carried = new Carried();

@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using CoreEngine.IO.Transport;
@@ -13,8 +12,6 @@ namespace CoreEngine.HotStuff;
 /// <summary>Runs the current epoch's core and connects it to the log and the network.</summary>
 internal sealed class Consensus : IHotStuffHost
 {
-    private const int EvidenceMax = 256;
-
     private readonly EngineLoop _loop;
     private readonly GroupRuntime _group;
     private readonly VoteStore _votes;
@@ -23,12 +20,12 @@ internal sealed class Consensus : IHotStuffHost
     private readonly GroupLinks _links;
     private readonly OwnBatches _batches;
     private readonly long[] _dropped;
-    private volatile Evidence[] _evidence = [];
+    private readonly EvidenceStore _evidence;
     private ISigner? _signer;
 
     internal Consensus(EngineLoop loop, GroupRuntime group, VoteStore votes, HotStuffDriver driver, long[] dropped)
     {
-        (_loop, _group, _votes, _dropped) = (loop, group, votes, dropped);
+        (_loop, _group, _votes, _dropped, _evidence) = (loop, group, votes, dropped, driver.Evidence);
         (_writes, _ledger, _links, _batches) = (driver.Writes, driver.Ledger, driver.Links, driver.Batches);
         CreateCore();
     }
@@ -41,9 +38,6 @@ internal sealed class Consensus : IHotStuffHost
     internal KeyRing Ring { get; private set; }
 
     internal long Deadline => _writes.IsBacklogged ? long.MaxValue : Core.Deadline;
-
-    /// <summary>Any thread.</summary>
-    internal IReadOnlyList<Evidence> Collected => [.. _evidence];
 
     public void Send(uint to, MessageType type, ReadOnlySpan<byte> body) => _links.Send(to, type, 0, body, Ring.Epoch);
 
@@ -60,7 +54,7 @@ internal sealed class Consensus : IHotStuffHost
     void IHotStuffHost.Evidence(uint replica, EvidenceKind kind, ReadOnlySpan<byte> evidence)
     {
         Log($"replica {replica} signed conflicting or invalid messages ({kind}); export the evidence and replace it");
-        _evidence = [.. _evidence.TakeLast(EvidenceMax - 1), new Evidence(Ring, replica, kind, evidence)];
+        _evidence.Add(_writes, new Evidence(Ring, replica, kind, evidence));
     }
 
     public void RollbackDetected()

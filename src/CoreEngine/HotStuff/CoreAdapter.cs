@@ -114,6 +114,6 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
     internal IGroupDriver CreateDriver(GroupRuntime group)
     {
         _group = group;
-        return _driver = new HotStuffDriver(loop, group, state, recovered.Votes, settings);
+        return _driver = new HotStuffDriver(loop, group, state, recovered, settings);
     }
 }

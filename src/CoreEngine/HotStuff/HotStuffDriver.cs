@@ -24,16 +24,18 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     private long _heartbeatAt;
     private ulong _copiesTicket;
 
-    internal HotStuffDriver(EngineLoop loop, GroupRuntime group, LedgerState state, VoteStore votes, ulong settings)
+    internal HotStuffDriver(
+        EngineLoop loop, GroupRuntime group, LedgerState state, RecoveredLedger recovered, ulong settings)
     {
-        (_loop, _group) = (loop, group);
+        (_loop, _group, Evidence) = (loop, group, recovered.Evidence);
+        Evidence.Open(state.Ring.Scheme);
         Writes = new LogWrites(loop, group);
         Ledger = new Ledger(group, Writes, state);
         Links = new GroupLinks(loop, group, Ledger, settings);
         Batches = new OwnBatches(loop, group);
         Reads = new OrderedReads(loop, group, Batches);
         Reconfigurations = new Reconfigurations(loop, Ledger, Batches);
-        Consensus = new Consensus(loop, group, votes, this, _dropped);
+        Consensus = new Consensus(loop, group, recovered.Votes, this, _dropped);
         CatchUp = new CatchUp(loop, group, Links, Consensus);
         SyncServer = new SyncServer(loop, group, Links);
         _sessions = new IdleSessions(loop, group);
@@ -70,6 +72,8 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     internal Reconfigurations Reconfigurations { get; }
 
     internal Consensus Consensus { get; }
+
+    internal EvidenceStore Evidence { get; }
 
     internal CatchUp CatchUp { get; }
 

@@ -5,7 +5,7 @@ using CoreEngine.Recovery;
 
 namespace CoreEngine.HotStuff;
 
-/// <summary>Replays safety records, voted blocks and block markers.</summary>
+/// <summary>Replays safety records, voted blocks, evidence and block markers.</summary>
 internal sealed class HotStuffRecords : IProtocolRecovery
 {
     public void OnRecord(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)
@@ -13,6 +13,10 @@ internal sealed class HotStuffRecords : IProtocolRecovery
         if (header.Type is RecordType.Safety or RecordType.Block)
         {
             RecoveredLedger.Of(group).Votes.Replay(header, record);
+        }
+        else if (header.Type == RecordType.Evidence)
+        {
+            RecoveredLedger.Of(group).Evidence.Replay(header, record);
         }
         else if (BlockMarker.TryRead(record, out _))
         {

@@ -23,6 +23,8 @@ internal sealed class RecoveredLedger
 
     internal VoteStore Votes { get; } = new();
 
+    internal EvidenceStore Evidence { get; } = new();
+
     internal static RecoveredLedger Of(RecoveredGroup group) =>
         (RecoveredLedger)(group.ProtocolState ??= new RecoveredLedger());
 

@@ -1,4 +1,6 @@
 using System;
+using System.Collections.Concurrent;
+using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
@@ -50,6 +52,23 @@ public class HotStuffOpeningTests
             "one fault model", Task.Run(() => engine.OpenDocumentAsync("d", new() { Number = 4 }).AsTask()));
         await AssertRejectedAsync("other trusted keys", OpenAsync(engine, otherKeys));
         await AssertRejectedAsync("RoundsPerLeader", OpenAsync(engine, rotating));
+    }
+
+    [Fact]
+    public async Task A_replica_with_another_rotation_is_ignored_and_logs_why()
+    {
+        var log = new ConcurrentQueue<string>();
+        await using var cluster = new SignedCluster { Options = options => options with { Log = log.Enqueue } };
+        await cluster.StartAsync(1, 2, 3);
+        cluster.Protocol = cluster.Protocol with { RoundsPerLeader = 5 };
+        await cluster.StartAsync(4);
+
+        await cluster.UntilAsync(
+            () => log.Count(line => line.Contains("RoundsPerLeader", StringComparison.Ordinal)) >= 6);
+        await cluster.CommitAsync(cluster[1], 1);
+
+        Assert.Equal(0UL, cluster[4].Frontiers.Committed);
+        Assert.Equal(0u, cluster[4].Status.Leader);
     }
 
     private static async Task<Group> OpenAsync(Engine engine, GroupOptions options) =>

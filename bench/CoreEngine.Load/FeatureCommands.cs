@@ -50,6 +50,12 @@ internal static class FeatureCommands
             new Option<long>("--repetitions") { Description = "interleaved repetitions" },
             5,
             HotStuffRows.RunAsync),
+        Of(
+            "overhead",
+            "optional layers compared with the plain span API, interleaved in one process, 16 B",
+            new Option<long>("--callers") { Description = "proposals in flight" },
+            1_024,
+            OverheadRows.RunAsync),
         Of("levels", "the cluster at every level of durability, 16 B", null, 0, LevelRows.RunAsync),
         Of(
             "sessions",

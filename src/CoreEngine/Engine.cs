@@ -105,6 +105,8 @@ public sealed class Engine : IAsyncDisposable
             HotStuff.HotStuffFactory.Validate(_host.Options, options, byzantine);
         }
 
+        (machine as ILoggingMachine)?.LogTo(
+            text => _host.Options.Log?.Invoke($"group {options.Group} '{name}': {text}"));
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }
 

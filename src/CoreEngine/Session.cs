@@ -221,6 +221,8 @@ public sealed class Session : IAsyncDisposable
         return NextSequence;
     }
 
+    internal bool BelongsTo(Group group) => _runtime == group.Runtime;
+
     /// <summary>The shard's thread: a proposal of this session was decided.</summary>
     internal void Ended(in Receipt receipt)
     {

@@ -215,7 +215,8 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         try
         {
             successor = NewSuccessor();
-            byte[] reply = _callerReply.IsEmpty ? [] : new byte[int.Min(Cell.ReplyLength, _callerReply.Length)];
+            int length = int.Min(Cell.ReplyLength, GrowableReply.CapacityOf(_callerReply));
+            byte[] reply = length == 0 ? [] : new byte[length];
             Take(reply, out Receipt receipt);
             var note = new ProposalDetails { Receipt = receipt };
             note.KeepReply(reply);
@@ -293,13 +294,13 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
 
         if (isDetached)
         {
-            Note.LongReply.CopyTo(_callerReply);
+            Note.LongReply.CopyTo(GrowableReply.Fit(_callerReply, Note.LongReply.Length));
             return Note.Receipt;
         }
 
         try
         {
-            Take(_callerReply.Span, out Receipt receipt);
+            Take(GrowableReply.Fit(_callerReply, Cell.ReplyLength), out Receipt receipt);
             return receipt;
         }
         finally

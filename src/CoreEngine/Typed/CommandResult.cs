@@ -1,0 +1,59 @@
+using System;
+
+namespace CoreEngine;
+
+/// <summary>What became of a typed command.</summary>
+public enum CommandStatus : byte
+{
+    /// <summary>It may or may not take effect. Retry only with the same idempotency key.</summary>
+    Unknown = 0,
+
+    /// <summary>The state machine applied it and replied.</summary>
+    Applied = 1,
+
+    /// <summary>The state machine rejected it or could not decode it.</summary>
+    Rejected = 2,
+
+    /// <summary>The state machine processed it, but the reply was too large, could not be serialized, or is no longer
+    /// cached for a retry. Query the state instead of proposing the command again.</summary>
+    ReplyLost = 3,
+
+    /// <summary>The engine refused this call, which had no effect. See <see cref="Receipt.Refusal"/>.</summary>
+    Refused = 4,
+}
+
+/// <summary>The result of a typed proposal.</summary>
+public readonly struct CommandResult<TReply>
+{
+    private readonly TReply _reply;
+    private readonly string? _error;
+
+    internal CommandResult(in Receipt receipt, CommandStatus status, TReply reply = default!, string? error = null)
+    {
+        Receipt = receipt;
+        Status = status;
+        _reply = reply;
+        _error = error;
+    }
+
+    /// <summary>What became of the command.</summary>
+    public CommandStatus Status { get; }
+
+    /// <summary>The engine's receipt. A rejected command is committed too.</summary>
+    public Receipt Receipt { get; }
+
+    /// <summary>The state machine's reply.</summary>
+    /// <exception cref="InvalidOperationException">The status is not Applied. The message says why.</exception>
+    public TReply Reply => Status == CommandStatus.Applied ? _reply : throw new InvalidOperationException(ToString());
+
+    /// <summary>Why there is no reply, or null if there is one.</summary>
+    public string? Error => Status switch
+    {
+        CommandStatus.Refused => Receipt.Refusal.ToString(),
+        CommandStatus.Unknown => "The command was not decided in time. It may or may not take effect.",
+        _ => _error,
+    };
+
+    /// <summary>Formats the status with the reply or error.</summary>
+    public override string ToString() => Status == CommandStatus.Applied ? $"{Status}: {_reply}" : $"{Status}: {Error}";
+}

@@ -1,0 +1,63 @@
+using System;
+using System.Buffers;
+using System.Text;
+using CoreEngine.Model;
+
+namespace CoreEngine.Typed;
+
+/// <summary>A typed reply is a <see cref="CommandStatus"/> byte, then the value or an error in UTF-8.</summary>
+/// <remarks>Sessions cache replies in replicated state, so an error must not quote the runtime's messages.</remarks>
+internal static class ReplyCodec
+{
+    private const int ErrorCharsMax = 4096;
+
+    internal static void WriteStatus(ArrayBufferWriter<byte> buffer, CommandStatus status)
+    {
+        buffer.ResetWrittenCount();
+        buffer.GetSpan(1)[0] = (byte)status;
+        buffer.Advance(1);
+    }
+
+    internal static ReadOnlySpan<byte> WriteError(ArrayBufferWriter<byte> buffer, CommandStatus status, string error)
+    {
+        WriteStatus(buffer, status);
+        _ = Encoding.UTF8.GetBytes(error.AsSpan(0, int.Min(error.Length, ErrorCharsMax)), buffer);
+        return buffer.WrittenSpan;
+    }
+
+    internal static CommandResult<T> Read<T>(in Receipt receipt, ReadOnlySpan<byte> bytes, ISerializer<T> serializer)
+    {
+        if (receipt.Outcome != Outcome.Committed || bytes is not [(byte)CommandStatus.Applied, ..])
+        {
+            return ReadFailure<T>(receipt, bytes);
+        }
+
+        try
+        {
+            return new(receipt, CommandStatus.Applied, serializer.Deserialize(bytes[1..]));
+        }
+        catch (Exception error)
+        {
+            string text = "The command was applied, but its reply cannot be decoded: " + error.Message;
+            return new(receipt, CommandStatus.ReplyLost, error: text);
+        }
+    }
+
+    private static CommandResult<T> ReadFailure<T>(in Receipt receipt, ReadOnlySpan<byte> bytes)
+    {
+        if (receipt.Outcome != Outcome.Committed)
+        {
+            return new(receipt, receipt.Outcome == Outcome.Refused ? CommandStatus.Refused : CommandStatus.Unknown);
+        }
+
+        if (bytes is [(byte)CommandStatus.Rejected or (byte)CommandStatus.ReplyLost, ..])
+        {
+            return new(receipt, (CommandStatus)bytes[0], error: Encoding.UTF8.GetString(bytes[1..]));
+        }
+
+        string text = receipt.IsReplyTooLarge
+            ? $"The command was applied, but its reply exceeds {Limits.ReplyBytesMax - 1} bytes. Use a query."
+            : "The command was processed earlier, and its reply is no longer cached. Use a query.";
+        return new(receipt, CommandStatus.ReplyLost, error: text);
+    }
+}

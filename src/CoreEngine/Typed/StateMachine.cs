@@ -1,0 +1,88 @@
+using System;
+using System.Diagnostics.CodeAnalysis;
+using System.IO.Pipelines;
+using System.Text.Json.Serialization;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Typed;
+
+namespace CoreEngine;
+
+/// <summary>A state machine with typed commands and replies, whose in-memory state is snapshotted for it.</summary>
+/// <remarks>The rules of <see cref="IStateMachine"/> apply. Commands wait while the state is serialized for a
+/// snapshot, which must be smaller than 2 GiB.</remarks>
+[SuppressMessage("Design", "CA1033", Justification = "only the engine calls the span API")]
+public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine<TCommand, TReply>, IStateMachine
+{
+    private readonly ISerializer<TState> _states;
+
+    /// <summary>Uses source-generated JSON.</summary>
+    /// <param name="initial">The state before the first command.</param>
+    /// <param name="json">A context that covers the state, command and reply types.</param>
+    /// <exception cref="ArgumentException">A type is missing, or has fields that JSON would skip.</exception>
+    protected StateMachine(TState initial, JsonSerializerContext json)
+        : this(initial, new JsonFormat<TState>(json), new JsonFormat<TCommand>(json), new JsonFormat<TReply>(json))
+    {
+    }
+
+    /// <summary>Uses other serializers.</summary>
+    protected StateMachine(
+        TState initial, ISerializer<TState> states, ISerializer<TCommand> commands, ISerializer<TReply> replies)
+        : base(commands, replies)
+    {
+        ArgumentNullException.ThrowIfNull(states);
+        State = initial;
+        _states = states;
+    }
+
+    /// <summary>The whole replicated state. Use it only in <see cref="Apply"/> and in queries.</summary>
+    public TState State { get; protected set; }
+
+    /// <summary>Whether commands, queries and serializing the whole state are fast enough for the shard's thread. The
+    /// default is false.</summary>
+    public virtual bool InlineSafe => false;
+
+    ulong IStateMachine.StateDigest => RejectionDigest ^ StateHash;
+
+    /// <summary>An optional hash of <see cref="State"/> for <see cref="IStateMachine.StateDigest"/>. Without it,
+    /// replicas compare only which commands they rejected.</summary>
+    protected virtual ulong StateHash => 0;
+
+    void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies)
+    {
+        foreach (CommittedEntry entry in batch)
+        {
+            replies.Reply(entry, ApplyOne(entry, replies.IsWanted));
+        }
+    }
+
+    ISnapshot IStateMachine.Capture() => new StateSnapshot<TState>(State, RejectionDigest, _states);
+
+    async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
+        (State, RejectionDigest) =
+            await StateSnapshot<TState>.ReadAsync(reader, _states, cancellationToken).ConfigureAwait(false);
+
+    /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>
+    /// <exception cref="CommandRejectedException">Fails this command only. Throw it before changing the state, which
+    /// is not rolled back. Any other exception stops the group.</exception>
+    protected abstract TReply Apply(TCommand command, CommandContext context);
+
+    private ReadOnlySpan<byte> ApplyOne(scoped in CommittedEntry entry, bool isReplyWanted)
+    {
+        ulong index = entry.Index;
+        if (!TryDecode(entry.Command, index, out TCommand? command))
+        {
+            return Reject(index);
+        }
+
+        try
+        {
+            TReply reply = Apply(command, new CommandContext(index, entry.Term, entry.Stamp));
+            return isReplyWanted ? Encode(reply, index) : default;
+        }
+        catch (CommandRejectedException rejection)
+        {
+            return Reject(index, rejection.Message);
+        }
+    }
+}

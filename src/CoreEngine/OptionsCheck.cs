@@ -18,6 +18,24 @@ internal static class OptionsCheck
     private const long SegmentStep = 1024 * 1024;
     private const long SegmentBytesMax = 1024 * 1024 * 1024;
 
+    [ThreadStatic]
+    private static Action<string, string>? _collector;
+
+    /// <summary>Runs checks and reports each invalid option's name and error, instead of throwing at the first.
+    /// </summary>
+    internal static void Collect(Action checks, Action<string, string> report)
+    {
+        _collector = report;
+        try
+        {
+            checks();
+        }
+        finally
+        {
+            _collector = null;
+        }
+    }
+
     internal static void Verify(EngineOptions options)
     {
         Require(options.Replica > 0, nameof(options.Replica), "must be 1 or more");
@@ -246,7 +264,9 @@ internal static class OptionsCheck
     {
         if (!holds)
         {
-            throw new ArgumentException($"{setting} {complaint}", setting);
+            Action<string, string> report =
+                _collector ?? throw new ArgumentException($"{setting} {complaint}", setting);
+            report(setting, complaint);
         }
     }
 }

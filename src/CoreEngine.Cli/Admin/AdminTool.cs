@@ -175,11 +175,7 @@ internal static class AdminTool
         ParseResult parsed, string[] words, Func<string, string> export, CancellationToken stop)
     {
         string address = parsed.GetRequiredValue(Connect);
-        if (!EndpointText.TryParse(address, out IPEndPoint? endpoint))
-        {
-            throw new BadInputException($"--connect: \"{address}\" is not an address; {EndpointText.Remedy}");
-        }
-
+        IPEndPoint endpoint = EndpointText.Resolve("--connect", address);
         bool asJson = parsed.GetValue(AsJson);
         try
         {

@@ -235,11 +235,9 @@ internal static class BenchCommand
         var peers = new List<IPEndPoint>();
         foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
         {
-            peers.Add(EndpointText.TryParse(part, out IPEndPoint? endpoint)
-                ? endpoint
-                : throw new BadInputException($"--peers: \"{part}\" is not an address; {EndpointText.Remedy}"));
+            peers.Add(EndpointText.Resolve("--peers", part));
         }
 
-        return peers.Count > 0 ? peers : throw new BadInputException($"--peers: is empty; {EndpointText.Remedy}");
+        return peers.Count > 0 ? peers : throw new BadInputException($"--peers: is empty; {EndpointText.RemoteRemedy}");
     }
 }

@@ -106,12 +106,10 @@ internal static class ClientCommand
         var endpoints = new List<IPEndPoint>();
         foreach (string part in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
         {
-            endpoints.Add(EndpointText.TryParse(part, out IPEndPoint? endpoint)
-                ? endpoint
-                : throw new BadInputException($"--connect: \"{part}\" is not an address; {EndpointText.Remedy}"));
+            endpoints.Add(EndpointText.Resolve("--connect", part));
         }
 
         return endpoints.Count > 0 ? endpoints
-            : throw new BadInputException($"--connect: is empty; {EndpointText.Remedy}");
+            : throw new BadInputException($"--connect: is empty; {EndpointText.RemoteRemedy}");
     }
 }

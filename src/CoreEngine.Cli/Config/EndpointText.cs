@@ -1,5 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Linq;
 using System.Net;
+using System.Net.Sockets;
 
 namespace CoreEngine.Cli.Config;
 
@@ -8,6 +10,41 @@ internal static class EndpointText
 {
     /// <summary>What an address must look like, for messages.</summary>
     internal const string Remedy = "write ADDRESS:PORT with a numeric address, such as 127.0.0.1:7101 or [::1]:7101";
+
+    /// <summary>As <see cref="Remedy"/>, for an address to connect to.</summary>
+    internal const string RemoteRemedy = "write ADDRESS:PORT, such as node2:7101, 127.0.0.1:7101 or [::1]:7101";
+
+    /// <summary>Reads an address to connect to, which may have a host name. The name is not resolved.</summary>
+    internal static bool TryParseRemote(string text, [NotNullWhen(true)] out EndPoint? endpoint)
+    {
+        endpoint = TryParse(text, out IPEndPoint? numeric) ? numeric : null;
+        return endpoint is not null || Peer.TryParseEndPoint(text, out endpoint);
+    }
+
+    /// <summary>Reads a command-line address and resolves it once, preferring IPv4.</summary>
+    /// <exception cref="BadInputException">The text is invalid or the name does not resolve.</exception>
+    internal static IPEndPoint Resolve(string option, string text)
+    {
+        if (!TryParseRemote(text, out EndPoint? endpoint))
+        {
+            throw new BadInputException($"{option}: \"{text}\" is not an address; {RemoteRemedy}");
+        }
+
+        if (endpoint is not DnsEndPoint name)
+        {
+            return (IPEndPoint)endpoint;
+        }
+
+        try
+        {
+            IPAddress? address = Dns.GetHostAddresses(name.Host).MinBy(static ip => ip.AddressFamily);
+            return new IPEndPoint(address ?? throw new SocketException((int)SocketError.NoData), name.Port);
+        }
+        catch (SocketException error)
+        {
+            throw new BadInputException($"{option}: {name.Host} does not resolve ({error.Message}); check the name");
+        }
+    }
 
     /// <summary>
     /// Reads an endpoint; names are not looked up, except localhost. Port 0 is no endpoint to connect to.

@@ -121,6 +121,19 @@ internal ref struct JsonFields
         return new IPEndPoint(IPAddress.Loopback, 0);
     }
 
+    /// <summary>An address to connect to, which may have a host name.</summary>
+    internal EndPoint RemoteEndpoint()
+    {
+        if (_json.TokenType == JsonTokenType.String
+            && EndpointText.TryParseRemote(_json.GetString()!, out EndPoint? endpoint))
+        {
+            return endpoint;
+        }
+
+        Reject($"is not an address; {EndpointText.RemoteRemedy}");
+        return new IPEndPoint(IPAddress.Loopback, 0);
+    }
+
     /// <summary>A value that is true or false; else complains.</summary>
     internal bool Flag()
     {

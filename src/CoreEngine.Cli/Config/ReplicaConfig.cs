@@ -22,6 +22,9 @@ internal sealed record ReplicaConfig
     /// <summary>Where other replicas reach this one.</summary>
     internal IPEndPoint Listen { get; init; } = new(IPAddress.Loopback, 0);
 
+    /// <summary>The address that other replicas connect to, if it is not <see cref="Listen"/>.</summary>
+    internal EndPoint? Advertise { get; init; }
+
     /// <summary>Where RESP clients reach this one.</summary>
     internal IPEndPoint Client { get; init; } = new(IPAddress.Loopback, 0);
 
@@ -107,6 +110,7 @@ internal sealed record ReplicaConfig
         Directory = Directory,
         Cluster = Cluster,
         Listen = Listen,
+        Advertise = Advertise,
         Peers = Peers,
         Join = Join,
         Heartbeat = TimeSpan.FromMilliseconds(HeartbeatMs),

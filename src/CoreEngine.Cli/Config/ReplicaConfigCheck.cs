@@ -29,6 +29,7 @@ internal static class ReplicaConfigCheck
         if (!config.HasTls)
         {
             VerifyLoopback("listen", config.Listen, LinkRemedy, complaints);
+            VerifyLoopback("advertise", config.Advertise, LinkRemedy, complaints);
         }
 
         if (!config.RemoteClientsInPlaintext)
@@ -142,9 +143,9 @@ internal static class ReplicaConfigCheck
             $"is {config.TlsReloadSeconds}; use 1 to {TlsReloadSecondsMax}");
     }
 
-    private static void VerifyLoopback(string setting, IPEndPoint endpoint, string remedy, Complaints complaints) =>
+    private static void VerifyLoopback(string setting, EndPoint? endpoint, string remedy, Complaints complaints) =>
         complaints.Require(
-        IPAddress.IsLoopback(endpoint.Address),
+        endpoint is not IPEndPoint numeric || IPAddress.IsLoopback(numeric.Address),
         setting,
         $"{endpoint} is not a loopback address, and plaintext is allowed only on loopback; {remedy}");
 
@@ -156,8 +157,11 @@ internal static class ReplicaConfigCheck
         complaints.Require(
             !config.Listen.Equals(config.Client), "client",
             $"{config.Client} is also 'listen'; give clients a port of their own");
+        complaints.Require(
+            config.Advertise is null || !Peers.MemberAddress.IsWildcard(config.Advertise), "advertise",
+            $"{config.Advertise} is a wildcard; use an address that the other replicas can connect to");
         var replicas = new HashSet<uint> { config.Replica };
-        var addresses = new HashSet<IPEndPoint> { config.Listen, config.Client };
+        var addresses = new HashSet<EndPoint> { config.Listen, config.Advertise ?? config.Listen, config.Client };
         foreach (Peer peer in config.Peers)
         {
             complaints.Require(peer.Replica > 0, "peers.replica", "is 0; replica IDs start at 1");
@@ -168,11 +172,11 @@ internal static class ReplicaConfigCheck
                     ? $"{peer.Replica} is this replica itself; list only the others"
                     : $"{peer.Replica} appears twice; each replica needs a unique ID");
             complaints.Require(
-                addresses.Add(peer.Address), "peers.address",
-                $"{peer.Address} is used twice; every replica has its own address and port");
+                addresses.Add(peer.EndPoint), "peers.address",
+                $"{peer.EndPoint} is used twice; every replica has its own address and port");
             if (!config.HasTls)
             {
-                VerifyLoopback("peers.address", peer.Address, LinkRemedy, complaints);
+                VerifyLoopback("peers.address", peer.EndPoint, LinkRemedy, complaints);
             }
         }
     }

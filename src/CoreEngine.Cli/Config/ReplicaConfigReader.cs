@@ -16,7 +16,7 @@ internal static class ReplicaConfigReader
     private const int FileBytesMax = 1024 * 1024;
 
     private const string Keys =
-        "replica, directory, cluster, listen, client, remoteClientsInPlaintext, peers, join, heartbeatMs, "
+        "replica, directory, cluster, listen, advertise, client, remoteClientsInPlaintext, peers, join, heartbeatMs, "
         + "electionMinMs, electionMaxMs, proposalTimeoutMs, spinMicros, gatherMicros, segmentBytes, shards, cores, "
         + "diskRing, peerTransport, fabricProvider, connectionsMax, tlsCertificate, tlsKey, tlsTrust, "
         + "tlsReloadSeconds, maxMemoryBytes, protocol, keys, roundsPerLeader, allowUnauthenticatedPeers";
@@ -105,6 +105,7 @@ internal static class ReplicaConfigReader
                 "directory" => config with { Directory = fields.Text() },
                 "cluster" => config with { Cluster = ReadCluster(ref fields) },
                 "listen" => config with { Listen = fields.Endpoint() },
+                "advertise" => config with { Advertise = fields.RemoteEndpoint() },
                 "client" => config with { Client = fields.Endpoint() },
                 "remoteClientsInPlaintext" => config with { RemoteClientsInPlaintext = fields.Flag() },
                 "cores" => config with { Cores = fields.Wholes() },
@@ -236,7 +237,7 @@ internal static class ReplicaConfigReader
         while (fields.NextObject())
         {
             uint replica = 0;
-            IPEndPoint? address = null;
+            EndPoint? address = null;
             while (fields.Next(out string key))
             {
                 switch (key)
@@ -245,7 +246,7 @@ internal static class ReplicaConfigReader
                         replica = (uint)fields.Number(0, uint.MaxValue);
                         break;
                     case "address":
-                        address = fields.Endpoint();
+                        address = fields.RemoteEndpoint();
                         break;
                     default:
                         fields.Complain("is not a peer setting; a peer has replica and address");

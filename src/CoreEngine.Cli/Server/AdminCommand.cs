@@ -80,12 +80,12 @@ internal static class AdminCommand
             return NoReplica();
         }
 
-        return IPEndPoint.TryParse(address, out IPEndPoint? endpoint) && endpoint.Port != 0
+        return Peer.TryParseEndPoint(address, out EndPoint? endpoint)
             ? await ChangeAsync(
                 server,
                 (group, stop) => group.AddLearnerAsync(added, endpoint, promote: true, stop),
                 members => members.Members.All(member => member.Replica != added))
-            : AdminReply.Error("ERR expected the replica's peer address, such as 127.0.0.1:7101");
+            : AdminReply.Error("ERR expected the replica's peer address, such as 127.0.0.1:7101 or node4:7101");
     }
 
     private static async ValueTask<AdminReply> RemoveAsync(ServerState server, string replica) =>
@@ -244,7 +244,7 @@ internal static class AdminCommand
             writer.WriteStartObject();
             writer.WriteNumber("replica", member.Replica);
             writer.WriteString("kind", member.Kind.ToString().ToLowerInvariant());
-            writer.WriteString("address", member.Address?.ToString() ?? string.Empty);
+            writer.WriteString("address", member.EndPoint?.ToString() ?? string.Empty);
             writer.WriteNumber("weight", member.Weight);
             writer.WriteNumber("priority", member.Priority);
             writer.WriteBoolean("outgoing", member.IsOutgoing);

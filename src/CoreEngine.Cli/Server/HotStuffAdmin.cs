@@ -39,9 +39,9 @@ internal static class HotStuffAdmin
             return Fail($"ERR replica {id} is already a member with another key; use 'admin rotate-key'");
         }
 
-        return IPEndPoint.TryParse(address, out IPEndPoint? endpoint)
-            ? ApproveAsync(group, Without(members, id).Append(new() { Replica = id, Address = endpoint, Key = key }))
-            : Fail("ERR expected the replica's peer address, such as 127.0.0.1:7101");
+        return Peer.TryParseEndPoint(address, out EndPoint? endpoint)
+            ? ApproveAsync(group, Without(members, id).Append(new() { Replica = id, EndPoint = endpoint, Key = key }))
+            : Fail("ERR expected the replica's peer address, such as 127.0.0.1:7101 or node4:7101");
     }
 
     private static Task<AdminReply> RemoveAsync(Group group, string replica) =>

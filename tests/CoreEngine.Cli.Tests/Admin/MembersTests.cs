@@ -33,7 +33,7 @@ public sealed class MembersTests : IDisposable
         using ReplicaProcess joiner = AdminCalls.FormatJoiner(directory, 4, asked.ConfigFile, out IPEndPoint listen);
         await joiner.StartAsync();
         JsonElement before = await AdminCalls.AdminAsync(asked, "members");
-        JsonElement added = await AdminCalls.AdminAsync(asked, "add", "4", listen.ToString());
+        JsonElement added = await AdminCalls.AdminAsync(asked, "add", "4", $"localhost:{listen.Port}");
         Assert.True(added.GetProperty("epoch").GetUInt64() > before.GetProperty("epoch").GetUInt64());
         await AdminCalls.VotersAsync(joiner, 1, 2, 3, 4);
         using RespConnection other = await RespConnection.ConnectAsync(joiner.Client, Patience, default);

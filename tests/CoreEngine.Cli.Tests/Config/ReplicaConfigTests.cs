@@ -41,6 +41,17 @@ public sealed class ReplicaConfigTests : IDisposable
     }
 
     [Fact]
+    public void Host_names_are_read_without_being_resolved()
+    {
+        EngineOptions options = Load(Sound
+            .Replace("127.0.0.1:7102", "two.test:7102", StringComparison.Ordinal)
+            .Replace("// A comment.", "\"advertise\": \"one.test:7101\",", StringComparison.Ordinal))
+            .ToEngineOptions(static _ => { });
+
+        Assert.Equal("one.test:7101 two.test:7102", $"{options.Advertise} {options.Peers[0].EndPoint}");
+    }
+
+    [Fact]
     public void The_sample_beside_the_readme_is_sound()
     {
         string text = File.ReadAllText(Path.Combine(Repository(), "replica.json"));

@@ -31,7 +31,7 @@ public enum RefusalCode : byte
     /// <summary>The group stopped on a fault.</summary>
     GroupFaulted,
 
-    /// <summary>The engine is being disposed.</summary>
+    /// <summary>The group was closed, or the engine is being disposed.</summary>
     Closing,
 
     /// <summary>
@@ -257,6 +257,10 @@ public enum RefusalCode : byte
 /// <param name="Second">The second argument, as documented for the code.</param>
 public readonly record struct Refusal(RefusalCode Code, ulong First = 0, ulong Second = 0)
 {
+    /// <summary>Whether the same call can succeed after a delay, because the cause is an election, overload, lag or
+    /// an unreachable replica. False if the call, the handle or the configuration must change first.</summary>
+    public bool IsTransient => TransientRefusals.Contains(Code);
+
     /// <summary>The evidence that is missing.</summary>
     public string MissingEvidence => RefusalText.Of(Code).Missing;
 

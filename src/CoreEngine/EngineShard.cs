@@ -147,7 +147,7 @@ internal sealed class EngineShard
 
     private void TearDown()
     {
-        var fault = Loop.Fault ?? new EngineFault("the engine was disposed", null);
+        var fault = Loop.Fault ?? new EngineFault("the engine was disposed", null) { IsOrderly = true };
         foreach (GroupRuntime group in Loop.Groups)
         {
             Guard(() => Loop.Fail(group, fault));

@@ -2,8 +2,10 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
+using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Protocol.Membership;
@@ -51,6 +53,53 @@ public sealed partial class Group
     /// <summary>The group's feature level. It rises only if all members support the new level, and never
     /// falls.</summary>
     public int FeatureLevel => _runtime.Configuration.Level;
+
+    /// <summary>Waits until this replica knows a leader, and returns its replica ID.</summary>
+    /// <exception cref="InvalidOperationException">The group is closing or has stopped.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async Task<uint> WaitForLeaderAsync(CancellationToken cancellationToken = default) =>
+        (await WaitForAsync(static state => state.Values.Leader != 0, cancellationToken).ConfigureAwait(false))
+            .Values.Leader;
+
+    /// <summary>Waits until this replica leads and has applied everything that earlier leaders committed.</summary>
+    /// <exception cref="InvalidOperationException">The group is closing or has stopped.</exception>
+    /// <exception cref="NotSupportedException">This is a HotStuff group.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async Task<Leadership> WaitForLeadershipAsync(CancellationToken cancellationToken = default)
+    {
+        if (_runtime.Options.Byzantine is not null)
+        {
+            throw new NotSupportedException(
+                $"Group '{Name}' uses HotStuff, whose leader is not trusted and could claim any fencing token. "
+                + "Assign exclusive work with a replicated command instead.");
+        }
+
+        GroupEvents.State leading = await WaitForAsync(
+            static state => state.Leadership is { Lost.IsCancellationRequested: false }, cancellationToken)
+            .ConfigureAwait(false);
+        return leading.Leadership!;
+    }
+
+    /// <summary>Yields <see cref="Members"/> now and after each change, until the group closes or faults. A slow
+    /// reader skips to the latest value.</summary>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async IAsyncEnumerable<Membership> WatchMembersAsync(
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        (Configuration?, bool) seen = default;
+        while (await _runtime.Events.WaitAsync(IsNew, cancellationToken).ConfigureAwait(false) is { } state)
+        {
+            seen = (state.Values.Members, state.Values.IsRemoved);
+            yield return Members;
+        }
+
+        bool IsNew(GroupEvents.State latest) => (latest.Values.Members, latest.Values.IsRemoved) != seen;
+    }
+
+    /// <summary>Returns the status of the other members by replica ID, or none if the group has stopped.</summary>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public Task<IReadOnlyList<PeerStatus>> GetPeersAsync(CancellationToken cancellationToken = default) =>
+        _runtime.GetPeersAsync(cancellationToken);
 
     /// <summary>Changes the membership. A follower forwards the request to the leader.</summary>
     /// <param name="change">The change to make.</param>
@@ -171,6 +220,12 @@ public sealed partial class Group
             };
         }
     }
+
+    private async Task<GroupEvents.State> WaitForAsync(
+        Func<GroupEvents.State, bool> isMet, CancellationToken cancellationToken) =>
+        await _runtime.Events.WaitAsync(isMet, cancellationToken).ConfigureAwait(false)
+        ?? throw new InvalidOperationException(
+            $"Group '{Name}' has stopped: {Fault?.Reason ?? "it is closing"}.", Fault?.Cause);
 
     private Task<MembershipOutcome> AskAsync(
         Action<TaskCompletionSource<MembershipOutcome>> start, CancellationToken cancellationToken)

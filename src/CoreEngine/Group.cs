@@ -56,6 +56,10 @@ public sealed partial class Group
     /// <summary>Why the group stopped; null while it runs.</summary>
     public EngineFault? Fault => _runtime.Fault;
 
+    /// <summary>Completes when the group stops on this replica: with the fault, or with null if it was closed or the
+    /// engine was disposed. It never throws.</summary>
+    public Task<EngineFault?> Stopped => _runtime.Events.Stopped;
+
     /// <summary>The default durability level and the storage class, for example <c>quorum/power</c>.</summary>
     public string Durability => new Contract
     {
@@ -221,6 +225,22 @@ public sealed partial class Group
     /// <returns>False when the proposal was refused at once.</returns>
     public bool TryPropose(ReadOnlySpan<byte> command, out ProposalTicket ticket, out Refusal refusal) =>
         _runtime.Inbox.TryEnqueue(command, out ticket, out refusal);
+
+    /// <summary>Waits until the proposal queue has space for a command. Nothing is reserved, so with several producers
+    /// wait again after <see cref="RefusalCode.QueueFull"/>.</summary>
+    /// <param name="commandBytes">The size of the command.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns><see cref="RefusalCode.None"/> if there is space. Otherwise the group has stopped, the command is too
+    /// large, or 4,096 callers are already waiting.</returns>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<Refusal> WaitToProposeAsync(int commandBytes, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(commandBytes);
+        cancellationToken.ThrowIfCancellationRequested();
+        return _runtime.Inbox.IsTooLarge(commandBytes, out Refusal refusal)
+            ? new ValueTask<Refusal>(refusal)
+            : CapacityWaiters.WaitAsync(_runtime.Proposals, commandBytes, cancellationToken);
+    }
 
     /// <summary>Takes the receipt of a ticket, once.</summary>
     /// <param name="reply">Receives as much of the reply as fits.</param>

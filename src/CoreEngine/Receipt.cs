@@ -189,7 +189,11 @@ public readonly record struct ProposalTicket(int Slot, uint Generation);
 /// <summary>The reason that a group or shard stopped.</summary>
 /// <param name="Reason">The cause and remedy.</param>
 /// <param name="Cause">The underlying exception, if any.</param>
-public sealed record EngineFault(string Reason, System.Exception? Cause);
+public sealed record EngineFault(string Reason, System.Exception? Cause)
+{
+    /// <summary>The application closed the group or disposed the engine.</summary>
+    internal bool IsOrderly { get; init; }
+}
 
 /// <summary>An engine or group could not be opened.</summary>
 public sealed class EngineOpenException : System.Exception

@@ -72,6 +72,9 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <summary>What every member has certified to hold, as this leader knows it; 0 when it does not lead.</summary>
     ulong SlowestNeed();
 
+    /// <summary>What this replica knows about another member.</summary>
+    PeerProgress ProgressOf(uint replica);
+
     /// <summary>A snapshot from elsewhere is durable here. When the log holds its last entry, C rises to it and the
     /// entries are applied as always.</summary>
     /// <returns>False when the log does not hold it: the machine must be restored, then <see

@@ -30,6 +30,20 @@ internal static class ProgressFacts
             Founding.IsOpen(state) ? MissingInitialMembers(state) : 0);
     }
 
+    internal static PeerProgress OfPeer(RaftState state, uint replica)
+    {
+        int index = state.Quorum.PlaceOf(replica);
+        if (index < 0)
+        {
+            return default;
+        }
+
+        Progress peer = state.Peers[index];
+        return state.Role == Role.Leader
+            ? new PeerProgress(peer.HeardNs, peer.Match, peer.State == ProgressState.Snapshot)
+            : new PeerProgress(peer.HeardNs, null, false);
+    }
+
     /// <summary>Those that have not replied; once all have, those that have not confirmed the same members.</summary>
     private static ulong MissingInitialMembers(RaftState state)
     {

@@ -291,6 +291,9 @@ internal sealed class RaftCore : IRaftCore
     public ulong SlowestNeed() => SnapshotRule.SlowestNeed(_state);
 
     /// <inheritdoc/>
+    public PeerProgress ProgressOf(uint replica) => ProgressFacts.OfPeer(_state, replica);
+
+    /// <inheritdoc/>
     public bool TryConfigurationAt(ulong index, out ReadOnlyMemory<byte> section) =>
         ConfigurationSection.TryWrite(_state.Log.Configurations, index, out section);
 

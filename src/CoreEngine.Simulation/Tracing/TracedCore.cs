@@ -186,6 +186,8 @@ internal sealed class TracedCore : IRaftCore
 
     public ulong SlowestNeed() => _core.SlowestNeed();
 
+    public PeerProgress ProgressOf(uint replica) => _core.ProgressOf(replica);
+
     public bool TryConfigurationAt(ulong index, out ReadOnlyMemory<byte> section) =>
         _core.TryConfigurationAt(index, out section);
 

@@ -43,6 +43,9 @@ internal sealed class GroupView
         Volatile.Write(ref _version, version + 2);
     }
 
+    /// <summary>The shard's thread only.</summary>
+    internal ref readonly CoreStatus Status => ref _status;
+
     /// <summary>What was noted last; the shard's thread only.</summary>
     internal ref readonly ProgressSample Notes => ref _notes;
 

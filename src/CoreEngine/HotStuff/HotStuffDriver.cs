@@ -189,6 +189,14 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         return last;
     }
 
+    public PeerProgress ProgressOf(uint replica) =>
+        Links.Peers.Find(peer => peer.Replica == replica) is { ValidUntilNs: not 0 } report
+            ? new PeerProgress(
+                report.ValidUntilNs - ShardContext.Nanoseconds(_loop.Options.ElectionMax),
+                report.LastIndex,
+                report.LastIndex < _group.Suffix.BaseIndex)
+            : default;
+
     public void ChangeMembers(MemberChange change, TaskCompletionSource<MembershipOutcome> done) =>
         done.SetResult(new MembershipOutcome(Outcome.Refused, 0, Unsupported));
 

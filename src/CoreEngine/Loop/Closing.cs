@@ -15,11 +15,7 @@ internal static class Closing
     {
         foreach (GroupRuntime group in loop.Groups)
         {
-            group.Context.IsClosing = true;
-            if (group.Fault is null)
-            {
-                group.Driver.BeginClose();
-            }
+            group.BeginClose();
         }
     }
 

@@ -252,6 +252,7 @@ internal sealed class EngineLoop
         Drain(group);
         group.Snapshots.Stop();
         group.Waiters.Fail(fault);
+        group.PublishEvents();
     }
 
     /// <summary>Stops the shard with all its groups.</summary>

@@ -210,7 +210,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         }, () => refuse(new Refusal(RefusalCode.Closing)));
     }
 
-    private bool IsTooLarge(int length, out Refusal refusal)
+    internal bool IsTooLarge(int length, out Refusal refusal)
     {
         int limit = int.Min(_commandBytesMax, _queue.PayloadBytesMax - EntryIdentity.BytesMax);
         refusal = length > limit ? new Refusal(RefusalCode.EntryTooLarge, (ulong)length, (ulong)limit) : default;

@@ -1,4 +1,8 @@
 using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Checkpoints;
 using CoreEngine.Context;
@@ -18,6 +22,7 @@ namespace CoreEngine.Loop;
 internal sealed class GroupRuntime : IGroupControl
 {
     private readonly EngineLoop _loop;
+    private GroupEvents? _events;
     private CoreStatus _lastStatus;
     private FrontierValues _lastFrontiers;
 
@@ -113,6 +118,20 @@ internal sealed class GroupRuntime : IGroupControl
 
     internal FrontierWaiters Waiters { get; } = new();
 
+    /// <summary>Any thread. Created on first use.</summary>
+    internal GroupEvents Events
+    {
+        get
+        {
+            if (_events is null && Interlocked.CompareExchange(ref _events, new GroupEvents(Context), null) is null)
+            {
+                _loop.Post(PublishEvents, PublishEvents);
+            }
+
+            return _events!;
+        }
+    }
+
     /// <summary>Since when nobody could take the head of the queue; 0 when it moves. Monotonic nanoseconds.</summary>
     internal long QueueHeldSince { get; set; }
 
@@ -138,6 +157,35 @@ internal sealed class GroupRuntime : IGroupControl
     public void Interrupt() => Applier.Interrupt();
 
     public void ProposalsCompleted() => _loop.BatchDelay.Answered();
+
+    /// <summary>Any thread: the status of the other members, or none if the group has stopped.</summary>
+    internal Task<IReadOnlyList<PeerStatus>> GetPeersAsync(CancellationToken cancellationToken) =>
+        _loop.Requests.CallAsync<IReadOnlyList<PeerStatus>>(
+            () =>
+            [
+                .. from member in Configuration.Members.ToArray()
+                   where Fault is null && member.Replica != _loop.Replica
+                   select StatusOf(member.Replica),
+            ],
+            static () => [],
+            cancellationToken);
+
+    /// <summary>Refuses new calls and starts to transfer leadership.</summary>
+    internal void BeginClose()
+    {
+        Context.IsClosing = true;
+        PublishEvents();
+        if (Fault is null)
+        {
+            Driver.BeginClose();
+        }
+    }
+
+    internal void PublishEvents()
+    {
+        Volatile.Read(ref _events)?.Update();
+        Slots.Waiters?.Pulse();
+    }
 
     /// <summary>Releases the buffers of a quiescent group.</summary>
     internal void ReleaseBuffers()
@@ -183,5 +231,20 @@ internal sealed class GroupRuntime : IGroupControl
         BootstrapWait.Log(_loop.Shard, Context, View.Notes, notes);
         View.Publish(frontiers, status, notes);
         Waiters.Advance(Frontiers.Values);
+        PublishEvents();
+    }
+
+    private PeerStatus StatusOf(uint replica)
+    {
+        (long contactNs, ulong? match, bool needsSnapshot) = Driver.ProgressOf(replica);
+        return new PeerStatus
+        {
+            Replica = replica,
+            IsConnected = _loop.Peers.IsLinked(replica),
+            SinceLastContact = contactNs == 0 ? null : TimeSpan.FromTicks((_loop.Now - contactNs) / 100),
+            MatchIndex = match,
+            Lag = match > Suffix.LastIndex ? 0 : Suffix.LastIndex - match,
+            NeedsSnapshot = needsSnapshot,
+        };
     }
 }

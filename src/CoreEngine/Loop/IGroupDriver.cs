@@ -77,6 +77,9 @@ internal interface IGroupDriver : IApplyObserver
     /// <returns>The last index copied; below <paramref name="first"/> if none can be copied now.</returns>
     ulong Rewrite(ulong first, ulong last);
 
+    /// <summary>What this replica knows about another member.</summary>
+    PeerProgress ProgressOf(uint replica);
+
     /// <summary>Starts or refuses a membership change.</summary>
     void ChangeMembers(MemberChange change, TaskCompletionSource<MembershipOutcome> done);
 

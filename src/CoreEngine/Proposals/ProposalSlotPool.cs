@@ -71,6 +71,18 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
         return slot < 0 ? Make() : slot;
     }
 
+    /// <summary>Whether a slot is free or can be created.</summary>
+    internal bool HasFree()
+    {
+        bool hasFree = Volatile.Read(ref _words) < ChunksMax * ChunkWords;
+        for (int word = 0; !hasFree && word < ChunksMax * ChunkWords; word++)
+        {
+            hasFree = Volatile.Read(ref Free(word)) != 0;
+        }
+
+        return hasFree;
+    }
+
     internal void Return(int slot)
     {
         int word = slot / WordPlaces;

@@ -14,6 +14,9 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     /// <summary>Tickets that hosts wait for.</summary>
     private PaddedLong _awaited;
 
+    /// <summary>Null until a caller has had to wait for space.</summary>
+    internal CapacityWaiters? Waiters;
+
     /// <summary>Whose places these are.</summary>
     internal GroupProposals Group => group;
 
@@ -107,6 +110,15 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     {
         places.Return(slot);
         Interlocked.Decrement(ref _inUse.Value);
+        Waiters?.Pulse();
+    }
+
+    /// <summary>Whether a slot could be rented now.</summary>
+    internal bool HasFree()
+    {
+        return IsFree() || (places.ReclaimNow() && IsFree());
+
+        bool IsFree() => InUse < capacity && places.HasFree();
     }
 
     /// <summary>Frees a slot and gives it a new source.</summary>

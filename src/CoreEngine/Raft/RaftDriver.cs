@@ -142,6 +142,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public ulong Rewrite(ulong first, ulong last) => core.Rewrite(first, last, group.Outputs);
 
+    public PeerProgress ProgressOf(uint replica) => core.ProgressOf(replica);
+
     public void ChangeMembers(MemberChange change, TaskCompletionSource<MembershipOutcome> done) =>
         MemberChanges.Add(change, done);
 

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Concurrent;
 using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Threading;
@@ -34,6 +35,15 @@ internal sealed class ShardRequests(IIoRing ring)
         }
 
         lost?.Invoke();
+    }
+
+    /// <summary>Computes a result in the next turn, or uses the fallback if the shard has stopped.</summary>
+    internal Task<T> CallAsync<T>(Func<T> call, Func<T> fallback, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        var done = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Add(() => done.SetResult(call()), () => done.SetResult(fallback()));
+        return done.Task.WaitAsync(cancellationToken);
     }
 
     /// <returns>True when there were any.</returns>

@@ -1,0 +1,20 @@
+using System;
+using static CoreEngine.Model.RefusalCode;
+
+namespace CoreEngine.Model;
+
+/// <summary>The refusals after which the same call on the same handle can succeed.</summary>
+internal static class TransientRefusals
+{
+    // TooFewCopies is absent: its change has taken effect, so a retry would apply it twice.
+    private static ReadOnlySpan<RefusalCode> Codes =>
+    [
+        NoLeader, NotLeader, NoQuorum, NoAnchor, Superseded, DiskStalled, LogDamaged, TooFewReachable,
+        QueueFull, UncommittedFull, LinkFull, LogFull, SessionsFull, StateMachineBusy,
+        LeaseNotHeld, NotFresh, NotReached, NoCheckpointQuorum,
+        ChangeInProgress, LearnerLags, TransferInProgress, TransferTargetSilent, TransferTimedOut, LeadershipMoved,
+        NoActorNumber, Behind, OrderContended, RightsExpired,
+    ];
+
+    internal static bool Contains(RefusalCode code) => Codes.Contains(code);
+}

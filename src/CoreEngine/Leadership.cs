@@ -1,0 +1,18 @@
+using System.Threading;
+
+namespace CoreEngine;
+
+/// <summary>One period during which this replica leads a group.</summary>
+public sealed class Leadership
+{
+    internal Leadership(ulong fencingToken, CancellationToken lost) => (FencingToken, Lost) = (fencingToken, lost);
+
+    /// <summary>The Raft term: every later leader of the group has a larger one. Send it with each write to an external
+    /// system, which must reject tokens below the largest that it has seen.</summary>
+    public ulong FencingToken { get; }
+
+    /// <summary>Cancelled when this replica steps down, or the group faults or begins to close.</summary>
+    /// <remarks>A paused or partitioned replica notices late, so only <see cref="FencingToken"/> excludes two writers.
+    /// Callbacks run on the thread pool, and their exceptions are logged.</remarks>
+    public CancellationToken Lost { get; }
+}

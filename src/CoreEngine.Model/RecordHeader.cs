@@ -65,6 +65,10 @@ public enum RecordType : byte
     /// <summary>An uncommitted HotStuff block. It replaces the previous one with the same index field.</summary>
     Block = 14,
 
+    /// <summary>The group was deleted on this replica. Its other records are void, and its ID is never used again.
+    /// </summary>
+    Tombstone = 15,
+
     /// <summary>Evidence against a HotStuff member. It replaces the previous one with the same index field.</summary>
     Evidence = 16,
 }

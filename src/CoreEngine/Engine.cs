@@ -1,5 +1,7 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -47,6 +49,10 @@ public sealed class Engine : IAsyncDisposable
     /// <summary>The reason that a shard stopped, or null if all are running. Other shards keep running.</summary>
     public EngineFault? Fault => _host.Fault;
 
+    /// <summary>The groups that were opened and not closed, including faulted ones, in order of ID.</summary>
+    public IReadOnlyList<Group> Groups =>
+        [.. _host.Shards.ToArray().SelectMany(static shard => shard.Groups).OrderBy(static group => group.Number)];
+
     /// <summary>Initializes a data directory for one replica. It never overwrites an existing log.</summary>
     /// <param name="directory">The directory, which is created if missing.</param>
     /// <param name="cluster">The cluster ID, shared by all replicas.</param>
@@ -78,7 +84,7 @@ public sealed class Engine : IAsyncDisposable
     /// <param name="name">The group's permanent name, equal on all replicas.</param>
     /// <param name="machine">An empty state machine, which the engine restores from the snapshot and log.</param>
     /// <param name="options">The settings. Each group needs its own <see cref="GroupOptions.Group"/>, and stays open
-    /// until the engine is disposed.</param>
+    /// until it is closed or the engine is disposed.</param>
     /// <param name="cancellationToken">If the call ends as cancelled, the group was not opened, the state machine was
     /// not called, and the call can be retried.</param>
     /// <exception cref="ArgumentException">An option is invalid, or the group is already open.</exception>
@@ -109,6 +115,38 @@ public sealed class Engine : IAsyncDisposable
             text => _host.Options.Log?.Invoke($"group {options.Group} '{name}': {text}"));
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }
+
+    /// <summary>Lists the groups in the data directory, open or not, in order of ID.</summary>
+    /// <exception cref="InvalidOperationException">The engine was disposed, or a shard has faulted.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public async Task<IReadOnlyList<GroupInfo>> ListGroupsAsync(CancellationToken cancellationToken = default)
+    {
+        GroupInfo[][] shards = await Task.WhenAll(
+            _host.Shards.ToArray().Select(shard => shard.ListGroupsAsync(cancellationToken))).ConfigureAwait(false);
+        return [.. shards.SelectMany(static groups => groups).OrderBy(static group => group.Id)];
+    }
+
+    /// <summary>Stops a group on this replica and keeps its data, so that it can be opened again.</summary>
+    /// <remarks>It transfers leadership and waits up to <see cref="EngineOptions.CloseTimeout"/> for pending proposals.
+    /// It completes only when the state machine is no longer running. Repeating the call is harmless.</remarks>
+    /// <param name="id">The group ID.</param>
+    /// <param name="cancellationToken">Stops the wait, not the operation.</param>
+    /// <exception cref="ArgumentException">The engine has no such group.</exception>
+    /// <exception cref="InvalidOperationException">The engine was disposed, or a shard has faulted.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public Task CloseGroupAsync(uint id, CancellationToken cancellationToken = default) =>
+        _host.RemoveGroupAsync(id, deletes: false, cancellationToken);
+
+    /// <summary>Closes a group and permanently deletes this replica's log and snapshots of it.</summary>
+    /// <remarks>The ID can never be opened in this data directory again. If the group continues on other replicas,
+    /// remove this one from its members first. Repeating the call is harmless.</remarks>
+    /// <param name="id">The group ID.</param>
+    /// <param name="cancellationToken">Stops the wait, not the operation.</param>
+    /// <exception cref="ArgumentException">The engine has no such group.</exception>
+    /// <exception cref="InvalidOperationException">The engine was disposed, or a shard has faulted.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public Task DeleteGroupAsync(uint id, CancellationToken cancellationToken = default) =>
+        _host.RemoveGroupAsync(id, deletes: true, cancellationToken);
 
     /// <summary>Opens a document: recovers this replica's copy and starts replicating it.</summary>
     /// <remarks>The cluster's first document needs every initial member to open one. After that, a document's first

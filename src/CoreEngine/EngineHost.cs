@@ -166,6 +166,12 @@ internal sealed class EngineHost
         return shard.OpenGroupAsync(new GroupRequest(name, machine, options), membership, cancellationToken);
     }
 
+    /// <summary>Any thread: closes or deletes a group.</summary>
+    internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>
+        _placement.Contains(id)
+            ? _shards[_placement.Place(id, null)].RemoveGroupAsync(id, deletes, cancellationToken)
+            : Task.FromException(Lifecycle.GroupCatalog.NotFound(id));
+
     /// <summary>Any thread: the group that all documents of the engine share; opened when the first one asks.</summary>
     /// <exception cref="EngineOpenException">It cannot be opened; the next one who asks tries again.</exception>
     internal Task<ControlGroup> ControlAsync(CancellationToken cancellationToken)
@@ -236,7 +242,7 @@ internal sealed class EngineHost
         {
             storages[shard] = undo.Push(ShardStorage.Open(options, shard));
             VerifyLife(options, storages[0], storages[shard]);
-            foreach (uint group in storages[shard].Recovery.Groups)
+            foreach (uint group in storages[shard].Recovery.Groups.Concat(storages[shard].Recovery.Deleted))
             {
                 placement.Recall(group, shard);
             }

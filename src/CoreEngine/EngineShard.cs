@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
 using System.Threading;
@@ -8,6 +9,7 @@ using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
+using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Time;
 using CoreEngine.Recovery;
@@ -41,6 +43,8 @@ internal sealed class EngineShard
         Loop = ShardBuilder.Create(setup);
         RecoveryText = storage.Report;
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
+        Loop.Services.Add(new GroupCatalog(Loop, storage.Recovery, Remove));
+        Loop.Services.Add(new GroupReplay(Loop, storage.Recovery, storage.OpenReader));
         _meter = new EngineMeter(Loop, Number, storage);
         _thread = new Thread(Run) { IsBackground = true, Name = $"coreengine-{options.Replica}-{Number}" };
     }
@@ -64,6 +68,9 @@ internal sealed class EngineShard
     internal bool IsInside =>
         (Thread.CurrentThread == _thread && Loop.Completions.InlineSince == 0) || Applier.IsInside(Loop.Shard);
 
+    /// <summary>Any thread: the application's open groups.</summary>
+    internal IEnumerable<Group> Groups => _openings.Handles.Values;
+
     internal void Start() => _thread.Start();
 
     /// <summary>Any thread.</summary>
@@ -81,6 +88,23 @@ internal sealed class EngineShard
                 $"shard {Number} of the engine stopped: {Loop.Fault?.Reason ?? "it is being disposed"}");
     }
 
+    /// <summary>Any thread.</summary>
+    internal async Task<GroupInfo[]> ListGroupsAsync(CancellationToken cancellationToken) =>
+        await Loop.Requests.CallAsync<GroupInfo[]?>(
+            Loop.Service<GroupCatalog>().List, static () => null, cancellationToken).ConfigureAwait(false)
+        ?? throw StoppedError();
+
+    /// <summary>Any thread: closes or deletes a group.</summary>
+    internal async Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken)
+    {
+        Task done = Loop.Requests.CallAsync(
+            () => Loop.Service<GroupCatalog>().RemoveAsync(id, deletes),
+            () => Task.FromException(StoppedError()),
+            cancellationToken).Unwrap();
+        _ = await Task.WhenAny(done, Stopped).WaitAsync(cancellationToken).ConfigureAwait(false);
+        await (done.IsCompleted ? done : throw StoppedError()).ConfigureAwait(false);
+    }
+
     /// <summary>Any thread: the orderly end begins.</summary>
     internal void Close() => Loop.Post(() =>
     {
@@ -93,6 +117,17 @@ internal sealed class EngineShard
         Loop.Add(group);
         _meter.Add(group);
     }
+
+    private void Remove(GroupRuntime group)
+    {
+        _ = _openings.Handles.TryRemove(group.Number, out _);
+        _meter.Remove(group);
+        Loop.Remove(group);
+    }
+
+    private InvalidOperationException StoppedError() => Loop.Fault is { } fault
+        ? new InvalidOperationException($"Shard {Number} of the engine has stopped: {fault.Reason}", fault.Cause)
+        : new ObjectDisposedException(nameof(Engine));
 
     private void Run()
     {
@@ -155,6 +190,7 @@ internal sealed class EngineShard
         }
 
         Guard(Loop.Requests.Close);
+        Guard(Loop.Service<GroupReplay>().Stop);
         Guard(Loop.Service<DocumentTurns>().End);
         _meter.Dispose();
 

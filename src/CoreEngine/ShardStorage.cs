@@ -41,6 +41,9 @@ internal sealed class ShardStorage : IDisposable
     /// <summary>io_uring was wanted for the network, and is not used.</summary>
     internal bool IsNetworkFallback { get; set; }
 
+    /// <summary>Opens a second, read-only ring on the same files. Any thread.</summary>
+    internal required Func<IIoRing> OpenReader { get; init; }
+
     internal SegmentedLog Log => _log!;
 
     internal SnapshotStore Snapshots => _snapshots!;
@@ -110,10 +113,12 @@ internal sealed class ShardStorage : IDisposable
         IIoRing ring = DiskRingChoice.Open(options, home);
         var retrying = new RetryingRing(options.Taps?.Ring(shard, ring) ?? ring, volume.IsCopyOnWrite, options.Log);
 #pragma warning restore CA2000
+        string fullPath = Path.GetFullPath(home);
         var storage = new ShardStorage(shard, retrying)
         {
             Medium = volume.VolatileKind is null ? MediumClass.Power : MediumClass.Os,
             Uring = ring as UringIoRing,
+            OpenReader = () => PortableIoRing.OpenReadOnly(fullPath),
             IsDiskFallback = options.DiskRing == DiskRing.Auto && ring is not UringIoRing,
         };
         bool isOpen = false;

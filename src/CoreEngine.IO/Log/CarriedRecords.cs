@@ -33,6 +33,11 @@ internal sealed class CarriedRecords
             return;
         }
 
+        if (header.Type == RecordType.Tombstone)
+        {
+            RemoveGroup(header.Group);
+        }
+
         ulong key = header.Type is RecordType.Peer or RecordType.Block or RecordType.Evidence ? header.Index : 0;
         if (!_records.TryGetValue((header.Group, header.Type, key), out Carried? carried))
         {
@@ -45,6 +50,32 @@ internal sealed class CarriedRecords
         if (header.Type == RecordType.HardState)
         {
             EndVoteDoubt(header.Group);
+        }
+    }
+
+    private void RemoveGroup(uint group)
+    {
+        // Only HotStuff has several records of one type, so other groups need no search.
+        if (_records.ContainsKey((group, RecordType.Safety, 0)) || _records.ContainsKey((group, RecordType.Block, 0)))
+        {
+            foreach ((_, RecordType type, ulong key) in _records.Keys)
+            {
+                Remove(type, key);
+            }
+        }
+
+        foreach (RecordType type in Enum.GetValues<RecordType>())
+        {
+            Remove(type, 0);
+        }
+
+        void Remove(RecordType type, ulong key)
+        {
+            if (_records.Remove((group, type, key), out Carried? removed))
+            {
+                // A trim or repair may have queued it already.
+                removed.Lsn = ulong.MaxValue;
+            }
         }
     }
 
@@ -79,7 +110,8 @@ internal sealed class CarriedRecords
         {
             // A safety record cannot be rebuilt, and an older one would let the replica vote twice.
             _ = run.Type == RecordType.Safety && _records.Remove((run.Group, run.Type, 0));
-            if (run.Type is RecordType.HardState or RecordType.Peer or RecordType.Trim or RecordType.Doubt)
+            if (run.Type is RecordType.HardState or RecordType.Peer or RecordType.Trim or RecordType.Doubt
+                or RecordType.Tombstone)
             {
                 int length = run.Type is RecordType.HardState or RecordType.Peer ? SmallBodyBytes : 0;
                 Span<byte> named = record[..RecordHeader.SizeOf(length)];

@@ -74,8 +74,11 @@ internal static class LogFormat
     /// <summary>The log holds a HotStuff group. Set in the superblock when the first one opens.</summary>
     internal const uint HotStuffGroups = 32;
 
+    /// <summary>The log may hold a tombstone. An older build would reopen that group without its votes.</summary>
+    internal const uint DeletedGroups = 256;
+
     /// <summary>The features that are marked only once they are used.</summary>
-    internal const uint IncompatibleOnUse = ReclaimedSpace | TimedDocuments | HotStuffGroups;
+    internal const uint IncompatibleOnUse = ReclaimedSpace | TimedDocuments | HotStuffGroups | DeletedGroups;
 
     private const string SegmentPrefix = "seg-";
 

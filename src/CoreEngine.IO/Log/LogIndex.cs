@@ -56,6 +56,9 @@ internal sealed partial class LogIndex
             case RecordType.Snapshot:
                 LineOf(header.Group).Restart(header.Index);
                 break;
+            case RecordType.Tombstone:
+                Remove(header.Group);
+                break;
             case RecordType.Trim:
                 LineOf(header.Group).Trim(header.Index);
                 break;
@@ -117,6 +120,10 @@ internal sealed partial class LogIndex
             else if (run.Type == RecordType.Snapshot)
             {
                 LineOf(run.Group).Restart(run.First);
+            }
+            else if (run.Type == RecordType.Tombstone)
+            {
+                Remove(run.Group);
             }
         }
     }
@@ -212,6 +219,16 @@ internal sealed partial class LogIndex
 
     /// <summary>Changes whenever entries of a group can be read elsewhere than before.</summary>
     internal int RepairsOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.Repairs : 0;
+
+    private void Remove(uint group)
+    {
+        _recent = null;
+        if (_lines.Remove(group, out Line? line))
+        {
+            // Ends a relocation that still refers to it.
+            line.Restart(0);
+        }
+    }
 
     private Line LineOf(uint group)
     {

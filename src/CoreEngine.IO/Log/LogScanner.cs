@@ -111,8 +111,8 @@ internal sealed class LogScanner : IDisposable
         return map;
     }
 
-    /// <summary>Walks all batches and finds the end of the log.</summary>
-    internal void Walk(SegmentMap map, in Superblock superblock)
+    /// <summary>Walks all batches and finds the end of the log, unless a durable LSN to stop at is given.</summary>
+    internal void Walk(SegmentMap map, in Superblock superblock, ulong? stop = null)
     {
         Report.Segments = map.Live.Count;
         Report.DurableLsn = Math.Max(superblock.DurableLsn, LogFormat.FirstLsn);
@@ -135,7 +135,7 @@ internal sealed class LogScanner : IDisposable
         {
             MeetGap(map, i);
             _segment = map.Live[i];
-            ulong? end = i + 1 < map.Live.Count ? Math.Min(map.Live[i + 1].Header.PreviousEnd, CapacityEnd()) : null;
+            ulong? end = i + 1 < map.Live.Count ? Math.Min(map.Live[i + 1].Header.PreviousEnd, CapacityEnd()) : stop;
             if (!TryAttach(LogFormat.SegmentName(_segment.Header.Sequence), _segment.Header.SegmentBytes, out int file))
             {
                 return;

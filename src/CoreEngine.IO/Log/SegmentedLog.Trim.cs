@@ -17,6 +17,7 @@ internal sealed partial class SegmentedLog
     private readonly Queue<CarriedRecords.Carried> _toCarry = new();
     private TrimStep _trimStep;
     private bool _isTrimDue = true;
+    private bool _isPinned;
 
     /// <summary>The oldest segment that stays, while older ones are being given up.</summary>
     private SegmentEntry _trimTo;
@@ -47,11 +48,40 @@ internal sealed partial class SegmentedLog
     /// <summary>A trim mark was appended: segments may have become useless.</summary>
     internal void NoteTrim() => _isTrimDue = true;
 
+    /// <summary>Stages the record that deletes a group, once older builds refuse the directory.</summary>
+    /// <returns>False if it must be tried again later.</returns>
+    internal bool TryAppendTombstone(uint group)
+    {
+        RequireFeature(LogFormat.DeletedGroups);
+        System.Span<byte> record = stackalloc byte[RecordHeader.Bytes];
+        RecordHeader.Seal(record, 0, RecordType.Tombstone, 0, group, 0, 0);
+        NoteTrim();
+        return (_superblockWriter.DurableFeatures & LogFormat.DeletedGroups) != 0 && TryAppend(record);
+    }
+
+    /// <summary>Keeps all segments until <see cref="Unpin"/>, so that another thread can read the durable log.
+    /// </summary>
+    /// <returns>Null while a trim that has already begun is in flight.</returns>
+    internal PinnedLog? TryPin()
+    {
+        _isPinned = true;
+        return _trimStep is TrimStep.Carry or TrimStep.Fence or TrimStep.Superblock
+            ? null
+            : new PinnedLog(_superblock with
+            {
+                OldestSegment = _segments.Oldest.Sequence,
+                NewestSegment = _segments.Newest.Sequence,
+                DurableLsn = DurableEnd,
+            });
+    }
+
+    internal void Unpin() => _isPinned = false;
+
     private void PumpTrim()
     {
         switch (_trimStep)
         {
-            case TrimStep.Idle:
+            case TrimStep.Idle when !_isPinned:
                 BeginTrim();
                 break;
             case TrimStep.Carry:

@@ -26,6 +26,9 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
     /// <summary>The oldest segment, as all four copies on the medium name it.</summary>
     internal ulong DurableOldest { get; private set; } = current.OldestSegment;
 
+    /// <summary>The feature bits that all four copies have.</summary>
+    internal uint DurableFeatures { get; private set; } = current.Features;
+
     /// <summary>Wants it to be known that segments before this one are gone on purpose.</summary>
     internal void UpdateOldest(ulong oldestSegment)
     {
@@ -78,6 +81,7 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
 
         _isBetween = _half == 0;
         DurableOldest = _isBetween ? DurableOldest : _written.OldestSegment;
+        DurableFeatures = _isBetween ? DurableFeatures : _written.Features;
         _half = 1 - _half;
         Pump();
         return 0;

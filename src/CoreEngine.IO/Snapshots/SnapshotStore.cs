@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.IO.Pools;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
@@ -154,6 +155,24 @@ internal sealed class SnapshotStore : IDisposable
             _ = _newest.Remove(file.Manifest.Group);
             _toDelete.Enqueue(file.Name);
         }
+    }
+
+    /// <summary>Whether a snapshot of the group is being written, published or aborted.</summary>
+    internal bool IsWriting(uint group) =>
+        _temporaries.Contains(SnapshotFormat.TemporaryOf(group))
+        || _temporaries.Contains(SnapshotFormat.IncomingOf(group));
+
+    /// <summary>Deletes all snapshots of a group. Returns true once the files are gone.</summary>
+    internal bool TryDeleteAll(uint group)
+    {
+        while (_newest.Remove(group, out SnapshotFile? file) || _damaged.Remove(group, out file))
+        {
+            _toDelete.Enqueue(file.Name);
+        }
+
+        PumpDeletions();
+        return !_toDelete.Append(_deleting ?? "")
+            .Any(name => SnapshotFormat.TryParse(name, out uint owner, out _) && owner == group);
     }
 
     /// <summary>A whole file is about to take a name: until it is published, or the name released, nothing is removed

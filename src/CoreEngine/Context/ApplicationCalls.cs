@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
@@ -41,6 +42,14 @@ internal sealed class ApplicationCalls
         {
             _ = _running.Remove(call);
             CompleteIfDrained();
+        }
+    }
+
+    internal bool IsRunning(GroupContext group)
+    {
+        lock (_lock)
+        {
+            return _running.Values.Any(call => call.Group == group);
         }
     }
 

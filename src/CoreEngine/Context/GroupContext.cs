@@ -25,6 +25,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
 
     internal uint Number { get; } = setup.Options.Group;
 
+    /// <summary>Differs for each opening of the group, because its request counters start again.</summary>
+    internal uint BootId { get; } = unchecked(shard.Life + shard.GroupsClosed);
+
     internal IStateMachine Machine { get; } = setup.Machine;
 
     internal GroupOptions Options { get; } = setup.Options;

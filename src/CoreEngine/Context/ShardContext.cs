@@ -66,6 +66,9 @@ internal sealed class ShardContext
     /// <summary>Tells the proposals of this life of the process from those of an earlier one.</summary>
     internal uint Life { get; }
 
+    /// <summary>The number of times that a group has left this shard.</summary>
+    internal uint GroupsClosed { get; set; }
+
     internal long ProposalTimeoutNs { get; }
 
     internal long LeaderlessPatienceNs { get; }

@@ -48,6 +48,9 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
     /// <summary>The shard's thread: a group takes part.</summary>
     internal void Add(GroupRuntime group) => _groups = [.. _groups, group];
 
+    /// <summary>The shard's thread: a group was closed.</summary>
+    internal void Remove(GroupRuntime group) => _groups = Array.FindAll(_groups, other => other != group);
+
     /// <summary>Disposes the meter on a worker, because that calls the application's listeners.</summary>
     public void Dispose()
     {

@@ -46,7 +46,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
         Batch batch = _free.TryPop(out Batch? free) ? free : new Batch();
         (batch.Number, batch.Deadline) = (++LastCreated, loop.Now + loop.ProposalTimeoutNs);
         batch.Body.Clear();
-        CommandBatch.WriteHeader(batch.Body, loop.Life, batch.Number, approval);
+        CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number, approval);
         Func<ReadOnlySpan<byte>, bool>? validator = group.Options.Byzantine!.ValidateCommand;
         var reader = new ProposalReader(proposals);
         while (reader.TryRead(out Proposal proposal))

@@ -222,6 +222,19 @@ internal sealed class EngineLoop
         PeerConnections.Opened(group.Configuration);
     }
 
+    /// <summary>Takes a stopped group out of the shard. Late calls can still signal it, and are refused.</summary>
+    internal void Remove(GroupRuntime group)
+    {
+        Invariant.Holds(group.Fault is not null);
+        Services.GroupRemoved(group, Schedule.Remove(group));
+        _ = Shard.Groups.Remove(group.Context);
+        Shard.GroupsClosed++;
+        Identities.Remove(group.Context);
+        group.Snapshots.Mute();
+        group.Queue.Rest();
+        group.Log.Close();
+    }
+
     internal ReadOnlySpan<GroupRuntime> Groups => Schedule.All;
 
     internal GroupRuntime? Find(uint number) => Schedule.Find(number);
@@ -291,6 +304,7 @@ internal sealed class EngineLoop
                 Drain(group);
             }
 
+            Schedule.ForEachArrival(Drain);
             Completions.HelpAll();
         }
     }

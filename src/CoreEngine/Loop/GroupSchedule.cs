@@ -91,6 +91,29 @@ internal sealed class GroupSchedule
         _deadlines.Set(group, group.Deadline);
     }
 
+    /// <summary>Forgets a stopped group, and returns the position that it had in <see cref="All"/>.</summary>
+    internal int Remove(GroupRuntime group)
+    {
+        int position = Array.IndexOf(_all, group);
+        Array.Copy(_all, position + 1, _all, position, --_count - position);
+        _all[_count] = null!;
+        _ = _byNumber.Remove(group.Number);
+        _ = _waiting.Remove(group);
+        _deadlines.Set(group, long.MaxValue);
+        NoteLed(group);
+        NoteRest(group);
+        return position;
+    }
+
+    /// <summary>Visits the signalled groups, including removed ones.</summary>
+    internal void ForEachArrival(Action<GroupRuntime> visit)
+    {
+        for (GroupRuntime? group = Volatile.Read(ref _arrivals); group is not null; group = group.Schedule.Earlier)
+        {
+            visit(group);
+        }
+    }
+
     /// <summary>Any thread: something waits for the shard at this group. It is active in the next turn.</summary>
     /// <remarks>What waits must have been stored before. The barrier is needed although a proposal's place was claimed
     /// behind one: the last look into the queue of a group that has stopped finds only what is published.</remarks>

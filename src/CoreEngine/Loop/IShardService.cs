@@ -27,6 +27,11 @@ internal interface IShardService
     {
     }
 
+    /// <summary>A group has left the shard from this position in <see cref="EngineLoop.Groups"/>.</summary>
+    void GroupRemoved(GroupRuntime group, int position)
+    {
+    }
+
     /// <summary>A connection to an accepted peer came up or went down.</summary>
     void LinkChanged(in LinkEvent change)
     {

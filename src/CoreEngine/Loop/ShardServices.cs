@@ -73,6 +73,9 @@ internal sealed class ShardServices : IPeerObserver
         }
     }
 
+    internal void GroupRemoved(GroupRuntime group, int position) =>
+        Array.ForEach(_all, service => service.GroupRemoved(group, position));
+
     internal void LinkChanged(in LinkEvent change)
     {
         foreach (IShardService service in _running)

@@ -36,6 +36,15 @@ internal sealed class IdentityCheck(ShardContext shard)
         }
     }
 
+    internal void Remove(GroupContext group)
+    {
+        _ = _byHash.GetValueOrDefault(group.IdentityHash) == group && _byHash.Remove(group.IdentityHash);
+        foreach ((uint Group, uint) key in _conflicts.Keys)
+        {
+            _ = key.Group == group.Number && _conflicts.TryRemove(key, out _);
+        }
+    }
+
     /// <param name="group">The group with the frame's ID; null if none is open.</param>
     /// <returns>False if the frame must not reach the group.</returns>
     internal bool Admits(GroupContext? group, in FrameHeader header, ReadOnlySpan<byte> body)

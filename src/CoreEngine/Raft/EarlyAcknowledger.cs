@@ -123,7 +123,7 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
             && (body.Length - HeaderBytes) % AnswerBytes == 0
             && BinaryPrimitives.ReadUInt32LittleEndian(body) < (uint)Durability.QuorumDurable
             && BinaryPrimitives.ReadUInt32LittleEndian(body[4..]) == 0;
-        if (!isSound || header.Correlation != loop.Life)
+        if (!isSound || header.Correlation != group.Context.BootId)
         {
             loop.Counters.Count(isSound ? ReceiveResult.Stale : ReceiveResult.Malformed);
             return;

@@ -16,11 +16,24 @@ internal sealed class FaultedGroups(EngineLoop loop)
     /// <summary>Groups told of with one beat; of more, others with the next one.</summary>
     private const int ToldMax = 64;
 
-    private readonly List<GroupRuntime> _groups = [];
+    /// <summary>Notices for a group that has left the shard. A peer that misses them all has also missed the node's
+    /// heartbeats, which wakes it too.</summary>
+    private const int NoticesAfterClose = 256;
+
+    private readonly List<Notice> _groups = [];
     private int _next;
 
     /// <summary>A group has stopped.</summary>
-    internal void Add(GroupRuntime group) => _groups.Add(group);
+    internal void Add(GroupRuntime group)
+    {
+        if (loop.Shard.GroupsClosed > 0)
+        {
+            _ = _groups.RemoveAll(old => old.Number == group.Number);
+        }
+
+        _groups.Add(new Notice(
+            group.Number, group.Context.BootId, group.Core.Status.Term, group.IdentityHash, group.Configuration));
+    }
 
     /// <summary>A beat is due.</summary>
     internal void Tell()
@@ -28,15 +41,23 @@ internal sealed class FaultedGroups(EngineLoop loop)
         for (int told = 0; told < int.Min(ToldMax, _groups.Count); told++)
         {
             _next = _next + 1 < _groups.Count ? _next + 1 : 0;
+            Notice notice = _groups[_next];
+            GroupRuntime? open = loop.Find(notice.Number);
+            if (open is null ? ++notice.SentAfterClose > NoticesAfterClose : open.Context.BootId != notice.BootId)
+            {
+                _groups.RemoveAt(_next);
+                continue;
+            }
+
             Tell(_groups[_next]);
         }
     }
 
-    private void Tell(GroupRuntime group)
+    private void Tell(Notice group)
     {
         Span<byte> body = stackalloc byte[QuiesceBody.Bytes];
         new QuiesceBody(loop.Log.Identity.Incarnation, QuiesceKind.Wake).Write(body);
-        ulong term = group.Core.Status.Term;
+        ulong term = group.Term;
         foreach (ConfigurationMember member in group.Configuration.Members)
         {
             if (member.Replica == loop.Replica || term == 0)
@@ -48,5 +69,10 @@ internal sealed class FaultedGroups(EngineLoop loop)
                 (byte)MessageType.Quiesce, 0, group.Number, loop.Replica, member.Replica, term, 0, group.IdentityHash);
             loop.FlushNeeded |= loop.Transport.TrySend(member.Replica, Lane.Control, header, body, default);
         }
+    }
+
+    private sealed record Notice(uint Number, uint BootId, ulong Term, ulong IdentityHash, Configuration Configuration)
+    {
+        internal int SentAfterClose { get; set; }
     }
 }

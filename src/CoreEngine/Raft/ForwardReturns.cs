@@ -64,7 +64,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             return ReceiveResult.Malformed;
         }
 
-        if (header.Correlation != loop.Life)
+        if (header.Correlation != group.Context.BootId)
         {
             return ReceiveResult.Stale;
         }

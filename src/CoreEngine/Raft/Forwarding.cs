@@ -48,7 +48,8 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         _framesSent++;
         ulong term = core.Status.Term;
         var header = new FrameHeader(
-            (byte)MessageType.Forward, 0, group.Number, loop.Replica, leader, term, _framesSent, loop.Life);
+            (byte)MessageType.Forward, 0, group.Number, loop.Replica, leader, term, _framesSent,
+            group.Context.BootId);
         if (!loop.Transport.TrySend(leader, Lane.Bulk, header, batch, default))
         {
             return 0;
@@ -141,7 +142,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         {
             int size = ProposalReader.SizeOf(BinaryPrimitives.ReadInt32LittleEndian(batch));
             BinaryPrimitives.WriteUInt32LittleEndian(batch[4..], loop.Replica);
-            BinaryPrimitives.WriteUInt32LittleEndian(batch[8..], loop.Life);
+            BinaryPrimitives.WriteUInt32LittleEndian(batch[8..], group.Context.BootId);
             batch = batch[size..];
         }
     }
@@ -214,7 +215,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         // Older builds do not say which frame they refuse. It could be one from before a restart, so the most that
         // such a reply justifies is Unknown.
         bool namesFrame = header.Sequence != 0;
-        if (namesFrame && header.Correlation != loop.Life)
+        if (namesFrame && header.Correlation != group.Context.BootId)
         {
             return ReceiveResult.Stale;
         }

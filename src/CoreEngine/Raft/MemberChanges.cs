@@ -187,7 +187,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
     {
         // Where nobody leads the answer comes at once: without a pause the question would follow it at once.
         waiting.NextAsk = loop.Now + PeriodNs;
-        waiting.Correlation = ((ulong)loop.Life << 32) | unchecked(loop.Options.CounterStart + ++_asked);
+        waiting.Correlation = ((ulong)group.Context.BootId << 32) | unchecked(loop.Options.CounterStart + ++_asked);
         ChangeResult result = core.ChangeMembers(MemberDefaults.Complete(loop, group, waiting.Change), group.Outputs);
         if (result.Refusal.Code == RefusalCode.NotLeader && result.Refusal.First != loop.Replica)
         {

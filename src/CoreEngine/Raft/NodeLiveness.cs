@@ -141,6 +141,9 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         return true;
     }
 
+    public void GroupRemoved(GroupRuntime group, int position) =>
+        _nodes.ForEach(node => node.Told -= position < node.Told ? 1 : 0);
+
     public bool Handles(MessageType type) => type == MessageType.NodeBeat;
 
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> content)

@@ -34,6 +34,9 @@ internal sealed class RaftFactory : IProtocolFactory
         GroupDescriptor descriptor)
     {
         (_, ulong seed, ulong incarnation) = membership;
+
+        // Read request IDs derive from the seed: a late reply must not match a request of the reopened group.
+        seed ^= (ulong)loop.Shard.GroupsClosed << 32;
         Contract contract = ContractOf(options);
         var raft = new RaftOptions
         {

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
@@ -16,8 +17,17 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
 {
     private readonly Queue<Opening> _waiting = new();
 
+    /// <summary>Any thread: the application's open groups, without documents and the control group.</summary>
+    internal ConcurrentDictionary<uint, Group> Handles { get; } = new();
+
     /// <summary>Puts an opening behind those that wait.</summary>
-    internal void Add(Opening opening) => _waiting.Enqueue(opening);
+    internal void Add(Opening opening)
+    {
+        // Requested here, so that one replay serves all waiting openings.
+        _ = recovery.Closed.Errors.Remove(opening.Request.Options.Group);
+        _ = recovery.Closed.RequestReplay(opening.Request.Options.Group);
+        _waiting.Enqueue(opening);
+    }
 
     /// <summary>Opens as many as the log takes now; the others go on when it has written.</summary>
     /// <returns>True when any has ended: what it staged is to be submitted.</returns>
@@ -48,7 +58,9 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
             GroupRuntime? group = TryOpen(opening);
             if (group is not null)
             {
-                opening.Done.SetResult(new Group(group));
+                var handle = new Group(group);
+                _ = group is { Number: not 0, Options.IsLocal: false } && Handles.TryAdd(group.Number, handle);
+                opening.Done.SetResult(handle);
             }
 
             return group is not null;
@@ -63,6 +75,11 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
     private GroupRuntime? TryOpen(Opening opening)
     {
         uint number = opening.Request.Options.Group;
+        if (!IsLoaded(number))
+        {
+            return null;
+        }
+
         if (loop.Find(number) is { } open)
         {
             throw new ArgumentException(
@@ -90,6 +107,19 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
         recovery.Release(number);
         opened(group);
         return group;
+    }
+
+    /// <returns>False while a closed group is being read back from disk.</returns>
+    private bool IsLoaded(uint number)
+    {
+        string? error = recovery.Deleted.Contains(number)
+            ? "it was deleted on this replica, which has forgotten its votes. Use a new group ID"
+            : loop.Find(number) is { IsClosing: true }
+                ? "it is still closing. Await CloseGroupAsync first"
+                : recovery.Closed.Errors.GetValueOrDefault(number);
+        return error is null
+            ? !recovery.Closed.RequestReplay(number)
+            : throw new EngineOpenException($"Cannot open group {number}: {error}.");
     }
 
     /// <summary>One call to open a group.</summary>

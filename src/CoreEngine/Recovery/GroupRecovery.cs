@@ -30,6 +30,9 @@ internal sealed class GroupRecovery(
     /// group.</remarks>
     internal RecoveredGroup Find(uint group)
     {
+        // An empty state in place of a closed or deleted group's would let it vote again.
+        Invariant.Holds(!Closed.Names.ContainsKey(group));
+        Invariant.Holds(!Deleted.Contains(group));
         if (!_groups.TryGetValue(group, out RecoveredGroup? found))
         {
             // All that the log held of it may be lost.
@@ -45,6 +48,11 @@ internal sealed class GroupRecovery(
 
     /// <summary>The groups of which the log, or a snapshot, holds anything.</summary>
     internal IEnumerable<uint> Groups => _groups.Keys;
+
+    internal ClosedGroups Closed { get; } = new();
+
+    /// <summary>The groups that have a tombstone.</summary>
+    internal HashSet<uint> Deleted { get; } = [];
 
     /// <summary>The places of which nothing tells what stood there.</summary>
     internal LostRanges Unknown { get; } = new();
@@ -75,7 +83,36 @@ internal sealed class GroupRecovery(
             }
         }
 
-        foreach ((uint number, RecoveredGroup group) in _groups)
+        foreach (uint number in Deleted)
+        {
+            Release(number);
+        }
+
+        Join(_groups, snapshots, index);
+    }
+
+    /// <summary>An empty recovery with the same settings, for replaying closed groups.</summary>
+    internal GroupRecovery CreateEmpty() => new(protocols, chunkBytes, capacityBytes);
+
+    /// <summary>Takes over a closed group from a replay, so that it can be opened like one found at startup.</summary>
+    internal void Adopt(uint number, RecoveredGroup group, SnapshotStore snapshots, LogIndex index)
+    {
+        Closed.Remove(number);
+        _groups.Add(number, group);
+        Join(new() { [number] = group }, snapshots, index);
+    }
+
+    /// <summary>The group's tombstone is in the log.</summary>
+    internal void Delete(uint group)
+    {
+        _ = Deleted.Add(group);
+        Closed.Remove(group);
+        Release(group);
+    }
+
+    private void Join(Dictionary<uint, RecoveredGroup> groups, SnapshotStore snapshots, LogIndex? index)
+    {
+        foreach ((uint number, RecoveredGroup group) in groups)
         {
             group.Remains = snapshots.Remains(number)?.Configuration ?? default;
             group.Copies?.Prepend();
@@ -130,6 +167,9 @@ internal sealed class GroupRecovery(
             case RecordType.Trim:
                 group.NoteTrim(header.Index, header.Term);
                 break;
+            case RecordType.Tombstone:
+                Delete(header.Group);
+                break;
             case RecordType.Doubt:
                 group.Doubt |= (StateLoss)header.Index & StateLoss.All;
                 break;
@@ -167,6 +207,10 @@ internal sealed class GroupRecovery(
             if (run.Type == RecordType.Peer)
             {
                 Peers.Recall(run.First, run.Term);
+            }
+            else if (run.Type == RecordType.Tombstone)
+            {
+                Delete(run.Group);
             }
             else
             {

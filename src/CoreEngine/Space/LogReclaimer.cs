@@ -59,6 +59,9 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
         }
     }
 
+    /// <summary>Starts a round soon, because a group has left the shard.</summary>
+    internal void Replan() => (_retryAtNs, _retryNs) = (loop.Now, RetryNsMin);
+
     private bool TryBeginRound()
     {
         SegmentedLog log = loop.Log;

@@ -35,6 +35,12 @@ internal sealed class ReclaimJob(
             return true;
         }
 
+        if (recovery.Closed.RequestReplay(line.Group))
+        {
+            Obstacle = recovery.Closed.Errors.TryGetValue(line.Group, out string? error) ? error : null;
+            return true;
+        }
+
         GroupRuntime? group = loop.Find(line.Group);
         if (group is { Fault: null } && !_skipsSnapshot && IsWaitingForSnapshot(group))
         {

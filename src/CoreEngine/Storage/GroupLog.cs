@@ -91,6 +91,13 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
         return any;
     }
 
+    /// <summary>Aborts all reads and returns their cursors to the shard.</summary>
+    internal void Close()
+    {
+        ApplyWindow.Close();
+        Array.ForEach(_peerWindows, static window => window?.Close());
+    }
+
     /// <summary>Releases the buffers of a quiescent group.</summary>
     internal void ReleaseBuffers()
     {

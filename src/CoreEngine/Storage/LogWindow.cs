@@ -135,6 +135,13 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
         }
     }
 
+    /// <summary>Aborts the load in flight, if any, and releases the cursor.</summary>
+    internal void Close()
+    {
+        _isLoading = false;
+        Rest();
+    }
+
     private bool TryOpen()
     {
         _cursor = shard.Log.TryOpenCursor();

@@ -1,0 +1,110 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Loop;
+using CoreEngine.Recovery;
+using CoreEngine.Space;
+
+namespace CoreEngine.Lifecycle;
+
+/// <summary>Lists, closes and deletes the application's groups in one shard. Shard's thread only.</summary>
+/// <param name="remove">Takes a stopped group out of the shard.</param>
+internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Action<GroupRuntime> remove) : IShardService
+{
+    /// <summary>Application callbacks do not wake the shard when they return.</summary>
+    private const long PollNs = 5_000_000;
+
+    private readonly Dictionary<uint, GroupRemoval> _removals = [];
+    private readonly HashSet<uint> _knownGroups = [];
+    private bool _hasStarted;
+
+    public long NextDeadline => _removals.Count == 0 ? long.MaxValue : loop.Now + PollNs;
+
+    public bool Turn()
+    {
+        if (!_hasStarted)
+        {
+            // A crash may have come between a tombstone and the deletion of the snapshots.
+            _hasStarted = true;
+            foreach (uint id in recovery.Deleted)
+            {
+                _ = loop.Snapshots.TryDeleteAll(id);
+            }
+        }
+
+        bool any = false;
+        foreach ((uint id, GroupRemoval removal) in _removals)
+        {
+            if (TryClose(id, removal) && (!removal.Deletes || removal.TryDelete()))
+            {
+                any = _removals.Remove(id);
+                loop.Service<LogReclaimer>().Replan();
+                removal.Done.SetResult();
+            }
+        }
+
+        return any;
+    }
+
+    internal static ArgumentException NotFound(uint id) => new(
+        $"This engine has no group with ID {id}; ListGroupsAsync lists the groups. Documents cannot be closed or "
+        + "deleted.",
+        nameof(id));
+
+    internal GroupInfo[] List() =>
+    [
+        .. loop.Shard.Groups.Select(static group => group.Number)
+            .Concat(recovery.Closed.Names.Keys).Concat(recovery.Groups).Select(Describe).OfType<GroupInfo>(),
+    ];
+
+    /// <summary>Starts to close or delete a group, or joins the removal that is in flight.</summary>
+    internal Task RemoveAsync(uint id, bool deletes)
+    {
+        if (Describe(id) is null && !recovery.Deleted.Contains(id))
+        {
+            return Task.FromException(NotFound(id));
+        }
+
+        if (!_removals.TryGetValue(id, out GroupRemoval? removal))
+        {
+            _removals.Add(id, removal = new GroupRemoval(loop, recovery, id));
+        }
+
+        removal.Deletes |= deletes;
+        return removal.Done.Task;
+    }
+
+    private bool TryClose(uint id, GroupRemoval removal)
+    {
+        if (loop.Find(id) is not { } group)
+        {
+            return true;
+        }
+
+        if (!removal.TryStop(group))
+        {
+            return false;
+        }
+
+        recovery.Closed.Names.Add(id, group.Name);
+        _ = _knownGroups.Add(id);
+        remove(group);
+        return true;
+    }
+
+    /// <returns>Null for unknown IDs, documents and their control group.</returns>
+    private GroupInfo? Describe(uint id)
+    {
+        GroupRuntime? open = loop.Find(id);
+        string? name = open?.Name ?? recovery.Closed.Names.GetValueOrDefault(id) ?? recovery.Peek(id)?.Descriptor?.Name;
+        return name is null || id == 0 || (open?.Options.IsLocal ?? MayBeDocument(id))
+            ? null
+            : new GroupInfo(id, name, open is not null);
+    }
+
+    /// <summary>On disk, a document looks like a group with one initial member next to the control group.</summary>
+    private bool MayBeDocument(uint id) =>
+        !_knownGroups.Contains(id) && recovery.Peek(id)?.Descriptor is { Members.Length: 1 }
+        && (loop.Find(0) is not null || recovery.Peek(0) is not null);
+}

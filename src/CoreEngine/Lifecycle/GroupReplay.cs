@@ -1,0 +1,127 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.IO.Log;
+using CoreEngine.IO.Ring;
+using CoreEngine.IO.Snapshots;
+using CoreEngine.Loop;
+using CoreEngine.Recovery;
+
+namespace CoreEngine.Lifecycle;
+
+/// <summary>Reads closed groups back from disk on another thread, while the shard keeps running.</summary>
+/// <remarks>It uses the recovery code of a restart and nothing from memory, so a reopened group has exactly the votes
+/// and entries that it would have after a crash, even if it had faulted.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "the source has no timer or wait handle")]
+internal sealed class GroupReplay(EngineLoop loop, GroupRecovery recovery, Func<IIoRing> openReader) : IShardService
+{
+    private readonly CancellationTokenSource _stop = new();
+    private bool _isRunning;
+
+    /// <summary>Set for one turn after a replay, so that back-to-back replays cannot starve trimming.</summary>
+    private bool _isYielding;
+
+    public bool Turn()
+    {
+        if (_isRunning)
+        {
+            return false;
+        }
+
+        if (_isYielding || recovery.Closed.Wanted.Count == 0)
+        {
+            loop.Log.Unpin();
+            _isYielding = false;
+            return recovery.Closed.Wanted.Count > 0;
+        }
+
+        if (loop.Log.TryPin() is { } log)
+        {
+            Start(log);
+        }
+
+        return _isRunning;
+    }
+
+    /// <summary>The shard has ended.</summary>
+    internal void Stop() => _stop.Cancel();
+
+    private void Start(PinnedLog log)
+    {
+        _isRunning = true;
+        var snapshots = recovery.Closed.Wanted.ToDictionary(static id => id, id => loop.Snapshots.Newest(id)?.Name);
+        loop.Calls.Begin(log, "reading closed groups from disk", null);
+        _ = Task.Factory.StartNew(
+            () => Run(log, snapshots), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    }
+
+    /// <param name="snapshots">The groups to read, each with the name of its snapshot file, if any.</param>
+    private void Run(PinnedLog log, Dictionary<uint, string?> snapshots)
+    {
+        GroupRecovery found = recovery.CreateEmpty();
+        Dictionary<uint, string?> errors;
+        try
+        {
+            using IIoRing ring = openReader();
+            log.Replay(ring, found, snapshots.ContainsKey, _stop.Token);
+            using var window = new AlignedSlab(SnapshotLook.WindowBytes);
+            var look = new SnapshotLook(new BlockingIo(ring), window);
+            errors = snapshots.ToDictionary(static pair => pair.Key, pair => Verify(found, pair.Key, pair.Value, look));
+        }
+        catch (Exception error)
+        {
+            errors = snapshots.ToDictionary(static pair => pair.Key, string? (_) => error.Message);
+        }
+
+        loop.Post(() => Finish(found, errors));
+        loop.Calls.End(log);
+    }
+
+    /// <summary>Attaches a group's snapshot. Returns why the group cannot be used, or null.</summary>
+    private string? Verify(GroupRecovery found, uint id, string? snapshot, SnapshotLook look)
+    {
+        _stop.Token.ThrowIfCancellationRequested();
+
+        // The open log's index does not reflect corruption that appeared after startup.
+        bool isKnown = found.Damages.TrueForAll(
+            damage => recovery.Damages.Exists(known => (known.Lsn, known.EndLsn) == (damage.Lsn, damage.EndLsn)));
+        if (found.Peek(id) is not { } group || (!isKnown && (group.IsDamaged || group.Copies is not null)))
+        {
+            return "its log is corrupt";
+        }
+
+        SnapshotVerdict? verdict = snapshot is null ? null : look.Look(snapshot);
+        group.Snapshot = verdict?.File;
+        return verdict is { IsSound: false } ? $"its snapshot {snapshot} is corrupt ({verdict.Complaint})" : null;
+    }
+
+    private void Finish(GroupRecovery found, Dictionary<uint, string?> errors)
+    {
+        (_isRunning, _isYielding) = (false, true);
+        foreach ((uint id, string? error) in errors)
+        {
+            if (!recovery.Closed.Wanted.Remove(id))
+            {
+                // It was deleted meanwhile.
+                continue;
+            }
+
+            if (error is not null)
+            {
+                recovery.Closed.Errors[id] = $"{error}. Restart the engine to recover it from the other replicas";
+                continue;
+            }
+
+            RecoveredGroup group = found.Peek(id)!;
+            if (group.Snapshot is { } snapshot)
+            {
+                loop.Snapshots.Publish(snapshot);
+            }
+
+            recovery.Adopt(id, group, loop.Snapshots, loop.Log.Index);
+        }
+    }
+}

@@ -25,11 +25,11 @@ namespace CoreEngine;
 internal sealed class EngineHost
 {
     private readonly HostLog _log;
-    private readonly DirectoryLock _lock;
+    private readonly DirectoryLock? _lock;
     private readonly EngineShard[] _shards;
     private readonly ShardPlacement _placement;
     private readonly DocumentOpenings _documents;
-    private readonly TransportListener _listener;
+    private readonly TransportListener? _listener;
     private readonly CredentialStore? _credentials;
     private readonly Task _stopped;
     private readonly ulong _seed;
@@ -41,8 +41,8 @@ internal sealed class EngineHost
     private EngineHost(
         EngineOptions options,
         HostLog log,
-        DirectoryLock directoryLock,
-        TransportListener listener,
+        DirectoryLock? directoryLock,
+        TransportListener? listener,
         CredentialStore? credentials,
         EngineShard[] shards,
         ShardPlacement placement)
@@ -128,7 +128,7 @@ internal sealed class EngineHost
         EngineOptions options = given with { Log = log.Write };
         try
         {
-            return Open(options, log, undo);
+            return options.Memory is { } node ? OpenInMemory(options, node, log, undo) : Open(options, log, undo);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or SocketException)
         {
@@ -242,10 +242,7 @@ internal sealed class EngineHost
         {
             storages[shard] = undo.Push(ShardStorage.Open(options, shard));
             VerifyLife(options, storages[0], storages[shard]);
-            foreach (uint group in storages[shard].Recovery.Groups.Concat(storages[shard].Recovery.Deleted))
-            {
-                placement.Recall(group, shard);
-            }
+            RecallGroups(placement, storages[shard]);
         }
 
         CredentialStore? credentials = OpenCredentials(options, storages[0], undo);
@@ -270,17 +267,47 @@ internal sealed class EngineHost
         Array.ForEach(transports, static opened => opened.Start());
         listener.Acceptor.Start();
         var host = new EngineHost(options, log, directoryLock, listener, credentials, shards, placement);
-        Array.ForEach(storages, host.RecallProtocol);
-        Array.ForEach(shards, static shard => shard.Start());
-        undo.Keep();
-        log.Flush();
-        if (placement.Contains(ControlGroup.Number))
+        return host.Start(storages, undo);
+    }
+
+    private static EngineHost OpenInMemory(EngineOptions options, MemoryNode node, HostLog log, UndoStack undo)
+    {
+        ShardCore.Verify(options);
+        var placement = new ShardPlacement(options.Shards);
+        var storages = new ShardStorage[options.Shards];
+        var shards = new EngineShard[options.Shards];
+        for (int shard = 0; shard < shards.Length; shard++)
         {
-            // Other replicas need this one's vote even if it opens no document. Opening one reports any failure.
-            _ = host.ControlAsync(CancellationToken.None);
+            ShardStorage storage = storages[shard] = undo.Push(ShardStorage.Open(options, shard, node));
+            RecallGroups(placement, storage);
+            ITransport transport = undo.Push(node.Network.Attach(storage.Log.Identity, shard, storage.Ring.Wake));
+            shards[shard] = new EngineShard(options, storage, transport);
         }
 
-        return host;
+        return new EngineHost(options, log, null, null, null, shards, placement).Start(storages, undo);
+    }
+
+    private static void RecallGroups(ShardPlacement placement, ShardStorage storage)
+    {
+        foreach (uint group in storage.Recovery.Groups.Concat(storage.Recovery.Deleted))
+        {
+            placement.Recall(group, storage.Number);
+        }
+    }
+
+    private EngineHost Start(ShardStorage[] storages, UndoStack undo)
+    {
+        Array.ForEach(storages, RecallProtocol);
+        Array.ForEach(_shards, static shard => shard.Start());
+        undo.Keep();
+        _log.Flush();
+        if (_placement.Contains(ControlGroup.Number))
+        {
+            // Other replicas need this one's vote even if it opens no document. Opening one reports any failure.
+            _ = ControlAsync(CancellationToken.None);
+        }
+
+        return this;
     }
 
     private void RecallProtocol(ShardStorage storage)
@@ -358,8 +385,8 @@ internal sealed class EngineHost
     {
         await Task.WhenAll(_shards.Select(static shard => shard.Stopped)).ConfigureAwait(false);
         _credentials?.Dispose();
-        _listener.Dispose();
-        _lock.Dispose();
+        _listener?.Dispose();
+        _lock?.Dispose();
         await Task.WhenAll(_shards.Select(static shard => shard.Loop.Calls.Drained)).ConfigureAwait(false);
         _log.Dispose();
     }

@@ -67,6 +67,9 @@ public sealed record EngineOptions
     /// <summary>Set while the protocol is traced; null otherwise.</summary>
     internal EngineTaps? Taps { get; init; }
 
+    /// <summary>Null unless the engine belongs to an <see cref="InMemoryCluster"/>.</summary>
+    internal MemoryNode? Memory { get; init; }
+
     /// <summary>The initial value of the 32-bit counters that wrap. Zero except in tests.</summary>
     internal uint CounterStart { get; init; } = IO.Ring.WrappingCounters.DefaultStart;
 

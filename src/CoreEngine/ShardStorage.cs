@@ -138,6 +138,23 @@ internal sealed class ShardStorage : IDisposable
         }
     }
 
+    /// <summary>Opens a shard whose files are in memory, and formats it on first use.</summary>
+    internal static ShardStorage Open(EngineOptions options, int shard, MemoryNode node)
+    {
+#pragma warning disable CA2000 // The storage owns the ring from here on.
+        var ring = new RetryingRing(node.OpenRing(shard), false, null);
+#pragma warning restore CA2000
+        var identity = new LogIdentity(node.Cluster, options.Replica, options.Replica);
+        _ = SegmentedLog.Format(ring, identity, OptionsOf(options.SegmentBytes, shard, options.Shards));
+        var storage = new ShardStorage(shard, ring)
+        {
+            Medium = MediumClass.Process,
+            OpenReader = () => node.OpenRing(shard),
+        };
+        storage.Open(options, options.Directory);
+        return storage;
+    }
+
     /// <summary>Ends the ring, then the log: until its threads have ended, the ring may touch buffers.</summary>
     public void Dispose()
     {

@@ -13,5 +13,13 @@ public sealed class MixedTests(ITestOutputHelper notes)
 {
     [Fact]
     public async Task Nemesis_mixed_faults_by_a_seeded_schedule() =>
-        notes.WriteLine(await MixedRun.RunAsync(1, TimeSpan.FromSeconds(8), notes.WriteLine, CancellationToken.None));
+        notes.WriteLine(await RunAsync(hotStuff: false, seconds: 8));
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Nemesis_mixed_faults_on_HotStuff_with_an_equivocating_member() =>
+        notes.WriteLine(await RunAsync(hotStuff: true, seconds: 60));
+
+    private Task<string> RunAsync(bool hotStuff, int seconds) =>
+        MixedRun.RunAsync(1, hotStuff, TimeSpan.FromSeconds(seconds), notes.WriteLine, CancellationToken.None);
 }

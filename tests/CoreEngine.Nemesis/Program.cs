@@ -19,7 +19,9 @@ namespace CoreEngine.Nemesis;
 /// </remarks>
 internal static class Program
 {
-    private const string Usage = "usage: build.sh nemesis|soak [--minutes M] [--seed S], M from 1 to 100000, S from 1";
+    private const string Usage =
+        "usage: build.sh (nemesis [--hotstuff] | soak) [--minutes M] [--seed S], M from 1 to 100000, S from 1";
+
     private const int MinutesMax = 100_000;
 
     private static readonly TimeSpan Episode = TimeSpan.FromSeconds(60);
@@ -32,6 +34,8 @@ internal static class Program
         }
 
         bool isSoak = arguments is ["soak", ..];
+        bool hotStuff = !isSoak && arguments.Contains("--hotstuff");
+        arguments = Array.FindAll(arguments, word => isSoak || word != "--hotstuff");
         int minutes = isSoak ? 30 : 2;
         int seed = 1;
         for (int i = isSoak ? 1 : 0; i < arguments.Length; i += 2)
@@ -57,7 +61,7 @@ internal static class Program
         var length = TimeSpan.FromMinutes(minutes);
         return await (isSoak
             ? ReportAsync(SoakRun.RunAsync((ulong)seed, length, Say, stop.Token))
-            : RunAsync(length, (ulong)seed, stop.Token));
+            : RunAsync(length, (ulong)seed, hotStuff, stop.Token));
     }
 
     private static async Task<int> ReportAsync(Task<string> run)
@@ -81,7 +85,7 @@ internal static class Program
         return option == "--seed" || (option == "--minutes" && number <= MinutesMax);
     }
 
-    private static async Task<int> RunAsync(TimeSpan length, ulong seed, CancellationToken stop)
+    private static async Task<int> RunAsync(TimeSpan length, ulong seed, bool hotStuff, CancellationToken stop)
     {
         foreach (Need need in Enum.GetValues<Need>())
         {
@@ -100,7 +104,7 @@ internal static class Program
             try
             {
                 TimeSpan part = left < Episode ? left : Episode;
-                Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, part, Say, stop));
+                Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, hotStuff, part, Say, stop));
             }
             catch (Exception error) when (error is NemesisException or DemoException or TimeoutException)
             {

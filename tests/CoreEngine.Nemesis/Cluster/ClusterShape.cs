@@ -9,6 +9,12 @@ internal sealed record ClusterShape
 {
     internal int Replicas { get; init; } = 3;
 
+    /// <summary>The replicas run HotStuff over TLS instead of Raft.</summary>
+    internal bool IsHotStuff { get; init; }
+
+    /// <summary>The HotStuff replica that signs conflicting messages, or 0.</summary>
+    internal uint Equivocator { get; init; }
+
     /// <summary>The build of the tool that formats and first runs the replicas; null for this build.</summary>
     internal string? Tool { get; init; }
 

@@ -8,6 +8,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
@@ -62,6 +63,7 @@ internal sealed class NemesisCluster : IDisposable
             {
                 Through = Launcher(shape, number),
                 Tool = shape.Tool,
+                Flags = number == shape.Equivocator ? ["--equivocate"] : [],
                 TraceFile = shape.IsTraced ? Path.Combine(scratch.Path, $"trace-{number}.ndjson") : null,
             };
         }
@@ -70,8 +72,14 @@ internal sealed class NemesisCluster : IDisposable
         foreach (NemesisReplica replica in replicas)
         {
             cluster.Format(replica);
-            string remote = shape.Network is { IsPlain: true } ? cluster.OffLoopback(replica, scratch) : string.Empty;
+            bool needsTls = shape.IsHotStuff || shape.Network is { IsPlain: true };
+            string remote = needsTls ? cluster.OffLoopback(replica, scratch) : string.Empty;
             File.WriteAllText(replica.ConfigFile, cluster.Configuration(replica, ports, remote));
+        }
+
+        if (shape.IsHotStuff)
+        {
+            _ = KeysCommand.CreateAll(scratch.Sub(DemoCluster.KeyFolder), shape.Replicas);
         }
 
         return cluster;
@@ -250,6 +258,7 @@ internal sealed class NemesisCluster : IDisposable
         text.Append(invariant, $"\"electionMinMs\": {_shape.ElectionMinMs}, ");
         text.Append(invariant, $"\"electionMaxMs\": {_shape.ElectionMaxMs},\n");
         text.Append(remote);
+        text.Append(_shape.IsHotStuff ? $"  \"protocol\": \"hotstuff\", \"keys\": \"{DemoCluster.KeyFolder}\",\n" : "");
         text.Append(invariant, $"  \"diskRing\": \"{(_shape.AreCallsSeen ? "portable" : "auto")}\",\n");
         text.Append(invariant, $"  \"proposalTimeoutMs\": {_shape.ProposalTimeoutMs}, \"peers\": [\n");
         foreach (NemesisReplica other in Others(replica))

@@ -38,6 +38,9 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
     /// <summary>The build of the tool that the next start runs; null for this build.</summary>
     internal string? Tool { get; set; }
 
+    /// <summary>Additional options for <c>coreengine run</c>.</summary>
+    internal string[] Flags { get; init; } = [];
+
     internal int ProcessId => _process?.Id ?? throw new NemesisException($"replica {Number} was not started");
 
     internal bool IsRunning => _process is { HasExited: false };
@@ -48,10 +51,9 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
     {
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _process?.Dispose();
+        string[] trace = TraceFile is null ? [] : ["--protocol-trace", TraceFile];
         ToolProcess process = ToolProcess.Start(
-            TraceFile is null
-                ? ["run", "--config", ConfigFile, "--stop-with-parent"]
-                : ["run", "--config", ConfigFile, "--stop-with-parent", "--protocol-trace", TraceFile],
+            ["run", "--config", ConfigFile, "--stop-with-parent", .. trace, .. Flags],
             LogFile,
             line =>
             {

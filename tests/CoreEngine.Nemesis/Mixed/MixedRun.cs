@@ -4,6 +4,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Demo;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
@@ -13,18 +14,18 @@ namespace CoreEngine.Nemesis.Mixed;
 /// <summary>One cluster, one seed, and faults of every kind that this machine permits, one after another.</summary>
 internal static class MixedRun
 {
-    private const int Replicas = 3;
     private const int Megabytes = 512;
 
     /// <summary>Runs a schedule and judges it.</summary>
     /// <param name="seed">Decides which faults come, in which order, to whom.</param>
+    /// <param name="hotStuff">Runs four HotStuff replicas, one of which equivocates if the seed is odd.</param>
     /// <param name="length">No fault begins after this.</param>
     /// <param name="say">Told every fault and how long it took to come back from it.</param>
     /// <param name="stop">Ends the run early; what there is is judged all the same.</param>
     /// <returns>The verdict, when all was well.</returns>
     /// <exception cref="NemesisException">Names what was not.</exception>
     internal static async Task<string> RunAsync(
-        ulong seed, TimeSpan length, Action<string> say, CancellationToken stop)
+        ulong seed, bool hotStuff, TimeSpan length, Action<string> say, CancellationToken stop)
     {
         using var stage = new Stage();
         var disks = new Dictionary<uint, LoopDisk>();
@@ -34,11 +35,14 @@ internal static class MixedRun
             return disks[number].Path;
         }
 
+        int replicas = hotStuff ? 4 : 3;
         bool hasNetwork = Needs.Missing(Need.Network) is null;
-        NetworkLab? network = hasNetwork ? stage.Make(() => new NetworkLab(stage.Scratch, Replicas)) : null;
+        NetworkLab? network = hasNetwork ? stage.Make(() => new NetworkLab(stage.Scratch, replicas)) : null;
         await stage.StartAsync(new ClusterShape
         {
-            Replicas = Replicas,
+            Replicas = replicas,
+            IsHotStuff = hotStuff,
+            Equivocator = hotStuff && seed % 2 == 1 ? DemoCluster.Equivocator : 0,
             SegmentBytes = 1024 * 1024,
             AreCallsSeen = Needs.Missing(Need.Trace) is null,
             Network = network,
@@ -60,6 +64,7 @@ internal static class MixedRun
         }
 
         string verdict = await stage.JudgeAsync();
+        verdict += hotStuff ? $"; {await SignatureAudit.RunAsync(stage.Cluster, stage.Scratch)}" : string.Empty;
         return string.Create(CultureInfo.InvariantCulture, $"seed {seed}: {done} faults; {verdict}");
     }
 

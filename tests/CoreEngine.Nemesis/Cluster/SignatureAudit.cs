@@ -1,0 +1,56 @@
+using System;
+using System.Linq;
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Demo;
+using CoreEngine.Crypto;
+using CoreEngine.Model.Signing;
+using CoreEngine.Nemesis.Machine;
+
+namespace CoreEngine.Nemesis.Cluster;
+
+/// <summary>Checks that faults have cost no HotStuff replica its vote or its proofs, and made none equivocate.
+/// </summary>
+internal static class SignatureAudit
+{
+    /// <exception cref="NemesisException">A check failed.</exception>
+    internal static async Task<string> RunAsync(NemesisCluster cluster, Scratch scratch)
+    {
+        TrustedKeys keys = KeyFiles.LoadTrusted(scratch.Sub(DemoCluster.KeyFolder));
+        uint equivocator = cluster.Shape.Equivocator;
+        int records = 0;
+        foreach (NemesisReplica replica in cluster.Replicas)
+        {
+            async Task<JsonNode> AdminAsync(string what) =>
+                JsonNode.Parse((await cluster.CallAsync(replica, ["CE.ADMIN", what])).String!)!;
+
+            string value = $"replica {replica.Number}";
+            Require((bool)(await AdminAsync("STATUS"))["voting"]!, $"{value} no longer votes");
+            _ = await cluster.CallAsync(replica, ["SET", "audit", value]);
+            var proof = CommitProof.Parse(BytesOf(await AdminAsync("PROOF")));
+            Require(
+                proof.TryVerify(keys, out VerifiedCommit? commit, out string? error)
+                    && commit.Command.Span.EndsWith(Encoding.ASCII.GetBytes(value)),
+                $"{value} cannot prove its last write: {error}");
+            JsonArray evidence = (await AdminAsync("EVIDENCE"))["evidence"]!.AsArray();
+            Require(
+                evidence.All(item => Evidence.Verify(BytesOf(item!), keys)?.Replica == equivocator),
+                $"{value} holds evidence that is invalid or accuses an honest replica: {evidence}");
+            records += evidence.Count;
+        }
+
+        Require(equivocator == 0 || records > 0, $"no replica holds evidence against replica {equivocator}");
+        return $"{cluster.Replicas.Count} proofs and {records} evidence records verified";
+    }
+
+    private static byte[] BytesOf(JsonNode item) => Convert.FromBase64String((string)item["base64"]!);
+
+    private static void Require(bool condition, string failure)
+    {
+        if (!condition)
+        {
+            throw new NemesisException(failure);
+        }
+    }
+}

@@ -98,6 +98,7 @@ internal sealed class ConnectionState : IDisposable
         _token = default;
         IsOwn = false;
         Last = null;
+        LastWrite = 0;
     }
 
     /// <summary>The connection has ended: its session stays open in the group until its timeout, to be

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Threading;
+using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
@@ -70,6 +71,14 @@ internal sealed class Applier(
     /// <summary>Client sessions: between the log and the machine.</summary>
     internal SessionStage Sessions { get; } = new();
 
+    /// <summary>Null unless the state machine has its own storage.</summary>
+    internal PersistentStore? Store { get; } = group.Machine is IPersistentStateMachine own ? new(group, own) : null;
+
+    /// <summary>Below this index the state is ahead of the log, and must not be read, captured or compared.</summary>
+    internal ulong ResumeIndex => Store?.ResumeIndex ?? 0;
+
+    internal bool IsResuming => group.Frontiers.Applied < ResumeIndex;
+
     private ProposalCompleter Completer => field ??= new ProposalCompleter(group, proposals, Sessions);
 
     /// <summary>The state machine's InlineSafe, as read in the first step.</summary>
@@ -105,7 +114,7 @@ internal sealed class Applier(
 
     /// <summary>Committed entries wait, and no worker is in the machine.</summary>
     internal bool HasMore =>
-        Next <= Last && Volatile.Read(ref _state) != Running && !Snapshots.HoldsApply;
+        (Next <= Last || Store is { HasWork: true }) && Volatile.Read(ref _state) != Running && !Snapshots.HoldsApply;
 
     private ulong Next => group.Frontiers.Applied + 1;
 
@@ -118,6 +127,7 @@ internal sealed class Applier(
     /// <summary>The group stopped: queries held by a worker are refused, since it may never return.</summary>
     internal void Abandon(RefusalCode code)
     {
+        Store?.Cancel();
         if (Volatile.Read(ref _state) == Done)
         {
             _state = Idle;
@@ -141,6 +151,13 @@ internal sealed class Applier(
     public void Execute()
     {
         _inside = shard;
+        if (Store is not null)
+        {
+            _ = ExecuteAsync(Store);
+            _inside = null;
+            return;
+        }
+
         try
         {
             RunQueries();
@@ -153,10 +170,7 @@ internal sealed class Applier(
         }
 
         _inside = null;
-        shard.Calls.End(this);
-        Volatile.Write(ref _state, Done);
-        group.Control.Signal();
-        shard.Calls.Wake(shard.Ring);
+        EndJob();
     }
 
     /// <summary>Whether this thread is a worker inside one of a shard's state machines.</summary>
@@ -169,11 +183,36 @@ internal sealed class Applier(
         Completer.EndUnknown(index);
     }
 
+    private async Task ExecuteAsync(PersistentStore store)
+    {
+        try
+        {
+            RunQueries();
+            ReadOnlyMemory<byte> records = _memory!.Copy.AsMemory(0, _copyLength);
+            await store.ApplyAsync(records, Sessions, _progress, _memory).ConfigureAwait(false);
+            Executed(records.Span);
+        }
+        catch (Exception error)
+        {
+            _error = error;
+        }
+
+        EndJob();
+    }
+
+    private void EndJob()
+    {
+        shard.Calls.End(this);
+        Volatile.Write(ref _state, Done);
+        group.Control.Signal();
+        shard.Calls.Wake(shard.Ring);
+    }
+
     private bool TryReadInlineSafe()
     {
         try
         {
-            _isInline = group.Machine.InlineSafe;
+            _isInline = Store is null && group.Machine.InlineSafe;
             return true;
         }
         catch (Exception error)
@@ -297,9 +336,10 @@ internal sealed class Applier(
             return true;
         }
 
-        bool queries = reads.TryTakeReady(_queries);
+        bool queries = !(IsResuming && HasMore) && reads.TryTakeReady(_queries);
+        Store?.Prepare(_queries);
         ReadOnlySpan<byte> records = NextPiece();
-        if (records.IsEmpty && !queries)
+        if (records.IsEmpty && !queries && Store is not { HasWork: true })
         {
             return any;
         }
@@ -342,13 +382,13 @@ internal sealed class Applier(
         _copyLength = 0;
         ulong next = Next;
         ulong last = Last;
-        if (next > last)
+        if (next > last || Store is { IsOpen: false })
         {
             return default;
         }
 
         _first = next;
-        ulong end = Observer.EndOfBatch(next, last);
+        ulong end = Observer.EndOfBatch(next, IsResuming ? ulong.Min(last, ResumeIndex) : last);
         if (next >= group.Suffix.FirstCached)
         {
             bool held = group.Suffix.TryRange(next, end, int.MaxValue, BatchBytesMax, out SuffixRange range);
@@ -382,8 +422,16 @@ internal sealed class Applier(
         _progress.Index = _first;
         _progress.Restored = _memory!.Restored;
         Sessions.Apply(group.Machine, records, _progress, _memory!.Replies, _repliesWanted, _plain);
-        Observer.Executed(records, _first + (ulong)_count - 1);
-        History?.Executed(_first + (ulong)_count - 1);
+        Executed(records);
+    }
+
+    private void Executed(ReadOnlySpan<byte> records)
+    {
+        if (!records.IsEmpty && _first + (ulong)_count - 1 is var last && last >= ResumeIndex)
+        {
+            Observer.Executed(records, last);
+            History?.Executed(last);
+        }
     }
 
     private void ReturnMemory()
@@ -432,7 +480,7 @@ internal sealed class Applier(
         History?.Applied();
     }
 
-    private void Fail(Exception error) => group.Control.Fail(new EngineFault(
+    private void Fail(Exception error) => group.Control.Fail(Store?.Fault ?? new EngineFault(
         $"the state machine of group '{group.Name}' threw at index {_progress.Index}: {error.Message}; "
         + "the group has stopped here to prevent divergence; fix Apply and restart", error));
 }

@@ -33,12 +33,17 @@ internal sealed class ReplyBuffer
     {
         if (reply.Length > Limits.ReplyBytesMax)
         {
-            HasTooLarge = true;
-            Put(index, TooLarge, 0);
+            AddTooLarge(index);
             return;
         }
 
         reply.CopyTo(Reserve(index, reply.Length));
+    }
+
+    internal void AddTooLarge(ulong index)
+    {
+        HasTooLarge = true;
+        Put(index, TooLarge, 0);
     }
 
     /// <summary>Room for the next reply, to be filled in.</summary>

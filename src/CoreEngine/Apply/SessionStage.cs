@@ -25,6 +25,7 @@ internal sealed class SessionStage
     private SessionTable? _table;
     private SessionResult[] _answers = [];
     private int _count;
+    private int _runStart;
 
     /// <summary>Which of them was asked for last.</summary>
     private int _found = -1;
@@ -90,10 +91,7 @@ internal sealed class SessionStage
         bool wanted,
         int plain)
     {
-        _count = 0;
-        _found = -1;
-        _kept?.Clear();
-        progress.Stage = this;
+        BeginBatch(progress);
         if (plain > 0)
         {
             var all = new ReplyWriter(wanted ? replies : null);
@@ -103,20 +101,33 @@ internal sealed class SessionStage
 
         while (!records.IsEmpty)
         {
-            int from = _count;
-            int length = Judge(records, out int entries, out bool isAnswered);
-            var writer = new ReplyWriter(wanted || isAnswered ? replies : null);
-            ulong first = RecordHeader.Read(records).Index;
-            progress.Restored.Clear();
-            machine.Apply(new CommittedBatch(records[..length], first, entries, progress), ref writer);
-            if (_count > from)
-            {
-                Answer(from, replies);
-            }
-
+            CommittedBatch run = BeginRun(records, progress, out int length, out bool needsReplies);
+            var writer = new ReplyWriter(wanted || needsReplies ? replies : null);
+            machine.Apply(run, ref writer);
+            EndRun(replies);
             records = records[length..];
         }
     }
+
+    internal void BeginBatch(BatchProgress progress)
+    {
+        _count = 0;
+        _found = -1;
+        _kept?.Clear();
+        progress.Stage = this;
+    }
+
+    /// <summary>Deduplicates the leading records. Apply the result, then call <see cref="EndRun"/>.</summary>
+    internal CommittedBatch BeginRun(
+        ReadOnlySpan<byte> records, BatchProgress progress, out int length, out bool needsReplies)
+    {
+        _runStart = _count;
+        length = Judge(records, out int entries, out needsReplies);
+        progress.Restored.Clear();
+        return new CommittedBatch(records[..length], RecordHeader.IndexOf(records), entries, progress);
+    }
+
+    internal void EndRun(ReplyBuffer replies) => Answer(_runStart, replies);
 
     /// <summary>The machine must not see the entry: it is a control, or was taken in before.</summary>
     internal bool Hides(EntryFlags flags, ulong index)

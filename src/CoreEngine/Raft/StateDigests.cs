@@ -21,7 +21,7 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
     private DigestBoard? _board;
 
     /// <summary>A state after this entry is compared.</summary>
-    internal bool IsPoint(ulong index) => _every != 0 && index % _every == 0;
+    internal bool IsPoint(ulong index) => _every != 0 && index % _every == 0 && index >= group.Applier.ResumeIndex;
 
     /// <summary>The last entry of a batch that begins at <paramref name="first"/> and could go to
     /// <paramref name="last"/>: it ends where a digest is taken.</summary>

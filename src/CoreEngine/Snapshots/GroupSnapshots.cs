@@ -105,7 +105,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     }
 
     /// <summary>Recovery found a snapshot: it goes into the machine before anything is applied.</summary>
-    internal void BeginWith(SnapshotFile file) => _restoring = new SnapshotRestoring(shard, group, Bell(), file);
+    internal void BeginWith(SnapshotFile file) =>
+        _restoring = new SnapshotRestoring(shard, group, applier.Store, Bell(), file);
 
     /// <summary>Goes on with whatever is under way. Comes last in a turn. Returns true when something was
     /// done.</summary>
@@ -239,7 +240,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     private bool TryBegin()
     {
-        if (!group.Core.TryConfigurationAt(group.Frontiers.Applied, out ReadOnlyMemory<byte> configuration))
+        if (applier.IsResuming
+            || !group.Core.TryConfigurationAt(group.Frontiers.Applied, out ReadOnlyMemory<byte> configuration))
         {
             return false;
         }
@@ -356,7 +358,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         _isFromElsewhere = true;
-        _restoring = new SnapshotRestoring(shard, group, Bell(), file);
+        _restoring = new SnapshotRestoring(shard, group, applier.Store, Bell(), file);
         return true;
     }
 
@@ -437,7 +439,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         {
             _requests.Reply(new SnapshotResult { Refusal = applier.BusyRefusal() });
         }
-        else if (group.Frontiers.Applied == 0 && _restoring is null
+        else if ((group.Frontiers.Applied == 0 || applier.IsResuming) && _restoring is null
             && leaderless != 0 && shard.Now - leaderless >= shard.LeaderlessPatienceNs)
         {
             Refuse(BootstrapWait.Annotate(group, new Refusal(RefusalCode.NoLeader)));

@@ -3,6 +3,7 @@ using System.IO;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
@@ -24,6 +25,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
     private readonly ShardContext _shard;
     private readonly GroupContext _group;
+    private readonly PersistentStore? _store;
     private readonly LoopBell _bell;
     private readonly SnapshotSource _source;
     private readonly Pipe _pipe;
@@ -42,10 +44,12 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private bool _isCompleted;
     private bool _hasAsked;
 
-    internal SnapshotRestoring(ShardContext shard, GroupContext group, LoopBell bell, SnapshotFile file)
+    internal SnapshotRestoring(
+        ShardContext shard, GroupContext group, PersistentStore? store, LoopBell bell, SnapshotFile file)
     {
         _shard = shard;
         _group = group;
+        _store = store;
         _bell = bell;
         File = file;
         _source = new SnapshotSource(shard.Snapshots, file);
@@ -200,7 +204,8 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
         // A downloaded snapshot has no digest: its source could lie about it to stop this replica.
         bool hasDigest = File.Certificate.IsEmpty || File.Manifest.StateDigest != 0;
-        if (hasDigest && _digest != File.Manifest.StateDigest)
+        bool isAhead = _store?.ResumeIndex > File.Manifest.Index;
+        if (hasDigest && !isAhead && _digest != File.Manifest.StateDigest)
         {
             string mismatch =
                 $"the restored state has digest {_digest:x16}, at the capture it was {File.Manifest.StateDigest:x16}";
@@ -228,7 +233,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private void Fail(Exception error, string remedy = "restore this replica from its peers")
     {
         Cancel();
-        _group.Control.Fail(new EngineFault(
+        _group.Control.Fail(_store?.Fault ?? new EngineFault(
             $"the snapshot {File.Name} of group '{_group.Name}' cannot be restored: {error.Message}; {remedy}",
             error));
     }
@@ -252,7 +257,10 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         {
             _cancellation.ThrowIfRequested();
             var reader = new SnapshotReader(_pipe.Reader, _cancellation);
-            await _group.Machine.RestoreAsync(reader, _cancellation.Token).ConfigureAwait(false);
+            ValueTask restore = _store is null
+                ? _group.Machine.RestoreAsync(reader, _cancellation.Token)
+                : _store.RestoreAsync(File.Manifest.Index, reader, _cancellation.Token);
+            await restore.ConfigureAwait(false);
             _machineError = reader.Error;
             _digest = _group.Machine.StateDigest;
         }

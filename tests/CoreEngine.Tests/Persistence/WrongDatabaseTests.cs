@@ -1,0 +1,105 @@
+using System.IO;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Xunit;
+
+namespace CoreEngine.Tests.Persistence;
+
+/// <summary>A database that does not match the log stops its group and is left unchanged.</summary>
+public class WrongDatabaseTests
+{
+    [Theory]
+    [InlineData(2, "account", false, "belongs to cluster")]
+    [InlineData(2, "account", true, "belongs to cluster")]
+    [InlineData(1, "other", true, "belongs to another group")]
+    [InlineData(1, "account", false, "not in this log")]
+    public async Task Foreign_database_is_rejected(uint id, string name, bool hasSnapshot, string expected)
+    {
+        await using var cluster = new SqliteCluster(1);
+        await cluster.StartAsync();
+        await cluster.PayAsync(1, 3);
+        await cluster.StopAsync();
+        Directory.Delete(cluster.Data(), recursive: true);
+        (cluster.Id, cluster.Name) = (cluster.Id with { Low = id }, name);
+        if (hasSnapshot)
+        {
+            await cluster.StartAsync(1, static path => new(path + ".own"));
+            await cluster.PayAsync(1, 5);
+            _ = await cluster.SnapshotAsync();
+            await cluster.StopAsync();
+        }
+
+        await AssertRejectedAsync(cluster, expected);
+    }
+
+    [Fact]
+    public async Task Database_ahead_of_a_rolled_back_log_is_rejected()
+    {
+        await using var cluster = new SqliteCluster(1);
+        string copy = cluster.Data() + ".copy";
+        await cluster.StartAsync();
+        await cluster.PayAsync(1, 2);
+        await cluster.StopAsync();
+        foreach (string file in Directory.GetFiles(cluster.Data(), "*", SearchOption.AllDirectories))
+        {
+            string target = Path.Combine(copy, Path.GetRelativePath(cluster.Data(), file));
+            _ = Directory.CreateDirectory(Path.GetDirectoryName(target)!);
+            File.Copy(file, target);
+        }
+
+        await cluster.StartAsync();
+        await cluster.PayAsync(3, 9);
+        await cluster.StopAsync();
+        Directory.Delete(cluster.Data(), recursive: true);
+        Directory.Move(copy, cluster.Data());
+        await AssertRejectedAsync(cluster, "not in this log");
+    }
+
+    [Theory]
+    [InlineData("DELETE FROM progress WHERE idx < (SELECT max(idx) FROM progress)", "has no progress record")]
+    [InlineData("UPDATE progress SET record = substr(record, 1, 50)", "corrupt")]
+    [InlineData("UPDATE progress SET idx = idx + 100", "reports index")]
+    public async Task Altered_records_are_rejected_and_a_rebuild_recovers(string change, string expected)
+    {
+        await using var cluster = new SqliteCluster(1);
+        await cluster.StartAsync();
+        await cluster.PayAsync(1, 3);
+        cluster.Machine().Run(change);
+        await cluster.StopAsync();
+        await AssertRejectedAsync(cluster, expected);
+
+        File.Delete(cluster.Database());
+        await cluster.StartAsync();
+        await cluster.PayAsync(1, 3);
+        await cluster.AssertRowsAsync(3);
+    }
+
+    [Fact]
+    public async Task File_that_is_not_a_database_is_reported()
+    {
+        await using var cluster = new SqliteCluster(1);
+        await File.WriteAllTextAsync(cluster.Database(), new string('x', 4096));
+        await AssertRejectedAsync(cluster, "cannot be opened");
+    }
+
+    [Fact]
+    public async Task Reply_that_is_missing_from_the_record_stops_the_group()
+    {
+        await using var cluster = new SqliteCluster(1);
+        await cluster.StartAsync(1, static path => new(path) { RepliesLate = true });
+        await cluster.AssertRowsAsync(0);
+        Assert.Equal(Outcome.Unknown, (await cluster[1].ProposeAsync(SqliteCluster.Command(1))).Outcome);
+        await cluster.AssertFaultAsync("CreateRecord after its last Reply");
+    }
+
+    private static async Task AssertRejectedAsync(SqliteCluster cluster, string expected)
+    {
+        byte[] before = await File.ReadAllBytesAsync(cluster.Database());
+        await cluster.StartAsync();
+        Receipt receipt = await cluster[1].ProposeAsync(SqliteCluster.Command(3), SqliteCluster.Key(3));
+        Assert.NotEqual(Outcome.Committed, receipt.Outcome);
+        await cluster.AssertFaultAsync(expected);
+        await cluster.StopAsync();
+        Assert.Equal(before, await File.ReadAllBytesAsync(cluster.Database()));
+    }
+}

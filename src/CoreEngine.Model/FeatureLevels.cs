@@ -20,7 +20,8 @@ public static class FeatureLevels
 
     /// <summary>
     /// From here on an idempotency key with a long retention does not hold back expired ones. A group enters this level
-    /// only when it mixes retentions, so other groups stay readable by builds that end at level 3.
+    /// only when it mixes retentions or raises its key capacity, so other groups stay readable by builds that end at
+    /// level 3.
     /// </summary>
     public const int KeyExpiry = 4;
 

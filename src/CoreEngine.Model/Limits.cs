@@ -62,7 +62,7 @@ public static class Limits
     /// <summary>The maximum session timeout, in milliseconds: one week.</summary>
     public const int SessionTimeoutMsMax = 7 * 24 * 60 * 60 * 1000;
 
-    /// <summary>Idempotency keys that one group remembers at a time.</summary>
+    /// <summary>Idempotency keys that one group remembers at a time, by default.</summary>
     public const int IdempotencyKeysMax = 16 * 1024;
 
     /// <summary>Bytes of replies that a group keeps for its idempotency keys, the newest first.</summary>

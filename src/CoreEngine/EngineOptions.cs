@@ -203,6 +203,15 @@ public sealed record GroupOptions
     /// <summary>The limit on pending proposals: a power of two up to the default of 32,768.</summary>
     public int ProposalsMax { get; init; } = Limits.ProposalsMax;
 
+    /// <summary>How many idempotency keys the group remembers, from 16,384 (the default) to 2,097,152. It is rounded up
+    /// to a power of two. The reply cache grows with it, at 64 bytes per key.</summary>
+    /// <remarks>Set it on all replicas. A Raft group needs <see cref="FeatureLevels.KeyExpiry"/> for a larger value,
+    /// and then keeps the largest value of any replica that has proposed a key. In a HotStuff group the value is
+    /// permanent, and replicas with another value are ignored.</remarks>
+    public int MaxIdempotencyKeys { get; init; } = Limits.IdempotencyKeysMax;
+
+    internal int KeyScale => Protocol.Sessions.KeyCapacity.ScaleFor(MaxIdempotencyKeys);
+
     /// <summary>Enables <see cref="Read.Lease"/>. The value is permanent and must be equal on all replicas. The
     /// default, null, disables leases.</summary>
     public LeaseOptions? Lease { get; init; }

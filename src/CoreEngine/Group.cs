@@ -164,7 +164,8 @@ public sealed partial class Group
 
         cancellationToken.ThrowIfCancellationRequested();
         bool sweeps = FeatureLevel >= FeatureLevels.KeyExpiry;
-        var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries, sweeps);
+        var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries, sweeps)
+            .WithKeyScale(sweeps ? _runtime.Options.KeyScale : 0);
         return _runtime.Inbox.ProposeAsync(command, reply, new ProposalTerms(identity), out _, cancellationToken);
     }
 

@@ -5,8 +5,8 @@ using CoreEngine.Model;
 namespace CoreEngine;
 
 /// <summary>Identifies a command so that retries within a retention period take effect only once.</summary>
-/// <remarks>A group remembers up to <see cref="Limits.IdempotencyKeysMax"/> keys and refuses new ones while none has
-/// expired. Keys expire by the timestamps in the log. After Unknown, the application retries with the same
+/// <remarks>A group remembers up to <see cref="GroupOptions.MaxIdempotencyKeys"/> keys and refuses new ones while none
+/// has expired. Keys expire by the timestamps in the log. After Unknown, the application retries with the same
 /// key.</remarks>
 public readonly record struct IdempotencyKey
 {

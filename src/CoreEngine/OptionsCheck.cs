@@ -7,6 +7,7 @@ using System.Threading;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Peers;
+using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine;
 
@@ -161,6 +162,10 @@ internal static class OptionsCheck
             "must be null, or from 1 ms to a day");
         Require(options.Snapshots is not null, nameof(options.Snapshots), "must not be null");
         Require(options.Snapshots.KeptLogBytes >= 0, nameof(SnapshotOptions.KeptLogBytes), "must not be negative");
+        Require(
+            options.MaxIdempotencyKeys >= Limits.IdempotencyKeysMax && options.KeyScale <= KeyCapacity.ScaleMax,
+            nameof(options.MaxIdempotencyKeys),
+            $"must be from {Limits.IdempotencyKeysMax} to {KeyCapacity.Of(KeyCapacity.ScaleMax)}");
         Require(options.DigestEvery >= 0, nameof(options.DigestEvery), "must not be negative; 0 disables the check");
         if (options.Lease is { } lease)
         {

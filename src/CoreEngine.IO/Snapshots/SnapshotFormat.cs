@@ -43,6 +43,9 @@ internal static class SnapshotFormat
     /// <summary>Bytes of the sessions at most: they are read into memory. The configuration is one chunk.</summary>
     internal const int SmallSectionBytesMax = 64 * 1024 * 1024;
 
+    /// <summary>Fits the session table with the largest key capacity and all its replies.</summary>
+    internal const int SessionsBytesMax = 512 * 1024 * 1024;
+
     private const string Prefix = "snap-";
     private const string TemporarySuffix = ".tmp";
     private const string IncomingSuffix = ".in";

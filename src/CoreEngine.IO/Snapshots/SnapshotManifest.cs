@@ -110,6 +110,6 @@ internal readonly record struct SnapshotManifest(
     private bool IsSound => Certificate.IsValid
         && FileBytes >= SnapshotFormat.FirstChunk
         && ConfigurationBytes is >= 0 and <= SnapshotFormat.ChunkBytesMax
-        && SessionsBytes is >= 0 and <= SnapshotFormat.SmallSectionBytesMax
+        && SessionsBytes is >= 0 and <= SnapshotFormat.SessionsBytesMax
         && MachineBytes >= 0;
 }

@@ -50,7 +50,16 @@ internal sealed class IdempotencyKeys
 
     internal int Count => (int)(_tail - _head);
 
-    internal ReplyRing Replies { get; } = new(Limits.KeyReplyBytesMax);
+    /// <summary>The highest <see cref="KeyCapacity"/> scale of any entry so far.</summary>
+    internal int Scale { get; set; }
+
+    /// <summary>The highest scale of any entry with a reply. The ring grows in the order of the replies, so that what
+    /// it evicts does not depend on how the log is split into batches.</summary>
+    internal int ReplyScale { get; private set; }
+
+    internal int Free => KeyCapacity.Of(Scale) - Count;
+
+    internal ReplyRing Replies { get; private set; } = new(Limits.KeyReplyBytesMax);
 
     /// <summary>Sum of the hashes of all keys.</summary>
     internal ulong Digest { get; private set; }
@@ -115,7 +124,7 @@ internal sealed class IdempotencyKeys
     /// <returns>False when there is no room.</returns>
     internal bool TryAdd(in TakenKey key)
     {
-        if (Count == Limits.IdempotencyKeysMax)
+        if (Free == 0)
         {
             return false;
         }
@@ -153,6 +162,36 @@ internal sealed class IdempotencyKeys
             },
         };
         Digest = unchecked(Digest + key.Hash());
+    }
+
+    internal void GrowReplies(int scale)
+    {
+        if (scale <= ReplyScale)
+        {
+            return;
+        }
+
+        var grown = new ReplyRing(Limits.KeyReplyBytesMax << scale);
+        grown.Restore(Replies.Tail);
+        byte[] buffer = new byte[Limits.ReplyBytesMax];
+        for (long serial = _head; serial < _tail; serial++)
+        {
+            ref TakenKey key = ref At(serial);
+            if (Replies.Holds(key.Taken.ReplyPosition))
+            {
+                Span<byte> reply = buffer.AsSpan(0, key.Taken.ReplyLength);
+                Replies.CopyTo(key.Taken.ReplyPosition, reply);
+                grown.Restore(key.Taken.ReplyPosition, reply);
+                continue;
+            }
+
+            // The position of an evicted reply could lie inside the larger ring.
+            Digest = unchecked(Digest - key.Hash());
+            key = key with { Taken = key.Taken with { ReplyPosition = ReplyRing.NotKept } };
+            Digest = unchecked(Digest + key.Hash());
+        }
+
+        (Replies, ReplyScale) = (grown, scale);
     }
 
     private void Remove(in TakenKey key)

@@ -47,7 +47,7 @@ internal sealed class SessionTable
     /// <summary>Whether the table has seen a signed entry, and so belongs to a HotStuff group.</summary>
     internal bool IsSigned { get; set; }
 
-    /// <summary>When a signed entry last caused a sweep of the keys, in Unix seconds.</summary>
+    /// <summary>When the keys of a signed or enlarged table were last swept, in Unix seconds.</summary>
     internal uint SweptAt { get; set; }
 
     /// <summary>Sessions that are open.</summary>
@@ -56,7 +56,8 @@ internal sealed class SessionTable
     internal IdempotencyKeys Keys { get; } = new();
 
     /// <summary>A digest of the whole table; equal tables have equal digests.</summary>
-    internal ulong Digest => unchecked(_digest + Keys.Digest + StateHash.Of(Keys.Replies.Tail, 0, 0, 0, 0));
+    internal ulong Digest => unchecked(
+        _digest + Keys.Digest + StateHash.Of(Keys.Replies.Tail, (ulong)Keys.Scale, (ulong)Keys.ReplyScale, 0, 0));
 
     /// <summary>By number, rising.</summary>
     internal ClientSession this[int place] => _ordered[place];
@@ -76,6 +77,7 @@ internal sealed class SessionTable
         EntryIdentity identity = entry.Identity;
         if (identity.Kind == EntryFlags.Key)
         {
+            Keys.GrowReplies(identity.KeyScale);
             Keys.Answer(identity.First, identity.Second, entry.Index, reply);
             return;
         }
@@ -175,14 +177,15 @@ internal sealed class SessionTable
     {
         ulong nowMs = HybridClock.MillisecondsOf(entry.Stamp);
         uint second = unchecked((uint)(nowMs / 1000));
+        Keys.Scale = int.Max(Keys.Scale, entry.Identity.KeyScale);
         Keys.Forget(entry.Index, nowMs);
-        if (second != SweptAt && Keys.Quota.IsExhausted(entry.Signer, Limits.IdempotencyKeysMax - Keys.Count))
+        if (second != SweptAt && Keys.Quota.IsExhausted(entry.Signer, Keys.Free))
         {
             SweptAt = second;
             Keys.Sweep(entry.Index, nowMs);
         }
 
-        return !Keys.Quota.IsExhausted(entry.Signer, Limits.IdempotencyKeysMax - Keys.Count);
+        return !Keys.Quota.IsExhausted(entry.Signer, Keys.Free);
     }
 
     private SessionDecision TakeSequence(in SessionEntry entry)
@@ -226,6 +229,7 @@ internal sealed class SessionTable
     {
         EntryIdentity identity = entry.Identity;
         ulong nowMs = HybridClock.MillisecondsOf(entry.Stamp);
+        Keys.Scale = int.Max(Keys.Scale, entry.Identity.KeyScale);
         Keys.Forget(entry.Index, nowMs);
         SessionDecision fresh = Verdict(SessionVerdict.Fresh, entry) with
         {
@@ -242,8 +246,11 @@ internal sealed class SessionTable
             };
         }
 
-        if (identity.SweepsKeys && Keys.Count == Limits.IdempotencyKeysMax)
+        // Scanning an enlarged table is too slow to do for every key.
+        uint second = unchecked((uint)(nowMs / 1000));
+        if (identity.SweepsKeys && Keys.Free == 0 && (Keys.Scale == 0 || second != SweptAt))
         {
+            SweptAt = Keys.Scale == 0 ? SweptAt : second;
             Keys.Sweep(entry.Index, nowMs);
         }
 

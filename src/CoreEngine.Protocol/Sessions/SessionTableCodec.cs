@@ -13,7 +13,8 @@ namespace CoreEngine.Protocol.Sessions;
 /// replyLength | u32 held | reply</c>, the reply only when held is 1. A key: <c>u64 high | u64 low | u64 forgetIndex |
 /// u64 forgetMs</c>, then what it has taken; in the order of the log. Version 2, for HotStuff groups, has <c>u32
 /// sweptAt</c> in place of the zero. It puts <c>u32 signer | u32 pinned</c> before each session, <c>u32 signer | u32
-/// zero</c> before each key, and <c>u64 fingerprint</c> before each taken sequence.
+/// zero</c> before each key, and <c>u64 fingerprint</c> before each taken sequence. If the key table is enlarged,
+/// the second and third bytes of the version hold the scales of keys and replies, and <c>sweptAt</c> is present.
 /// </remarks>
 internal static class SessionTableCodec
 {
@@ -29,6 +30,7 @@ internal static class SessionTableCodec
     {
         Span<byte> head = target.GetSpan(HeadBytes);
         BinaryPrimitives.WriteUInt32LittleEndian(head, table.IsSigned ? SignedVersion : Version);
+        (head[1], head[2]) = ((byte)table.Keys.Scale, (byte)table.Keys.ReplyScale);
         BinaryPrimitives.WriteInt32LittleEndian(head[4..], table.Count);
         BinaryPrimitives.WriteInt32LittleEndian(head[8..], table.Keys.Count);
         BinaryPrimitives.WriteUInt32LittleEndian(head[12..], table.SweptAt);
@@ -62,13 +64,7 @@ internal static class SessionTableCodec
     {
         table = new SessionTable();
         var reader = new Fields(source);
-        uint version = reader.U32();
-        table.IsSigned = reader.IsSigned = version == SignedVersion;
-        int sessions = (int)uint.Min(reader.U32(), int.MaxValue);
-        int keys = (int)uint.Min(reader.U32(), int.MaxValue);
-        table.SweptAt = reader.U32();
-        bool isSound = (version, table.SweptAt) is (Version, 0) or (SignedVersion, _);
-        isSound &= sessions <= Limits.SessionsMax && keys <= Limits.IdempotencyKeysMax;
+        bool isSound = TryReadHeader(ref reader, table, out int sessions, out int keys);
         ulong keyTail = reader.U64();
         isSound &= reader.IsSound && keyTail <= long.MaxValue;
         for (int i = 0; i < sessions && isSound; i++)
@@ -89,6 +85,25 @@ internal static class SessionTableCodec
         isSound = isSound && reader.IsSound && reader.IsAtEnd;
         reason = isSound ? "" : "the session table in the snapshot is cut off or contradicts itself";
         return isSound;
+    }
+
+    private static bool TryReadHeader(ref Fields reader, SessionTable table, out int sessions, out int keys)
+    {
+        uint format = reader.U32();
+        (uint version, int scale, int replyScale) = (format & 0xFF, (int)((format >> 8) & 0xFF), (int)(format >> 16));
+        table.IsSigned = reader.IsSigned = version == SignedVersion;
+        sessions = (int)uint.Min(reader.U32(), int.MaxValue);
+        keys = (int)uint.Min(reader.U32(), int.MaxValue);
+        table.SweptAt = reader.U32();
+        if (scale > KeyCapacity.ScaleMax || replyScale > scale)
+        {
+            return false;
+        }
+
+        table.Keys.Scale = scale;
+        table.Keys.GrowReplies(replyScale);
+        return (table.IsSigned || (version == Version && (scale > 0 || table.SweptAt == 0)))
+            && sessions <= Limits.SessionsMax && keys <= table.Keys.Free;
     }
 
     private static void WriteIfSigned(SessionTable table, ulong value, IBufferWriter<byte> target)

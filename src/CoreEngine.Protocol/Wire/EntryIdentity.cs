@@ -39,6 +39,8 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
     internal const int BytesMax = 24;
     private const int SessionBytes = 16;
     private const ulong SweepBit = 1UL << 63;
+    private const int ScaleShift = 60;
+    private const ulong ScaleBits = 7UL << ScaleShift;
 
     internal ulong Session => First;
 
@@ -50,11 +52,15 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
     internal uint RetentionEntries => unchecked((uint)Third);
 
     /// <summary>And at least for so many seconds, by the leaders' stamps.</summary>
-    internal uint RetentionSeconds => (uint)((Third & ~SweepBit) >> 32);
+    internal uint RetentionSeconds => (uint)((Third & ~(SweepBit | ScaleBits)) >> 32);
 
     /// <summary>Whether a full table drops all expired keys for this one: the top bit of the seconds. The entry carries
     /// the choice so that entries written below feature level 4 replay unchanged.</summary>
     internal bool SweepsKeys => (Third & SweepBit) != 0;
+
+    /// <summary>The scale that the key table has at least from this entry on: the next three bits. Zero below feature
+    /// level 4.</summary>
+    internal int KeyScale => (int)((Third & ScaleBits) >> ScaleShift);
 
     internal int Bytes => BytesOf(Kind);
 
@@ -74,6 +80,9 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
         EntryFlags.Session => SessionBytes,
         _ => BytesMax,
     };
+
+    internal EntryIdentity WithKeyScale(int scale) =>
+        Kind == EntryFlags.Key ? this with { Third = (Third & ~ScaleBits) | ((ulong)scale << ScaleShift) } : this;
 
     internal void Write(Span<byte> target)
     {

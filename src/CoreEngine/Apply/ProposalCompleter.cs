@@ -185,7 +185,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             bool read = EntryCodec.TryRead(header, records[..size], out Entry entry);
             Invariant.Holds(read);
             records = records[size..];
-            if (entry.Origin.Replica == group.Shard.Replica && entry.Origin.Life == group.Shard.Life
+            if (entry.Origin.Replica == group.Shard.Replica && entry.Origin.Life == group.BootId
                 && proposals.Slots.Find(entry.Origin.Correlation) is { Stage: ProposalStage.Forwarded } source)
             {
                 Answer(source, header.Index, header.Term, entry.Stamp);
@@ -212,7 +212,9 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             isOfSession && answer.Decision.Verdict != Protocol.Sessions.SessionVerdict.Fresh
                 ? sessions.ReplyOf(index)
                 : _replies!.Take(index);
-        Receipt receipt = isOfSession ? Receipts.Of(group, answer) : Receipts.Committed(group, index, term);
+        Receipt receipt = isOfSession
+            ? Receipts.Of(group, answer, sessions.Table.Keys.Scale)
+            : Receipts.Committed(group, index, term);
         ulong place = receipt.Coordinate.Index;
         bool isTooLarge = _replies!.IsTooLarge(index);
         proposals.Decide(

@@ -33,6 +33,9 @@ internal sealed class SessionStage
     /// <summary>Whether each entry's origin is a member that signed it and may be malicious.</summary>
     internal bool HasSignedEntries { get; set; }
 
+    /// <summary>Overrides the scale in signed entries, so that no member can make the others use more memory.</summary>
+    internal int SignedKeyScale { get; set; }
+
     /// <summary>The replicated table. Another one may be put in its place only while nobody applies.</summary>
     internal SessionTable Table
     {
@@ -53,20 +56,11 @@ internal sealed class SessionStage
         return section.WrittenMemory;
     }
 
-    /// <summary>Replaces the table by what a snapshot carries.</summary>
-    /// <returns>False when the bytes make no sense.</returns>
-    internal bool TryRestore(ReadOnlySpan<byte> section)
-    {
-        if (section.IsEmpty)
-        {
-            _table = null;
-            return true;
-        }
+    /// <summary>Replaces the table with a snapshot's, which is null if the group never had one.</summary>
+    internal void Restore(SessionTable? table) => _table = table;
 
-        bool isSound = SessionTableCodec.TryRead(section, out SessionTable table, out _);
-        _table = isSound ? table : _table;
-        return isSound;
-    }
+    /// <summary>Whether the table may be too large to capture on the shard's thread.</summary>
+    internal bool IsEnlarged => _table is { Keys.Scale: > 0 };
 
     /// <summary>Sessions that are open. A group without any keeps no table.</summary>
     internal int Open => _table?.Count ?? 0;
@@ -194,8 +188,8 @@ internal sealed class SessionStage
     {
         bool read = EntryCodec.TryRead(header, record, out Entry entry);
         Invariant.Holds(read);
-        var seen = new SessionEntry(
-            header.Index, header.Term, entry.Stamp, entry.Identity, entry.Checksum);
+        EntryIdentity identity = HasSignedEntries ? entry.Identity.WithKeyScale(SignedKeyScale) : entry.Identity;
+        var seen = new SessionEntry(header.Index, header.Term, entry.Stamp, identity, entry.Checksum);
         seen = HasSignedEntries ? seen.SignedBy(entry.Origin.Replica, entry.Payload) : seen;
         SessionDecision decision = Table.Take(seen);
         if (_count == _answers.Length)

@@ -70,7 +70,7 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
             peer.IsMismatchLogged = true;
             loop.Options.Log?.Invoke(
                 $"group {group.Number} '{group.Name}': ignoring replica {header.From}, whose settings differ. Use the "
-                + "same name, protocol, trusted keys and HotStuffOptions.RoundsPerLeader on every replica");
+                + "same name, protocol, trusted keys, MaxIdempotencyKeys and RoundsPerLeader on every replica");
         }
 
         return header.Correlation == settings ? peer : null;

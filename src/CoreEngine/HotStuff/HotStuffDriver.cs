@@ -40,6 +40,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         SyncServer = new SyncServer(loop, group, Links);
         _sessions = new IdleSessions(loop, group);
         group.Sessions.HasSignedEntries = true;
+        group.Sessions.SignedKeyScale = group.Options.KeyScale;
         EndTurn();
     }
 

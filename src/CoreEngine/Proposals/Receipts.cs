@@ -39,7 +39,7 @@ internal static class Receipts
         level == Durability.Memory ? MediumClass.Process : group.Medium;
 
     /// <summary>What the session table decided, as the host hears it.</summary>
-    internal static Receipt Of(GroupContext group, in SessionResult answer)
+    internal static Receipt Of(GroupContext group, in SessionResult answer, int keyScale)
     {
         SessionDecision decision = answer.Decision;
         EntryIdentity identity = answer.Entry.Identity;
@@ -60,7 +60,7 @@ internal static class Receipts
                 new Refusal(RefusalCode.SequenceTooOld, identity.Sequence, Limits.SessionWindow),
             SessionVerdict.Full => new Refusal(
                 RefusalCode.SessionsFull,
-                (ulong)(identity.Kind == EntryFlags.Key ? Limits.IdempotencyKeysMax : Limits.SessionsMax)),
+                (ulong)(identity.Kind == EntryFlags.Key ? KeyCapacity.Of(keyScale) : Limits.SessionsMax)),
             SessionVerdict.Pinned => new Refusal(RefusalCode.SessionPinned, identity.Session),
             SessionVerdict.Voided => new Refusal(RefusalCode.SequenceSettled, identity.Sequence),
             SessionVerdict.Differs => new Refusal(RefusalCode.RepeatDiffers, decision.Index),

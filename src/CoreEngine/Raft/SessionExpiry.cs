@@ -25,10 +25,13 @@ internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCo
             ? long.MaxValue
             : _nextScanNs;
 
+    internal static bool NeedsKeyLevel(GroupRuntime runtime) =>
+        runtime.Sessions.HasMixedRetentions || runtime.Options.MaxIdempotencyKeys > Limits.IdempotencyKeysMax;
+
     /// <summary>Looks for idle sessions when it is time. Returns true when an entry was proposed.</summary>
     internal bool Expire()
     {
-        if (group.Sessions.HasMixedRetentions)
+        if (NeedsKeyLevel(group))
         {
             core.RequestLevel(FeatureLevels.KeyExpiry);
         }

@@ -189,8 +189,8 @@ internal static class GroupOpening
         if (found.Settings != wanted.Settings)
         {
             throw new EngineOpenException(
-                $"group '{found.Name}' was created with other trusted keys or another RoundsPerLeader; use the "
-                + "original values, even if the members have changed since");
+                $"group '{found.Name}' was created with other trusted keys, RoundsPerLeader or MaxIdempotencyKeys; "
+                + "use the original values, even if the members have changed since");
         }
 
         if (found.Contract != wanted.Contract)

@@ -52,7 +52,9 @@ internal sealed class ChunkEncoder(
     /// <summary>Queues bytes from memory. They are encoded before any more of the state machine's stream.</summary>
     internal void Add(SnapshotSection section, ReadOnlyMemory<byte> bytes)
     {
-        Invariant.Holds(bytes.Length <= SnapshotFormat.SmallSectionBytesMax);
+        Invariant.Holds(bytes.Length <= (section == SnapshotSection.Sessions
+            ? SnapshotFormat.SessionsBytesMax
+            : SnapshotFormat.SmallSectionBytesMax));
         ConfigurationBytes += section == SnapshotSection.Configuration ? bytes.Length : 0;
         SessionsBytes += section == SnapshotSection.Sessions ? bytes.Length : 0;
         MachineBytes += section == SnapshotSection.Machine ? bytes.Length : 0;

@@ -382,7 +382,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _bytes = 0;
         _sinceNs = 0;
         SnapshotManifest manifest = ended.File.Manifest;
-        bool isSound = applier.Sessions.TryRestore(ended.Sessions.Span);
+        applier.Sessions.Restore(ended.Sessions);
+        bool isSound = ended.AreSessionsValid;
         isSound &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
         isSound &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
         if (!isSound)

@@ -7,6 +7,7 @@ using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine.Snapshots;
 
@@ -75,7 +76,9 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     internal ReadOnlyMemory<byte> Configuration => _decoder.Configuration;
 
     /// <summary>The sessions as of the snapshot; once over.</summary>
-    internal ReadOnlyMemory<byte> Sessions => _decoder.Sessions;
+    internal SessionTable? Sessions { get; private set; }
+
+    internal bool AreSessionsValid { get; private set; } = true;
 
     internal ReadOnlyMemory<byte> Checkpoints => _decoder.Checkpoints;
 
@@ -247,8 +250,27 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private void Flushed()
     {
         _error ??= _decoded!.Exception?.InnerException;
+        if (_error is null && _decoder.IsAtEnd && !_decoder.Sessions.IsEmpty)
+        {
+            DecodeSessions();
+        }
+
         Volatile.Write(ref _isFlushing, false);
         _bell.Ring();
+    }
+
+    /// <summary>On a worker: a million keys would stall the shard for longer than an election timeout.</summary>
+    private void DecodeSessions()
+    {
+        try
+        {
+            AreSessionsValid = SessionTableCodec.TryRead(_decoder.Sessions.Span, out SessionTable table, out _);
+            Sessions = table;
+        }
+        catch (Exception error)
+        {
+            _error = error;
+        }
     }
 
     private async Task RestoreAsync()

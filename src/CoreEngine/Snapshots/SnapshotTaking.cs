@@ -36,9 +36,10 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private readonly ulong _stamp;
     private readonly CommitCertificate _proof;
     private readonly ReadOnlyMemory<byte> _configuration;
-    private readonly ReadOnlyMemory<byte> _sessions;
+    private readonly SessionStage _stage;
     private readonly ReadOnlyMemory<byte> _checkpoints;
     private readonly SnapshotAgreement? _agreement;
+    private ReadOnlyMemory<byte> _sessions;
     private byte[]? _certificate;
     private SnapshotSink? _sink;
     private Exception? _error;
@@ -63,7 +64,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _checkpoints = signed?.Capture() ?? default;
         _agreement = signed?.Agreement;
         _configuration = configuration;
-        _sessions = applier.Sessions.Capture();
+        _stage = applier.Sessions;
         _shard = shard;
         _group = group;
         _bell = bell;
@@ -82,10 +83,10 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             useSynchronizationContext: false));
         _encoder = ChunkEncoder.For(group.Options.Snapshots, _pipe.Reader, isHashed: _agreement is not null);
         _producer = new SnapshotProducer(shard, group, _pipe.Writer, BytesArrived);
-        if (applier.IsInline)
+        if (applier.IsInline && !_stage.IsEnlarged)
         {
             group.InlineSince = shard.Now;
-            _error = _producer.Capture();
+            Capture();
             group.InlineSince = 0;
         }
         else
@@ -146,7 +147,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         {
             if (_sink is null)
             {
-                _error = _producer.Capture();
+                Capture();
             }
             else
             {
@@ -161,6 +162,12 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
         Volatile.Write(ref _job, Done);
         _bell.Ring();
+    }
+
+    private void Capture()
+    {
+        _error = _producer.Capture();
+        _sessions = _stage.Capture();
     }
 
     private bool Pass()

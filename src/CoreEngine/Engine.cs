@@ -2,8 +2,10 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
+using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Backup;
 using CoreEngine.Model;
 
 namespace CoreEngine;
@@ -165,6 +167,60 @@ public sealed class Engine : IAsyncDisposable
         OptionsCheck.Verify(name, options);
         options = options with { Snapshots = DurationLimits.Apply(options.Snapshots) };
         return _host.OpenDocumentAsync(name, options, cancellationToken);
+    }
+
+    /// <summary>Writes a checksummed backup of this replica's groups and documents while they keep running.</summary>
+    /// <remarks>A group is saved at one log index, with its sessions and idempotency keys, and includes every command
+    /// committed before the call. A document includes every ordered change committed before the call, and all other
+    /// changes that have reached this replica. Different groups and documents are saved at different moments.</remarks>
+    /// <param name="destination">Written asynchronously and in order, flushed and left open. After an exception it
+    /// does not hold a valid backup.</param>
+    /// <param name="names">The groups and documents to save. Null saves all, and fails if one is not open.</param>
+    /// <param name="allowStale">Saves what this replica has applied, without a quorum. HotStuff ignores it.</param>
+    /// <param name="cancellationToken">Stops the backup.</param>
+    /// <exception cref="BackupException">A group or document is not open, or refused the read or snapshot.</exception>
+    public ValueTask<BackupInfo> BackupAsync(
+        Stream destination,
+        IReadOnlyCollection<string>? names = null,
+        bool allowStale = false,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        OptionsCheck.Require(names is not { Count: 0 }, nameof(names), "must not be empty; null saves everything");
+        HashSet<string>? selected = names is null ? null : [.. names];
+        return new(EngineBackup.RunAsync(_host, destination, selected, allowStale, cancellationToken));
+    }
+
+    /// <summary>Reads a backup to its end, validates its structure and checksums, and describes it.</summary>
+    /// <exception cref="BackupException">It is truncated, corrupt, of a newer format or not a backup.</exception>
+    public static ValueTask<BackupInfo> VerifyBackupAsync(Stream backup, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(backup);
+        return new BackupReader(backup, null, cancellationToken).ReadAsync();
+    }
+
+    /// <summary>Creates the data directory of a new cluster's replica from a backup, in place of
+    /// <see cref="Format"/>. Restore the same backup on every initial member, then open them as usual.</summary>
+    /// <param name="backup">Read twice and left open. If it cannot seek, it is copied to a temporary file.</param>
+    /// <param name="options">The replica's options. Members and addresses may differ from the old cluster's. Without
+    /// <see cref="EngineOptions.Cluster"/>, the backup's ID is kept. Groups with signing keys need a new ID.</param>
+    /// <param name="sourceCluster">The cluster that the backup must come from. The default is
+    /// <see cref="EngineOptions.Cluster"/>, or any if that is not set.</param>
+    /// <param name="cancellationToken">Stops the restore and removes its files.</param>
+    /// <exception cref="BackupException">The backup is invalid or does not match the options, or the directory holds
+    /// a replica. Nothing was written.</exception>
+    /// <exception cref="IOException">The backup cannot be read or the directory cannot be written.</exception>
+    /// <exception cref="EngineOpenException">The log cannot be created.</exception>
+    public static ValueTask<BackupInfo> RestoreAsync(
+        Stream backup,
+        EngineOptions options,
+        ClusterId? sourceCluster = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(backup);
+        ArgumentNullException.ThrowIfNull(options);
+        var restore = new DirectoryRestore(options, sourceCluster, cancellationToken);
+        return new(Task.Run(() => restore.RunAsync(backup), cancellationToken));
     }
 
     /// <summary>Reloads the TLS files now. Existing connections are renewed one at a time in the background.</summary>

@@ -42,6 +42,7 @@ internal sealed class EngineShard
         };
         Loop = ShardBuilder.Create(setup);
         RecoveryText = storage.Report;
+        OpenReader = storage.OpenReader;
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
         Loop.Services.Add(new GroupCatalog(Loop, storage.Recovery, Remove));
         Loop.Services.Add(new GroupReplay(Loop, storage.Recovery, storage.OpenReader));
@@ -55,6 +56,9 @@ internal sealed class EngineShard
     internal int Number { get; }
 
     internal string RecoveryText { get; }
+
+    /// <inheritdoc cref="ShardStorage.OpenReader"/>
+    internal Func<IIoRing> OpenReader { get; }
 
     /// <summary>How it reaches its disk, and where its thread stays. For people.</summary>
     internal string Description => Loop.Options.ShardCores is { } cores

@@ -1,5 +1,7 @@
 using System;
+using System.Collections.Generic;
 using System.IO;
+using System.Linq;
 using System.Security.Cryptography;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Pools;
@@ -67,27 +69,50 @@ internal sealed class ShardStorage : IDisposable
         {
             DataVolume.CreateDirectory(directory);
             using var directoryLock = DirectoryLock.Acquire(directory);
-            ulong incarnation = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) | 1;
-            var identity = new LogIdentity(cluster, replica, incarnation);
-            for (int shard = shards - 1; shard >= 0; shard--)
+            if (FindFiles(directory, "snap-*") is [var snapshot, ..]
+                && !File.Exists(Path.Combine(directory, LogFormat.SuperblockFile)))
             {
-                string home = DirectoryOf(directory, shard);
-                Directory.CreateDirectory(home);
-                _ = DataVolume.Prepare(home);
-                using PortableIoRing ring = PortableIoRing.Open(home);
-                LogOptions options = OptionsOf(segmentBytes, shard, shards) with { Seed = incarnation + (uint)shard };
-                LogOpenResult result = SegmentedLog.Format(ring, identity, options);
-                if (result.Status != LogOpenStatus.Formatted)
-                {
-                    throw new EngineOpenException($"cannot format {home}: {result.Message}");
-                }
+                throw new EngineOpenException(
+                    $"cannot format {directory}: {snapshot} is left from another replica or an interrupted restore; "
+                    + "move the directory away");
             }
+
+            FormatLocked(directory, NewIdentity(cluster, replica), segmentBytes, shards);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
             throw new EngineOpenException($"cannot format {directory}: {error.Message}", error);
         }
     }
+
+    internal static LogIdentity NewIdentity(ClusterId cluster, uint replica) =>
+        new(cluster, replica, BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)) | 1);
+
+    /// <summary>Creates the logs in a directory that the caller has locked.</summary>
+    internal static void FormatLocked(string directory, LogIdentity identity, long segmentBytes, int shards)
+    {
+        for (int shard = shards - 1; shard >= 0; shard--)
+        {
+            string home = DirectoryOf(directory, shard);
+            Directory.CreateDirectory(home);
+            _ = DataVolume.Prepare(home);
+            using PortableIoRing ring = PortableIoRing.Open(home);
+            LogOptions options =
+                OptionsOf(segmentBytes, shard, shards) with { Seed = identity.Incarnation + (uint)shard };
+            LogOpenResult result = SegmentedLog.Format(ring, identity, options);
+            if (result.Status != LogOpenStatus.Formatted)
+            {
+                throw new EngineOpenException($"cannot format {home}: {result.Message}");
+            }
+        }
+    }
+
+    /// <summary>The files of all shards that match any of the patterns.</summary>
+    internal static List<string> FindFiles(string directory, params string[] patterns) =>
+    [
+        .. Enumerable.Range(0, ShardPlacement.ShardsMax).Select(shard => DirectoryOf(directory, shard))
+            .Where(Directory.Exists).SelectMany(home => patterns.SelectMany(name => Directory.GetFiles(home, name))),
+    ];
 
     /// <summary>Opens a shard's log and walks it. Blocking.</summary>
     /// <exception cref="EngineOpenException">The directory cannot be used; the message says why.</exception>

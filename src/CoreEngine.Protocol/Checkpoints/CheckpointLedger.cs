@@ -13,6 +13,9 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
 {
     private const ulong FormatVersion = 1;
 
+    /// <summary>The section of a snapshot from a backup: the history starts after it, with the initial keys.</summary>
+    internal static ReadOnlySpan<byte> NewHistory => [0];
+
     /// <summary>Null after a snapshot without a ledger, until a <see cref="CheckpointAction.Reset"/>.</summary>
     internal HistoryTree? History { get; private set; } = new(1);
 
@@ -93,10 +96,10 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
     internal bool TryRestore(ReadOnlySpan<byte> section, ulong index)
     {
         Revision++;
-        Reset(null);
-        if (section.IsEmpty)
+        Reset(section.SequenceEqual(NewHistory) ? new HistoryTree(index + 1) : null);
+        if (section.IsEmpty || History is not null)
         {
-            return !isByzantine;
+            return !isByzantine || History is not null;
         }
 
         var reader = new FieldReader(section);

@@ -175,6 +175,22 @@ internal sealed partial class DocumentState
         }
     }
 
+    /// <summary>The replicated part of this state, without this replica's actor, pending edits or control position.
+    /// It shares the entries, so it is only good for taking a snapshot at once.</summary>
+    internal DocumentState Shared()
+    {
+        var copy = new DocumentState { Store = Store, LatestStamp = LatestStamp };
+        copy.Vector.CopyFrom(Vector);
+        copy.Stable.CopyFrom(Stable);
+        copy._closing.AddRange(_closing);
+        for (int actor = 0; actor < Vector.Length; actor++)
+        {
+            copy.Lives.Adopt(Lives, actor);
+        }
+
+        return copy;
+    }
+
     /// <summary>Writes all but the entries, which a <see cref="StateWriter"/> writes: with both, and the operations
     /// behind them in the local log, the same events come about again.</summary>
     internal void WriteHead(ByteBuffer target)

@@ -243,12 +243,14 @@ internal static class Following
         outputs.Committed(proof);
     }
 
+    // The snapshot at the log's base may come from a backup, whose voters were another cluster's.
     private static bool IsSound(RaftState state, ulong leaderTerm, in CommitCertificate proof) =>
         proof.Index == 0
         || (proof.IsValid
             && proof.Contract == state.Options.Contract
             && proof.Term <= leaderTerm
-            && ConfigurationRule.IsQuorumOf(state, proof.ConfigEpoch, proof.Voters));
+            && (ConfigurationRule.IsQuorumOf(state, proof.ConfigEpoch, proof.Voters)
+                || proof.Index <= state.Log.BaseIndex));
 
     // Below it nothing may change: committed, or taken from this very leader.
     private static ulong Floor(RaftState state) =>

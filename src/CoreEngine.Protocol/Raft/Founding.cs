@@ -146,11 +146,17 @@ internal static class Founding
     private static ReceiveResult TakeRow(RaftState state, int place, in FoundReplyBody body, Outputs outputs)
     {
         bool isOurs = body.Replica == state.Options.Replica;
+        if (state.Options.Backup != 0 && body.Epoch != Configuration.FirstEpoch)
+        {
+            // A restored replica takes part only as an initial member: its state may not be this group's history.
+            return ReceiveResult.Stale;
+        }
+
         if (isOurs && body.Incarnation != state.Options.Incarnation)
         {
             // The group has begun without this life of ours: a stranger until it is added.
             state.RemovedAt = ulong.Max(state.RemovedAt, body.Epoch);
-            state.IsFoundedElsewhere = true;
+            state.IsFoundedElsewhere = state.Options.Backup == 0;
             return ReceiveResult.Accepted;
         }
 
@@ -260,6 +266,7 @@ internal static class Founding
         {
             // The bit keeps it from being 0, which stands for not made yet.
             state.PlanDigest = (1UL << 32) | Crc32C.Compute(ConfigurationBody.ToBytes(state.Options.Founders!));
+            state.PlanDigest ^= state.Options.Backup & ~(1UL << 32);
         }
 
         return state.PlanDigest;

@@ -24,6 +24,10 @@ internal sealed record RaftOptions
     /// replica founds the group together with the others named. Null: it waits until it is added.</summary>
     internal Configuration? Founders { get; init; }
 
+    /// <summary>Identifies the backup that this replica was restored from, or 0. All initial members must agree.
+    /// </summary>
+    internal ulong Backup { get; init; }
+
     /// <summary>The newest formats that this replica speaks: <see cref="FeatureLevels"/>.</summary>
     internal int Level { get; init; } = FeatureLevels.Newest;
 

@@ -24,6 +24,9 @@ internal sealed class GroupCheckpoints
     private readonly ulong _lastAtOpen;
     private bool _lackedHistory;
 
+    /// <summary>No entry has been applied beyond those found at opening.</summary>
+    private bool _isStarting = true;
+
     internal GroupCheckpoints(
         GroupContext group, ProposalQueue queue, Applier applier, GroupSnapshots snapshots, IByzantineDriver? byzantine)
     {
@@ -96,6 +99,7 @@ internal sealed class GroupCheckpoints
             _snapshots.Ask(null);
         }
 
+        CertifyRestoredState();
         _lackedHistory = _ledger.History is null;
         CheckpointRound? certified = _voter.Certified;
         _threshold.Follow(_ledger.Signers.Ring, certified);
@@ -125,5 +129,18 @@ internal sealed class GroupCheckpoints
     {
         Proofs.Stop(refusal);
         Handover.Stop(refusal);
+    }
+
+    /// <summary>A snapshot from a backup has no certificate, so a new HotStuff member could not download it.</summary>
+    private void CertifyRestoredState()
+    {
+        if (_isStarting && _group.Frontiers.Applied > _lastAtOpen)
+        {
+            _isStarting = false;
+            if (_ledger.IsByzantine && _group.Shard.Snapshots.Newest(_group.Number) is { Certificate.IsEmpty: true })
+            {
+                _snapshots.Ask(null);
+            }
+        }
     }
 }

@@ -10,7 +10,8 @@ internal static class BootstrapWait
     internal static string Describe(EngineOptions options, ulong missing) =>
         "bootstrap needs every initial member and is waiting for "
         + string.Join(", ", IdsOf(options, missing).Select(static id => $"replica {id}"))
-        + "; each must be running and reachable, and must open this group with the same name and the same members";
+        + "; each must be running and reachable, and must open this group with the same name and the same members"
+        + " (after a restore, all must come from the same backup)";
 
     /// <summary>The shard's thread: adds the first missing member to a NoLeader refusal.</summary>
     internal static Refusal Annotate(GroupContext group, in Refusal refusal) =>

@@ -126,6 +126,13 @@ internal sealed class DocumentMachine : IStateMachine
             : throw new InvalidOperationException("The document's snapshot is corrupt.");
     }
 
+    /// <summary>Captures a view that any replica of a new cluster can start from. The caller disposes it.</summary>
+    internal ISnapshot CaptureShared()
+    {
+        CloseEnded();
+        return new Image(this, new DocumentSnapshot(State.Shared()));
+    }
+
     private DocumentState Begin()
     {
         var state = new DocumentState(_eventBytesMax, EditBytesMin);

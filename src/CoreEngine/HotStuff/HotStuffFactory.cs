@@ -92,5 +92,6 @@ internal sealed class HotStuffFactory : IProtocolFactory
     }
 
     private static bool HasLostVotes(RecoveredGroup group, VoteStore votes) =>
-        votes.Epoch == 0 && (votes.IsLost || votes.HasBlocks || group.IsDamaged || group.Suffix.LastIndex > 0);
+        votes.Epoch == 0 && (votes.IsLost || votes.HasBlocks || group.IsDamaged
+            || group.Suffix.LastIndex > (RestorePoint.Of(group.Snapshot) is null ? 0 : group.Base.SnapshotIndex));
 }

@@ -7,6 +7,7 @@ using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Time;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.HotStuff;
 
@@ -94,6 +95,12 @@ internal sealed class Ledger(GroupRuntime group, LogWrites writes, LedgerState s
     /// <summary>Continues after a certified snapshot, which replaces the log if it is ahead of it.</summary>
     internal bool TryInstall(in TrimCertificate proof, ReadOnlySpan<byte> section)
     {
+        if (RestorePoint.Read(section) is not null && proof.SnapshotIndex <= group.Frontiers.Committed)
+        {
+            group.Frontiers.Apply(new ApplyResult(proof.SnapshotIndex));
+            return true;
+        }
+
         if (LedgerState.Read(State.Ring, section) is not { } installed)
         {
             return false;

@@ -1,10 +1,12 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.HotStuff;
 
@@ -40,6 +42,14 @@ internal sealed class LedgerState(Roster roster)
 
     internal static LedgerState Initial(KeyRing ring) =>
         new(new Roster(ring, [.. ring.Members.Select(static _ => string.Empty)]));
+
+    /// <summary>The state after a snapshot from a backup.</summary>
+    internal static LedgerState Restored(KeyRing genesis, RestorePoint point, in SnapshotManifest snapshot) =>
+        new(Roster.Read(genesis, point.Epoch, Initial(genesis).Roster.Encoded)!)
+        {
+            TermOffset = snapshot.Term + RestorePoint.TermGap,
+            Stamp = snapshot.Stamp,
+        };
 
     /// <param name="known">Any ring of the same group.</param>
     /// <returns>Null if the bytes are malformed.</returns>

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Signing;
@@ -56,7 +57,7 @@ internal sealed class RecoveredLedger
         ulong last = record is null ? group.Base.SnapshotIndex : RecordHeader.IndexOf(record);
         BlockMarker marker = default;
         LedgerState? state = last == 0 ? LedgerState.Initial(genesis)
-            : record is null ? LedgerState.Read(genesis, group.Snapshot!.Configuration.Span)
+            : record is null ? StateOf(group.Snapshot!, genesis)
             : BlockMarker.TryRead(record, out marker) ? LedgerState.Read(genesis, marker.State)
             : null;
         if (state is null)
@@ -100,6 +101,10 @@ internal sealed class RecoveredLedger
             _ = Votes.SaveSafety(writes, epoch, default);
         }
     }
+
+    private static LedgerState? StateOf(SnapshotFile file, KeyRing genesis) => RestorePoint.Of(file) is { } point
+        ? LedgerState.Restored(genesis, point, file.Manifest)
+        : LedgerState.Read(genesis, file.Configuration.Span);
 
     private byte[]? TakeUsableMarker(LogSuffix log, ulong snapshot)
     {

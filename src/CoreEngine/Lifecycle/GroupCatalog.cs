@@ -21,6 +21,10 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
 
     public long NextDeadline => _removals.Count == 0 ? long.MaxValue : loop.Now + PollNs;
 
+    /// <summary>The groups and documents that are stored here but not open.</summary>
+    internal IEnumerable<uint> Unopened => recovery.Closed.Names.Keys
+        .Concat(recovery.Groups.Where(id => !recovery.Peek(id)!.IsUntouched)).Except(recovery.Deleted);
+
     public bool Turn()
     {
         if (!_hasStarted)
@@ -98,6 +102,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     {
         GroupRuntime? open = loop.Find(id);
         string? name = open?.Name ?? recovery.Closed.Names.GetValueOrDefault(id) ?? recovery.Peek(id)?.Descriptor?.Name;
+        name ??= RestorePoint.Of(recovery.Peek(id)?.Snapshot) is { IsDocument: false } restored ? restored.Name : null;
         return name is null || id == 0 || (open?.Options.IsLocal ?? MayBeDocument(id))
             ? null
             : new GroupInfo(id, name, open is not null);

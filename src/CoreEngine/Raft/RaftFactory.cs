@@ -45,6 +45,9 @@ internal sealed class RaftFactory : IProtocolFactory
             Level = loop.Options.MaxFeatureLevel,
             First = recovered.First ?? Configuration.None,
             Founders = FoundersOf(recovered, descriptor, loop.Options.FeatureLevel),
+            Backup = RestorePoint.Of(recovered.Snapshot) is { } point && point.Incarnation == incarnation
+                ? point.Backup | 1
+                : 0,
             HeartbeatNs = Nanoseconds(loop.Options.Heartbeat),
             NoticeDelayNs = long.Min(NoticeDelayNsMax, Nanoseconds(loop.Options.Heartbeat)),
             ElectionMinNs = Nanoseconds(loop.Options.ElectionMin),

@@ -70,6 +70,7 @@ internal static class GroupOpening
         if (step == OpeningStep.None)
         {
             ForgetUnusedIdentity(recovered, wanted);
+            RestorePoint.Verify(recovered, wanted, request.Options);
             Check(recovered, wanted, request.Options);
             CheckLevel(recovered, wanted, loop.Options.MaxFeatureLevel);
             bool hasBegun = !request.Options.BeginsAnew || FreshStart.TryStage(loop, recovered, group);

@@ -55,10 +55,11 @@ internal static class SnapshotJoin
         }
 
         group.Base = manifest.Certificate with { Index = suffix.BaseIndex };
-        if (group.Term < manifest.Term)
+        ulong term = manifest.Term + (RestorePoint.Of(group.Snapshot) is null ? 0 : RestorePoint.TermGap);
+        if (group.Term < term)
         {
             // The term was told in a write that the snapshot overtook; nobody was given a vote in it.
-            group.Term = manifest.Term;
+            group.Term = term;
             group.Vote = 0;
         }
     }

@@ -50,6 +50,8 @@ internal sealed class SignedCluster : IAsyncDisposable
 
     internal string Directory(uint replica) => _scratch.Sub($"r{replica}");
 
+    internal Engine EngineOf(uint replica) => _running[replica].Engine;
+
     internal SigningKey NewKey()
     {
         _extraKeys.Add(SigningKey.Generate());

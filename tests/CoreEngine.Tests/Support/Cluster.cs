@@ -39,6 +39,9 @@ internal sealed class Cluster : IAsyncDisposable
 
     internal static IPEndPoint FreeAddress() => FreeAddresses(1)[0];
 
+    internal static Cluster Unformatted(int replicas, Func<EngineOptions, EngineOptions> options, int joiners = 0) =>
+        new(replicas + joiners) { Founders = replicas, Options = options };
+
     internal static async Task<Cluster> OpenAsync(
         int replicas,
         Func<EngineOptions, EngineOptions>? options = null,

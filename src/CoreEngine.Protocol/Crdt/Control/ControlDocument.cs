@@ -31,13 +31,29 @@ internal sealed class ControlDocument(uint number, string name)
     /// <summary>The newest cut.</summary>
     internal StableCut Cut { get; private set; } = StableCut.None;
 
-    internal StrictOperations Strict { get; } = new();
+    internal StrictOperations Strict { get; private init; } = new();
 
     /// <summary>The newest command that was news for those who have the document; 0: none was.</summary>
     internal ulong ChangedAt { get; private set; }
 
     /// <summary>Retired actors, in the order in which they were.</summary>
     internal IReadOnlyList<ControlFence> Fences => _fences;
+
+    /// <summary>A document of which every member has restored exactly these events.</summary>
+    internal static ControlDocument Restored(uint number, string name, ulong[] vector) => new(number, name)
+    {
+        _stable = vector,
+        Cut = new StableCut(1, 1, 0, vector, []),
+        Strict = new StrictOperations(Vectors.At(vector, 0)),
+        LastOrder = Vectors.At(vector, 0),
+    };
+
+    /// <summary>Retires an actor of a restored document at its last restored event.</summary>
+    internal void FenceRestored(ushort actor, ulong index)
+    {
+        _fences.Add(new ControlFence(actor, index, Vectors.At(_stable, actor), index));
+        ChangedAt = index;
+    }
 
     /// <summary>The newest report of an actor; null when it has not spoken.</summary>
     internal ControlReport? ReportOf(ushort actor) =>

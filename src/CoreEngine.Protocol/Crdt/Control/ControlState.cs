@@ -45,6 +45,26 @@ internal sealed class ControlState
 
     internal int Documents => _documents.Count;
 
+    /// <summary>The first state of a cluster restored from a backup: no members, and all old actors retired.</summary>
+    internal static ControlState Restored(int actors, List<ControlDocument> documents)
+    {
+        var state = new ControlState { Index = 1 };
+        while (state.Actors.Count < actors)
+        {
+            ushort actor = state.Actors.Add(replica: 0, incarnation: 0);
+            state.Actors.Retire(actor, RetireReason.Removed, state.Index);
+            documents.ForEach(document => document.FenceRestored(actor, state.Index));
+        }
+
+        foreach (ControlDocument document in documents)
+        {
+            state._documents.Add(document.Number, document);
+            _ = state._numbers.TryAdd(document.Name, document.Number);
+        }
+
+        return state;
+    }
+
     /// <summary>Null when it is not registered.</summary>
     internal ControlDocument? Find(uint document) => _documents.GetValueOrDefault(document);
 

@@ -20,7 +20,7 @@ internal sealed record StrictOperation(
 }
 
 /// <summary>The strict operations of one document that some member may not have applied.</summary>
-internal sealed class StrictOperations
+internal sealed class StrictOperations(ulong last = 0)
 {
     /// <summary>Operations kept at a time.</summary>
     internal const int CountMax = 4096;
@@ -38,7 +38,7 @@ internal sealed class StrictOperations
     private int _bytes;
 
     /// <summary>The newest sequence; 0 for none.</summary>
-    internal ulong Last { get; private set; }
+    internal ulong Last { get; private set; } = last;
 
     internal IReadOnlyList<StrictOperation> Kept => _kept;
 

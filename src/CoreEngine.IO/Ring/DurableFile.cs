@@ -1,0 +1,24 @@
+using System.IO;
+
+namespace CoreEngine.IO.Ring;
+
+/// <summary>Makes a file that was written with ordinary streams durable, and checks every step.</summary>
+internal static class DurableFile
+{
+    /// <summary>Syncs a closed file, renames it and syncs its directory. Blocking.</summary>
+    /// <exception cref="IOException">A step failed.</exception>
+    internal static void Publish(string directory, string temporary, string name)
+    {
+        using PortableIoRing ring = PortableIoRing.Open(directory);
+        var io = new BlockingIo(ring);
+        int file = Check(io.Run(new IoOp(IoKind.Open, IoFlags.None, 0, 0, 0, 0, temporary)));
+        int synced = io.Run(new IoOp(IoKind.Sync, IoFlags.None, file, 0, 0, 0));
+        _ = Check(int.Min(synced, io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0))));
+        _ = Check(io.Run(new IoOp(IoKind.Rename, IoFlags.None, 0, 0, 0, 0, temporary, name)));
+        _ = Check(io.Run(new IoOp(IoKind.SyncDirectory, IoFlags.None, 0, 0, 0, 0)));
+
+        int Check(int result) => result >= 0
+            ? result
+            : throw new IOException($"Cannot write {Path.Combine(directory, name)} ({Errno.Text(-result)}).");
+    }
+}

@@ -1,0 +1,102 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text;
+using System.Text.Unicode;
+using CoreEngine.IO.Snapshots;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Backup;
+
+internal enum BackupFrame : byte
+{
+    Header = 1,
+    Item = 2,
+    Chunk = 3,
+    End = 4,
+}
+
+internal enum ItemKind : byte
+{
+    Raft = 0,
+    SignedRaft = 1,
+    HotStuff = 2,
+    Document = 3,
+}
+
+/// <summary>Constants of the format in docs/internals/backup-format.md.</summary>
+internal static class BackupFormat
+{
+    internal const byte Version = 1;
+    internal const int FrameHeadBytes = 5;
+    internal const int PayloadBytesMax = SnapshotFormat.ChunkBytesMax + 16;
+    internal const int ItemsMax = 1 << 20;
+
+    internal static ReadOnlySpan<byte> Magic => "CoreEngine backup\n"u8;
+
+    /// <summary>Members and signatures belong to the old cluster and are left out.</summary>
+    internal static bool Includes(SnapshotSection section) =>
+        section is SnapshotSection.Sessions or SnapshotSection.Machine;
+
+    internal static void Complete(BackupInfo info, byte[] checksum, IEnumerable<ItemHeader> items)
+    {
+        info.Id = Convert.ToHexStringLower(checksum);
+        info.Items =
+        [
+            .. items.Where(static item => item.Id != 0).Select(static item =>
+                new BackupItem(item.Name, item.Id, item.IsDocument, item.IsDocument ? 0 : item.Index)),
+        ];
+    }
+}
+
+/// <summary>Precedes the chunks of one group or document.</summary>
+internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name, ulong Contract)
+{
+    /// <summary>Leaves room for a restored group to continue without overflow.</summary>
+    private const ulong PositionMax = 1UL << 60;
+
+    internal ulong Index { get; init; } = 1;
+
+    internal ulong Term { get; init; } = 1;
+
+    internal ulong Stamp { get; init; }
+
+    internal ulong Digest { get; init; }
+
+    internal bool IsDocument => Kind == ItemKind.Document;
+
+    internal bool IsSigned => Kind is ItemKind.SignedRaft or ItemKind.HotStuff;
+
+    /// <returns>Null if the bytes are malformed.</returns>
+    internal static ItemHeader? Read(ReadOnlySpan<byte> payload, int shards)
+    {
+        var reader = new FieldReader(payload);
+        ReadOnlySpan<byte> name = reader.Bytes(Limits.GroupNameBytesMax);
+        var item = new ItemHeader(
+            (ItemKind)reader.Number((ulong)ItemKind.Document),
+            (uint)reader.Number(uint.MaxValue),
+            (int)reader.Number((ulong)shards - 1),
+            Encoding.UTF8.GetString(name),
+            reader.Number())
+        {
+            Index = reader.Number(PositionMax),
+            Term = reader.Number(PositionMax),
+            Stamp = reader.Number(),
+            Digest = reader.Number(),
+        };
+        return reader.IsComplete && Utf8.IsValid(name)
+            && item is { Name.Length: > 0, Contract: > 0, Index: > 0, Term: > 0 } ? item : null;
+    }
+
+    internal void Write(ByteBuffer target)
+    {
+        target.Bytes(Encoding.UTF8.GetBytes(Name));
+        ReadOnlySpan<ulong> fields = [(ulong)Kind, Id, (ulong)Shard, Contract, Index, Term, Stamp, Digest];
+        foreach (ulong field in fields)
+        {
+            target.Varint(field);
+        }
+    }
+}

@@ -1,0 +1,98 @@
+using System;
+using System.Buffers.Binary;
+using System.Collections.Generic;
+using System.IO;
+using System.Security.Cryptography;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.IO.Snapshots;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Backup;
+
+/// <summary>Encodes a backup into a stream, one frame at a time.</summary>
+internal sealed class BackupWriter(Stream target, BackupInfo info, CancellationToken cancellationToken) : IDisposable
+{
+    private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+    private readonly ByteBuffer _frame = new();
+    private readonly List<ItemHeader> _items = [];
+
+    public void Dispose() => _hash.Dispose();
+
+    internal async ValueTask BeginAsync()
+    {
+        _frame.Raw(BackupFormat.Magic);
+        _frame.Byte(BackupFormat.Version);
+        await WriteAsync().ConfigureAwait(false);
+        Start(BackupFrame.Header);
+        info.Cluster.Write(_frame.Take(ClusterId.Bytes));
+        _frame.Varint(info.Replica);
+        _frame.Varint((ulong)info.CreatedAt.ToUnixTimeMilliseconds());
+        _frame.Varint((ulong)info.Shards);
+        await SealAsync().ConfigureAwait(false);
+    }
+
+    internal ValueTask AddItemAsync(ItemHeader item)
+    {
+        _items.Add(item);
+        Start(BackupFrame.Item);
+        item.Write(_frame);
+        return SealAsync();
+    }
+
+    internal ValueTask AddChunkAsync(SnapshotSection section, SnapshotCodec codec, int raw, ReadOnlySpan<byte> stored)
+    {
+        Start(BackupFrame.Chunk);
+        _frame.Varint((ulong)section);
+        _frame.Varint((ulong)codec);
+        _frame.Varint((ulong)raw);
+        _frame.Bytes(stored);
+        return SealAsync();
+    }
+
+    /// <summary>Compresses a state machine's bytes into chunks.</summary>
+    internal async ValueTask AddStateAsync(Stream state)
+    {
+        byte[] raw = new byte[SnapshotFormat.ChunkBytesMax];
+        byte[] stored = new byte[raw.Length];
+        while (await state.ReadAtLeastAsync(raw, raw.Length, throwOnEndOfStream: false, cancellationToken)
+            .ConfigureAwait(false) is > 0 and int read)
+        {
+            SnapshotCodec codec = SnapshotCodecs.Compress(SnapshotCodec.Lz4, raw.AsSpan(0, read), stored, out int size);
+            await AddChunkAsync(SnapshotSection.Machine, codec, read, stored.AsSpan(0, size)).ConfigureAwait(false);
+        }
+    }
+
+    internal async ValueTask EndAsync()
+    {
+        byte[] checksum = _hash.GetCurrentHash();
+        Start(BackupFrame.End);
+        _frame.Raw(checksum);
+        await SealAsync().ConfigureAwait(false);
+        await target.FlushAsync(cancellationToken).ConfigureAwait(false);
+        BackupFormat.Complete(info, checksum, _items);
+    }
+
+    private void Start(BackupFrame kind)
+    {
+        _frame.Clear();
+        _frame.Take(BackupFormat.FrameHeadBytes)[0] = (byte)kind;
+    }
+
+    private ValueTask SealAsync()
+    {
+        int length = _frame.Length - BackupFormat.FrameHeadBytes;
+        BinaryPrimitives.WriteInt32LittleEndian(_frame.Open(1, sizeof(int)), length);
+        uint checksum = Crc32C.Compute(_frame.Written);
+        BinaryPrimitives.WriteUInt32LittleEndian(_frame.Take(sizeof(uint)), checksum);
+        return WriteAsync();
+    }
+
+    private ValueTask WriteAsync()
+    {
+        _hash.AppendData(_frame.Written);
+        info.Bytes += _frame.Length;
+        return target.WriteAsync(_frame.Memory, cancellationToken);
+    }
+}

@@ -1,0 +1,102 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.IO.Log;
+using CoreEngine.IO.Ring;
+using CoreEngine.Model;
+
+namespace CoreEngine.Backup;
+
+/// <summary>Creates a data directory from a backup: validates all of it, writes snapshots, then formats.</summary>
+/// <remarks>Formatting writes the superblock last, so an interrupted restore cannot be opened.</remarks>
+internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source, CancellationToken cancellationToken)
+{
+    /// <summary>Throws if the application cannot use these items.</summary>
+    internal Action<IReadOnlyList<ItemHeader>>? Validate { get; init; }
+
+    internal async Task<BackupInfo> RunAsync(Stream backup)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(options.Directory);
+        ArgumentOutOfRangeException.ThrowIfZero(options.Replica);
+        OptionsCheck.VerifySegment(options.SegmentBytes);
+        OptionsCheck.VerifyShards(options.Shards);
+        OptionsCheck.Require(!options.Join, nameof(options.Join), "must be false: only initial members are restored");
+        RequireUnused();
+        if (backup.CanSeek)
+        {
+            return await RestoreAsync(backup).ConfigureAwait(false);
+        }
+
+        using var copy = new FileStream(
+            Path.GetTempFileName(), FileMode.Open, FileAccess.ReadWrite, FileShare.None, 0, FileOptions.DeleteOnClose);
+        await backup.CopyToAsync(copy, cancellationToken).ConfigureAwait(false);
+        copy.Position = 0;
+        return await RestoreAsync(copy).ConfigureAwait(false);
+    }
+
+    private async Task<BackupInfo> RestoreAsync(Stream backup)
+    {
+        long start = backup.Position;
+        var reader = new BackupReader(backup, null, cancellationToken);
+        BackupInfo info = await reader.ReadAsync().ConfigureAwait(false);
+        Validate?.Invoke(reader.Items);
+        RequireMatch(info, reader.Items.Exists(static item => item.IsSigned));
+        backup.Position = start;
+        DataVolume.CreateDirectory(options.Directory);
+        using var directoryLock = DirectoryLock.Acquire(options.Directory);
+        RequireUnused();
+        try
+        {
+            LogIdentity identity = ShardStorage.NewIdentity(options.Cluster ?? info.Cluster, options.Replica);
+            using var snapshots =
+                new RestoredSnapshots(options.Directory, Convert.ToUInt64(info.Id[..16], 16), identity.Incarnation);
+            reader = new BackupReader(backup, snapshots, cancellationToken);
+            if ((await reader.ReadAsync().ConfigureAwait(false)).Id != info.Id)
+            {
+                throw new BackupException("The backup changed while it was being restored. Restore it again.");
+            }
+
+            snapshots.Publish();
+            ShardStorage.FormatLocked(options.Directory, identity, options.SegmentBytes, options.Shards);
+            return info;
+        }
+        catch
+        {
+            // None of these existed when the lock was taken.
+            EngineFiles().ForEach(File.Delete);
+            throw;
+        }
+    }
+
+    private void RequireMatch(BackupInfo info, bool isSigned)
+    {
+        string? problem = (source ?? options.Cluster) is { } expected && expected != info.Cluster
+            ? $"The backup is from cluster {info.Cluster}, not {expected}. If it is the right backup, name its cluster "
+                + "with sourceCluster (--from-cluster)."
+            : info.Shards != options.Shards
+            ? $"The backup has {info.Shards} shard(s), but {options.Shards} are configured. Use the original count."
+            : isSigned && (options.Cluster ?? info.Cluster) == info.Cluster
+            ? "The backup has groups with signing keys, which must not sign two histories under one cluster ID. "
+                + $"Configure a new cluster ID, and pass {info.Cluster} as sourceCluster (--from-cluster)."
+            : null;
+        if (problem is not null)
+        {
+            throw new BackupException(problem);
+        }
+    }
+
+    private void RequireUnused()
+    {
+        if (EngineFiles() is [var file, ..])
+        {
+            throw new BackupException(
+                $"{options.Directory} contains a replica or an interrupted restore ({file}). A restore never "
+                + "overwrites data: move the directory away, and do not format the new one.");
+        }
+    }
+
+    private List<string> EngineFiles() =>
+        ShardStorage.FindFiles(options.Directory, LogFormat.SuperblockFile, "seg-*", "snap-*");
+}

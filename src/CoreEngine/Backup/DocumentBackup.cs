@@ -1,0 +1,115 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.IO.Pipelines;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Documents;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Control;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Backup;
+
+/// <summary>Writes documents into a backup, followed by a control group that matches them exactly.</summary>
+/// <remarks>The real control group can know of events that this replica lacks, and a restored cluster would wait for
+/// them forever. In the generated one, every actor is retired at its last event in the backup.</remarks>
+internal sealed class DocumentBackup(BackupWriter writer, CancellationToken cancellationToken)
+{
+    private readonly List<ControlDocument> _captured = [];
+    private int _actors;
+
+    /// <summary>Waits until the document has every ordered change that was committed before the call.</summary>
+    internal static async ValueTask CatchUpAsync(DocumentReplication document, CancellationToken stop)
+    {
+        QueryResult<ulong> last = await ControlGroup.LastOrderAsync(new Group(document.Control!), document.Number, stop)
+            .ConfigureAwait(false);
+        EngineBackup.ThrowIfRefused(document.Log, last.Point.Refusal);
+        var token = new DocumentToken(document.Number, last.Value == 0 ? default : new Dot(0, last.Value));
+        EngineBackup.ThrowIfRefused(
+            document.Log, await document.ReachAsync(DocumentRead.AtLeast(token), stop).ConfigureAwait(false));
+    }
+
+    internal async Task WriteAsync(List<DocumentReplication> documents)
+    {
+        if (documents.Count == 0)
+        {
+            return;
+        }
+
+        foreach (DocumentReplication document in documents)
+        {
+            // Not cancellable, because a captured view must be disposed.
+            (ItemHeader item, ISnapshot view) =
+                await EngineBackup.OnShardAsync(document.Loop, () => Capture(document)).ConfigureAwait(false);
+            using var owned = (IDisposable)view;
+            await writer.AddItemAsync(item).ConfigureAwait(false);
+            await CopyAsync(view).ConfigureAwait(false);
+        }
+
+        var control = ControlState.Restored(_actors, _captured);
+        var bytes = new ByteBuffer();
+        control.Write(bytes);
+        ulong contract = documents[0].Control!.Contract.Fingerprint();
+        await writer.AddItemAsync(new ItemHeader(ItemKind.Raft, ControlGroup.Number, 0, ControlGroup.Name, contract)
+        {
+            Index = control.Index,
+            Digest = control.Digest,
+        }).ConfigureAwait(false);
+        using var state = new MemoryStream(bytes.Written.ToArray());
+        await writer.AddStateAsync(state).ConfigureAwait(false);
+    }
+
+    private (ItemHeader Item, ISnapshot View) Capture(DocumentReplication document)
+    {
+        DocumentState state = document.Machine.State;
+
+        // A copy that is still being downloaded or reapplied lacks acknowledged changes.
+        bool isComplete = state.Actor != 0 && state.Returning.Count == 0;
+        RefusalCode code = document.Log.Fault is not null && !document.IsReadOnly ? RefusalCode.GroupFaulted
+            : isComplete ? RefusalCode.None
+            : RefusalCode.NoActorNumber;
+        EngineBackup.ThrowIfRefused(document.Log, new Refusal(code));
+        ulong[] vector = state.Vector.Sequences.TrimEnd(0UL).ToArray();
+        int assigned = ((ControlMachine)document.Control!.Machine).State.Actors.Count;
+        _actors = int.Max(_actors, int.Max(assigned, vector.Length - 1));
+        _captured.Add(ControlDocument.Restored(document.Number, document.Name, vector));
+        ulong contract = document.Log.Contract.Fingerprint();
+        var item = new ItemHeader(ItemKind.Document, document.Number, 0, document.Name, contract)
+        {
+            Digest = document.Machine.StateDigest,
+        };
+        return (item, document.Machine.CaptureShared());
+    }
+
+    private async Task CopyAsync(ISnapshot view)
+    {
+        var pipe = new Pipe(new PipeOptions(useSynchronizationContext: false));
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task writing = ProduceAsync(view, pipe.Writer, stop.Token);
+        try
+        {
+            using Stream state = pipe.Reader.AsStream();
+            await writer.AddStateAsync(state).ConfigureAwait(false);
+        }
+        finally
+        {
+            await stop.CancelAsync().ConfigureAwait(false);
+            await writing.ConfigureAwait(false);
+        }
+    }
+
+    private static async Task ProduceAsync(ISnapshot view, PipeWriter pipe, CancellationToken stop)
+    {
+        try
+        {
+            await view.WriteAsync(pipe, stop).ConfigureAwait(false);
+            await pipe.CompleteAsync().ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            await pipe.CompleteAsync(error).ConfigureAwait(false);
+        }
+    }
+}

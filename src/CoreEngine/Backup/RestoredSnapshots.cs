@@ -1,0 +1,75 @@
+using System;
+using System.IO;
+using CoreEngine.IO.Ring;
+using CoreEngine.IO.Snapshots;
+using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Recovery;
+
+namespace CoreEngine.Backup;
+
+/// <summary>Writes each item of a backup as a snapshot file that has a <see cref="RestorePoint"/>.</summary>
+internal sealed class RestoredSnapshots(string directory, ulong backup, ulong incarnation) : IDisposable
+{
+    private readonly byte[] _chunk = new byte[SnapshotFormat.SlabBytes];
+    private SnapshotManifest _manifest;
+    private FileStream? _file;
+    private string _home = string.Empty;
+
+    public void Dispose() => _file?.Dispose();
+
+    internal void Begin(ItemHeader item)
+    {
+        Publish();
+        _home = ShardStorage.DirectoryOf(directory, item.Shard);
+        _ = Directory.CreateDirectory(_home);
+        _file = new FileStream(Path.Combine(_home, SnapshotFormat.TemporaryOf(item.Id)), FileMode.CreateNew)
+        {
+            Position = SnapshotFormat.FirstChunk,
+        };
+        var commit = new CommitCertificate(
+            item.Contract, item.Id, Configuration.FirstEpoch, item.Term, item.Index, Voters: 1, item.Stamp);
+        _manifest = new SnapshotManifest(item.Index, item.Term, item.Stamp, commit, item.Digest, 0, 0, 0, 0, 0, 0);
+        ReadOnlySpan<byte> point = new RestorePoint(backup, incarnation, item.Name, item.IsDocument).ToSection();
+        Add(SnapshotSection.Configuration, SnapshotCodec.None, point.Length, point);
+        ReadOnlySpan<byte> ledger = CheckpointLedger.NewHistory;
+        if (item.IsSigned)
+        {
+            Add(SnapshotSection.Checkpoints, SnapshotCodec.None, ledger.Length, ledger);
+        }
+    }
+
+    internal void Add(SnapshotSection section, SnapshotCodec codec, int raw, ReadOnlySpan<byte> stored)
+    {
+        stored.CopyTo(_chunk.AsSpan(SnapshotChunk.HeaderBytes));
+        var chunk = SnapshotChunk.Seal(_chunk, section, codec, _manifest.Chunks, stored.Length, raw);
+        _file!.Write(_chunk, 0, chunk.Size);
+        _manifest = _manifest with
+        {
+            Chunks = _manifest.Chunks + 1,
+            Content = chunk.ChainTo(_manifest.Content),
+            FileBytes = _file.Position,
+            ConfigurationBytes = _manifest.ConfigurationBytes + (section == SnapshotSection.Configuration ? raw : 0),
+            SessionsBytes = _manifest.SessionsBytes + (section == SnapshotSection.Sessions ? raw : 0),
+            MachineBytes = _manifest.MachineBytes + (section == SnapshotSection.Machine ? raw : 0),
+        };
+    }
+
+    /// <summary>Makes the current file, if there is one, durable under its final name.</summary>
+    internal void Publish()
+    {
+        if (_file is null)
+        {
+            return;
+        }
+
+        _manifest.Write(_chunk);
+        _file.Position = 0;
+        _file.Write(_chunk, 0, SnapshotManifest.Bytes);
+        _file.Dispose();
+        _file = null;
+        uint group = _manifest.Group;
+        DurableFile.Publish(_home, SnapshotFormat.TemporaryOf(group), SnapshotFormat.NameOf(group, _manifest.Index));
+    }
+}

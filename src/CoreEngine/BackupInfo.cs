@@ -1,0 +1,65 @@
+using System;
+using System.Collections.Generic;
+using CoreEngine.Model;
+
+namespace CoreEngine;
+
+/// <summary>Describes a complete backup.</summary>
+public sealed class BackupInfo
+{
+    internal BackupInfo()
+    {
+    }
+
+    /// <summary>The SHA-256 checksum that ends the backup, in hexadecimal.</summary>
+    public string Id { get; internal set; } = string.Empty;
+
+    /// <summary>The cluster that the backup was taken from.</summary>
+    public ClusterId Cluster { get; internal init; }
+
+    /// <summary>The replica that took it.</summary>
+    public uint Replica { get; internal init; }
+
+    /// <summary>When it was started, by that replica's clock.</summary>
+    public DateTimeOffset CreatedAt { get; internal init; }
+
+    /// <summary>The shard count, which a restored cluster must keep.</summary>
+    public int Shards { get; internal init; }
+
+    /// <summary>The size of the backup.</summary>
+    public long Bytes { get; internal set; }
+
+    /// <summary>The groups and documents in the backup.</summary>
+    public IReadOnlyList<BackupItem> Items { get; internal set; } = [];
+}
+
+/// <summary>A group or document in a backup.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Id">Its group or document ID.</param>
+/// <param name="IsDocument">Whether it is a document.</param>
+/// <param name="Index">A group's last log index in the backup; 0 for a document.</param>
+public sealed record BackupItem(string Name, uint Id, bool IsDocument, ulong Index);
+
+/// <summary>A backup could not be taken, is invalid, or does not fit the replica to be restored.</summary>
+public sealed class BackupException : Exception
+{
+    /// <summary>Creates the exception without a message.</summary>
+    public BackupException()
+    {
+    }
+
+    /// <summary>Creates the exception with its cause and remedy.</summary>
+    public BackupException(string message)
+        : base(message)
+    {
+    }
+
+    /// <summary>Creates the exception with the exception that led to it.</summary>
+    public BackupException(string message, Exception innerException)
+        : base(message, innerException)
+    {
+    }
+
+    /// <summary>Why a group or document could not be read. Its code is None for other failures.</summary>
+    public Refusal Refusal { get; internal init; }
+}

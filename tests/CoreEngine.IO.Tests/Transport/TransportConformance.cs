@@ -312,6 +312,54 @@ public abstract class TransportConformance
     }
 
     [ConformanceFact]
+    public void Transport_AHostNameIsRetriedAndResolvedAgainAfterAMove()
+    {
+        IPAddress[]? records = null;
+        int shardThread = Environment.CurrentManagedThreadId;
+        IPAddress[] Resolve(string host)
+        {
+            Assert.Equal("two.test", host);
+            Assert.NotEqual(shardThread, Environment.CurrentManagedThreadId);
+            return Volatile.Read(ref records) ?? throw new SocketException((int)SocketError.HostNotFound);
+        }
+
+        using ConformanceSide two = New(2, 202, null, TransportRig.Silent(1));
+        var moved = new IPEndPoint(IPAddress.Parse("127.0.0.2"), two.Endpoint.Port);
+        var peer = new TransportPeer(2, new DnsEndPoint("two.test", moved.Port));
+        using ConformanceSide one = New(1, 101, options => options with { Resolve = Resolve }, peer);
+        one.Until(() => one.Lines.Any(line => line.Contains("not resolve", StringComparison.Ordinal)), "logged", two);
+
+        Volatile.Write(ref records, [IPAddress.Parse("127.0.0.3"), IPAddress.Loopback]);
+        one.Until(() => one.Connected(2) && two.Connected(1), "up at the second address", two);
+
+        Volatile.Write(ref records, [moved.Address]);
+        two.Transport.Dispose();
+        one.UntilDown(2);
+        using ConformanceSide again = New(2, 203, options => options with { Listen = moved }, TransportRig.Silent(1));
+        one.Until(() => one.Connected(2) && again.Connected(1), "up at the new address", again);
+    }
+
+    [ConformanceFact]
+    public void Transport_APeerAtAnUnknownAddressMayConnectInstead()
+    {
+        using var stale = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        stale.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        using ConformanceSide one = New(1, 101, null, new TransportPeer(2, stale.LocalEndPoint!));
+        using ConformanceSide two = New(2, 202, null, new TransportPeer(1, one.Endpoint));
+        two.Transport.CallPeer(1);
+        one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
+
+        // Setting the address keeps the working link, and takes effect when that link ends.
+        using ConformanceSide again = New(2, 203, null, TransportRig.Silent(1));
+        one.Transport.SetPeer(2, again.Endpoint);
+        Assert.True(two.TrySend(1, Lane.Control, 1, [1]));
+        two.Transport.Flush();
+        Assert.Equal(1ul, one.Receive(two).Header.Sequence);
+        two.Transport.Dispose();
+        one.Until(() => one.Events[^1] == new LinkEvent(2, true, 203), "dialing again", again);
+    }
+
+    [ConformanceFact]
     public void Transport_AnotherClusterIsKeptOut() => AssertKeptOut(
         OtherCluster, options => options with { Cluster = new ClusterId(9, 9) });
 

@@ -29,6 +29,12 @@ internal static class CredentialReader
         Credentials? previous,
         DateTime nowUtc)
     {
+        if (OperatingSystem.IsMacOS())
+        {
+            throw new CredentialException(
+                "replicas require TLS 1.3, which .NET cannot serve on macOS; use loopback addresses without TLS");
+        }
+
         X509Certificate2Collection chain = CertificatesOf(files.Certificate, texts.Certificate);
         X509Certificate2Collection roots = CertificatesOf(files.Trust, texts.Trust);
         X509Certificate2 leaf = WithKey(files, texts);

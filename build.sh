@@ -12,6 +12,8 @@
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
+#   ./build.sh platforms [aot] [arm64] [musl] [windows]
+#                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64
 #   ./build.sh twins [--random COUNT]
 #                               runs all Twins scenarios on the HotStuff core, or random ones
 #   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
@@ -191,8 +193,53 @@ build_project() {
     compile "$1" -p:RunAnalyzers=false || stop "the build failed"
 }
 
+# Builds the native library for another platform. Arguments: runtime identifier, compiler, its flags.
+cross_compile() {
+    local build=$root/out/cross/build/$1 target=$COREENGINE_CROSS_NATIVE/$1/native
+    has "$2" && has cmake || return 0
+    cmake -S "$root/native" -B "$build" -DCMAKE_C_COMPILER="$2" -DCMAKE_C_FLAGS="${3:-}" -DFABRIC_INCLUDE=OFF >/dev/null
+    cmake --build "$build" >/dev/null
+    mkdir -p "$target"
+    cp "$build/libcoreengine_native.so" "$target"
+}
+
+build_cross_libraries() {
+    if [ "$(uname -m)" != x86_64 ] || [ ! -d /usr/lib/x86_64-linux-gnu ]; then
+        say "build.sh: packaging the native library for this system only; the others need Debian or Ubuntu on x64"
+        return 0
+    fi
+    want_compiler
+    want "the packages lack the native library for arm64 or musl" musl-gcc:musl-tools \
+        aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross
+    export COREENGINE_CROSS_NATIVE=$root/out/cross/runtimes
+    rm -rf "$COREENGINE_CROSS_NATIVE"
+    cross_compile linux-arm64 aarch64-linux-gnu-gcc
+    # musl comes without the kernel's headers.
+    cross_compile linux-musl-x64 musl-gcc "-idirafter /usr/include -idirafter /usr/include/x86_64-linux-gnu"
+}
+
+platforms() {
+    local platform
+    [ $# != 0 ] || set -- aot arm64 musl windows
+    for platform in "$@"; do
+        case $platform in
+            aot) want "NativeAOT cannot link" objcopy:binutils /usr/include/zlib.h:zlib1g-dev ;;
+            arm64) want "arm64 cannot run" qemu-aarch64-static:qemu-user-static ;;
+            musl) ;;
+            windows) want "Windows programs cannot run" wine:wine /usr/lib/wine/wine64:wine64 strace:strace ;;
+            *) stop "unknown platform \"$platform\"; one of: aot arm64 musl windows" ;;
+        esac
+    done
+    pack
+    for platform in "$@"; do
+        "$root/tests/platforms/prepare.sh" "$platform"
+        "$root/tests/platforms/run.sh" "$platform"
+    done
+}
+
 pack() {
     local project
+    build_cross_libraries
     build_project src/CoreEngine.Cli
     lay_out
     rm -rf "$root/out/packages"
@@ -333,6 +380,7 @@ main() {
     case $command in
         build) build ;;
         pack) pack ;;
+        platforms) platforms "$@" ;;
         demo)
             build_project src/CoreEngine.Cli
             lay_out
@@ -388,7 +436,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long pack bench types mutants twins nemesis soak upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long pack platforms bench types mutants twins nemesis soak upgrade fuzz lint check" ;;
     esac
 }
 

@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# Builds what run.sh needs for one platform, from the packages in out/packages. Started by "./build.sh platforms".
+set -euo pipefail
+root=$(cd "$(dirname "$0")/../.." && pwd)
+out=$root/out/platforms
+platform=$1
+rm -rf "${out:?}/$platform"
+mkdir -p "$out/$platform"
+
+# Arguments: the runtime identifier, then options for "dotnet publish".
+publish() {
+    local package=("$root"/out/packages/CoreEngine.[0-9]*.nupkg) version
+    version=$(basename "${package[0]}" .nupkg)
+    # A cache must not supply an earlier build of the same version.
+    rm -rf "$out"/nuget/coreengine* "$out/build"
+    dotnet publish "$root/tests/platforms" --nologo -v q --self-contained -o "$out/$platform" -r "$@" \
+        --artifacts-path "$out/build" --disable-build-servers -p:NuGetAudit=false -p:RestorePackagesPath="$out/nuget" \
+        -p:EngineVersion="${version#CoreEngine.}" -p:RestoreAdditionalProjectSources="$root/out/packages"
+}
+
+# Unpacks Debian's arm64 libraries, without adding the architecture to this system.
+fetch_arm64_libraries() {
+    local state=$out/apt package
+    local apt=(apt-get -qq -o APT::Architecture=arm64 -o APT::Architectures=arm64 -o "Dir::State::Lists=$state/lists"
+        -o "Dir::Cache=$state" -o Dir::State::Status=/dev/null)
+    mkdir -p "$state/lists/partial" "$state/archives/partial"
+    "${apt[@]}" update
+    "${apt[@]}" install -y --download-only --no-install-recommends openssl libstdc++6
+    for package in "$state"/archives/*.deb; do
+        dpkg-deb -x "$package" "$state/root"
+    done
+    [ -e "$state/root/lib" ] || ln -s usr/lib "$state/root/lib"
+    mv "$state/root" "$out/arm64-root"
+    rm -rf "$state"
+}
+
+case $platform in
+    aot) publish linux-x64 -p:PublishAot=true ;;
+    arm64)
+        [ -d "$out/arm64-root" ] || fetch_arm64_libraries
+        publish linux-arm64
+        ;;
+    musl)
+        publish linux-musl-x64
+        musl-gcc "$root"/native/test_*.c -L"$out/musl" -lcoreengine_native -Wl,-rpath,"$out/musl" -o "$out/musl/test_native"
+        ;;
+    windows)
+        publish win-x64
+        dotnet publish "$root/src/CoreEngine.Cli" --nologo -v q --self-contained -o "$out/windows/tool" -r win-x64 \
+            --disable-build-servers -p:NuGetAudit=false -p:RunAnalyzers=false -p:BuildProjectReferences=false
+        ;;
+    *)
+        echo "unknown platform \"$platform\"; one of: aot arm64 musl windows" >&2
+        exit 2
+        ;;
+esac

@@ -1,5 +1,6 @@
 using System;
 using System.IO;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine;
@@ -25,17 +26,18 @@ internal static class DiskRingChoice
     {
         if (options.CounterStart != 0)
         {
-            options.Log?.Invoke(
+            options.Report(
+                LogEvent.TestMode,
                 $"test mode ({WrappingCounters.Variable}): 32-bit counters start at {options.CounterStart}");
         }
 
         if (options.UringFailure is { } reason)
         {
-            options.Log?.Invoke(FallbackMessage(directory, reason));
+            options.Report(LogEvent.BackendFallback, FallbackMessage(directory, reason));
             return PortableIoRing.Open(directory);
         }
 
-        IIoRing ring = Open(options.DiskRing, directory, options.Log);
+        IIoRing ring = Open(options.DiskRing, directory, line => options.Report(LogEvent.BackendFallback, line));
         (ring as UringIoRing)?.StartCountersAt(options.CounterStart);
         return ring;
     }

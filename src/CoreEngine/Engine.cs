@@ -1,11 +1,12 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
-using System.Linq;
 using System.IO;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Backup;
+using CoreEngine.IO;
 using CoreEngine.Model;
 
 namespace CoreEngine;
@@ -16,11 +17,16 @@ namespace CoreEngine;
 [SuppressMessage("Naming", "CA1724", Justification = "a released name; the clash is with a namespace inside K4os LZ4")]
 public sealed class Engine : IAsyncDisposable
 {
-    /// <summary>The name of the engine's meter. Metrics are tagged with <c>replica</c> and <c>shard</c>.</summary>
+    /// <summary>The name of the engine's meter. Values are tagged <c>replica.id</c> and <c>shard.id</c>.</summary>
     /// <remarks>Listeners never run on a shard's thread. One that throws or blocks while a measurement is recorded
     /// only loses samples. Instruments are published inside <see cref="OpenAsync"/>, which fails if a listener throws
     /// there.</remarks>
     public const string MeterName = "CoreEngine";
+
+    /// <summary>The name of the activity source that reports proposals and reads.</summary>
+    /// <remarks>Spans are published on the thread pool about 20 ms after the call, with the call's times and parent.
+    /// See <see cref="EngineOptions.TraceSampleRatio"/>.</remarks>
+    public const string ActivitySourceName = "CoreEngine";
 
     private readonly EngineHost _host;
 
@@ -114,7 +120,7 @@ public sealed class Engine : IAsyncDisposable
         }
 
         (machine as ILoggingMachine)?.LogTo(
-            text => _host.Options.Log?.Invoke($"group {options.Group} '{name}': {text}"));
+            text => _host.Options.Report(new(LogEvent.CommandFailed, $"group {options.Group} '{name}': {text}", name)));
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }
 

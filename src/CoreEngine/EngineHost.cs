@@ -10,6 +10,7 @@ using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.IO.Transport.Tls;
@@ -124,8 +125,9 @@ internal sealed class EngineHost
     internal static EngineHost Open(EngineOptions given)
     {
         using var undo = new UndoStack();
-        HostLog log = undo.Push(new HostLog(given.Log));
-        EngineOptions options = given with { Log = log.Write };
+        LoggerSink? logger = given.LoggerFactory is { } factory ? new(factory, given.Replica) : null;
+        HostLog log = undo.Push(new HostLog(given.Log, logger));
+        EngineOptions options = given with { Log = log.Write, LogQueue = log.Write };
         try
         {
             return options.Memory is { } node ? OpenInMemory(options, node, log, undo) : Open(options, log, undo);
@@ -220,7 +222,7 @@ internal sealed class EngineHost
         {
             string message = $"Replica {Options.Replica} did not shut down within CloseTimeout: {cause}. No committed "
                 + "data is lost. Shutdown continues in the background; call DisposeAsync again to wait for it.";
-            _log.Write(message);
+            Options.Report(LogEvent.ShutdownIncomplete, message);
             throw new TimeoutException(message);
         }
     }
@@ -354,7 +356,7 @@ internal sealed class EngineHost
         var files = new CredentialFiles(security.CertificateFile, security.KeyFile, security.TrustFile);
         ClusterId cluster = storage.Log.Identity.Cluster;
         return undo.Push(
-            new CredentialStore(files, cluster, options.Replica, security.ReloadEvery, options.Log!));
+            new CredentialStore(files, cluster, options.Replica, security.ReloadEvery, options.Report));
     }
 
     private static TransportOptions TransportOptionsOf(
@@ -375,7 +377,7 @@ internal sealed class EngineHost
             Shard = (byte)storage.Number,
             Shards = (byte)options.Shards,
             Wake = storage.Ring.Wake,
-            Log = options.Log!,
+            Log = options.Report,
         };
     }
 

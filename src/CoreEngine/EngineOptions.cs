@@ -8,6 +8,7 @@ using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
 using CoreEngine.Raft;
 using CoreEngine.Recovery;
+using Microsoft.Extensions.Logging;
 
 namespace CoreEngine;
 
@@ -150,6 +151,18 @@ public sealed record EngineOptions
     /// affecting replication: up to 16,384 lines are queued, and a later line reports how many were dropped. Opening
     /// and disposal each wait up to two seconds for queued lines.</remarks>
     public Action<string>? Log { get; init; }
+
+    /// <summary>Receives the same lines as <see cref="Log"/>, with levels and event IDs, in the category
+    /// <c>CoreEngine</c>. May be null. The engine does not dispose it.</summary>
+    /// <remarks>The logger shares the thread and the queue of <see cref="Log"/>.</remarks>
+    public ILoggerFactory? LoggerFactory { get; init; }
+
+    /// <summary>The fraction, from 0 to 1, of proposals and reads without a parent span that are offered to tracing
+    /// listeners. The default is 0.01. A call with a parent span is offered if that span is recorded.</summary>
+    public double TraceSampleRatio { get; init; } = 0.01;
+
+    /// <summary>The queue in front of both log sinks. Null in the simulator, which logs synchronously.</summary>
+    internal Action<LogLine>? LogQueue { get; init; }
 }
 
 /// <summary>The snapshot schedule and log retention of a group.</summary>

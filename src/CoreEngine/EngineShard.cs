@@ -7,6 +7,7 @@ using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Diagnostics;
 using CoreEngine.Documents;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Lifecycle;
@@ -75,6 +76,9 @@ internal sealed class EngineShard
     /// <summary>Any thread: the application's open groups.</summary>
     internal IEnumerable<Group> Groups => _openings.Handles.Values;
 
+    /// <summary>Any thread: all open groups, with the control group and the logs of documents.</summary>
+    internal IEnumerable<GroupRuntime> ObservedGroups => _meter.Groups;
+
     internal void Start() => _thread.Start();
 
     /// <summary>Any thread.</summary>
@@ -110,11 +114,15 @@ internal sealed class EngineShard
     }
 
     /// <summary>Any thread: the orderly end begins.</summary>
-    internal void Close() => Loop.Post(() =>
+    internal void Close()
     {
-        Closing.Begin(Loop);
-        Volatile.Write(ref _stopping, true);
-    });
+        Loop.Post(() =>
+        {
+            Closing.Begin(Loop);
+            Volatile.Write(ref _stopping, true);
+        });
+        _meter.Release();
+    }
 
     private void Admit(GroupRuntime group)
     {
@@ -140,13 +148,18 @@ internal sealed class EngineShard
             ShardCore.Enter(Loop.Options, Number);
             using Timer watchdog = BlockedShard.Watch(Loop);
             TurnUntilStopped();
+            if (Loop.Fault is { } fault)
+            {
+                string message = $"shard {Number} stopped: {fault.Reason}";
+                Loop.Options.Report(new LogLine(LogEvent.ShardFaulted, message, Error: fault.Cause));
+            }
         }
         catch (Exception error)
         {
             // The outermost frame: whatever broke stops this shard, never the host's process.
             Guard(() => Loop.Stop(new EngineFault(
                 $"shard {Number} of replica {Loop.Replica} failed: {error.Message}", error)));
-            Loop.Options.Log?.Invoke($"fault: {error}");
+            Loop.Options.Report(new LogLine(LogEvent.ShardFaulted, $"fault: {error}", Error: error));
         }
 
         TearDown();
@@ -196,7 +209,7 @@ internal sealed class EngineShard
         Guard(Loop.Requests.Close);
         Guard(Loop.Service<GroupReplay>().Stop);
         Guard(Loop.Service<DocumentTurns>().End);
-        _meter.Dispose();
+        _meter.Release();
 
         // A worker that is still in application code has its own copy of the batch and needs nothing released below.
         Loop.Calls.Inline = null;
@@ -224,7 +237,9 @@ internal sealed class EngineShard
         }
         catch (Exception error)
         {
-            Loop.Options.Log?.Invoke($"shard {Number} of replica {Loop.Replica} did not shut down cleanly: {error}");
+            Loop.Options.Report(
+                LogEvent.ShutdownIncomplete,
+                $"shard {Number} of replica {Loop.Replica} did not shut down cleanly: {error}");
         }
     }
 }

@@ -40,6 +40,7 @@ internal static class OptionsCheck
     internal static void Verify(EngineOptions options)
     {
         Require(options.Replica > 0, nameof(options.Replica), "must be 1 or more");
+        Require(options.TraceSampleRatio is >= 0 and <= 1, nameof(options.TraceSampleRatio), "must be from 0 to 1");
         Require(
             !string.IsNullOrWhiteSpace(options.Directory),
             nameof(options.Directory),

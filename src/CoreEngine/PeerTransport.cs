@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.IO;
 using CoreEngine.IO.Fabric;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
@@ -58,7 +59,9 @@ internal static class PeerTransportChoice
                     + $"or {nameof(PeerTransport.Pipelines)}");
             }
 
-            options.Log($"network: using pipelines for shard {options.Shard}, io_uring is not used: {reason}");
+            options.Log(
+                LogEvent.BackendFallback,
+                $"network: using pipelines for shard {options.Shard}, io_uring is not used: {reason}");
         }
 
         var pipes = new PipeTransport(options, acceptor);

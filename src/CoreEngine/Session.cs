@@ -128,7 +128,7 @@ public sealed class Session : IAsyncDisposable
         cancellationToken.ThrowIfCancellationRequested();
         if (!TryTake(out ulong sequence, out Refusal refusal))
         {
-            return new ValueTask<Receipt>(Receipts.Refused(refusal));
+            return _runtime.Inbox.Refused(refusal);
         }
 
         _proposedSinceKept = 1;

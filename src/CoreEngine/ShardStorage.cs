@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Security.Cryptography;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Pools;
 using CoreEngine.IO.Ring;
@@ -129,14 +130,18 @@ internal sealed class ShardStorage : IDisposable
         DataVolume volume = DataVolume.Prepare(home);
         if (volume.VolatileKind is { } kind)
         {
-            options.Log?.Invoke(
+            options.Report(
+                LogEvent.VolatileStorage,
                 $"disk: {home} is on {kind}: its data survives a process crash, but not a reboot or power loss. "
                 + "Receipts and status report 'os' instead of 'power'. For durability, use a persistent volume");
         }
 
 #pragma warning disable CA2000 // The storage owns the ring from here on.
         IIoRing ring = DiskRingChoice.Open(options, home);
-        var retrying = new RetryingRing(options.Taps?.Ring(shard, ring) ?? ring, volume.IsCopyOnWrite, options.Log);
+        var retrying = new RetryingRing(
+            options.Taps?.Ring(shard, ring) ?? ring,
+            volume.IsCopyOnWrite,
+            line => options.Report(LogEvent.ResourcesExhausted, line));
 #pragma warning restore CA2000
         string fullPath = Path.GetFullPath(home);
         var storage = new ShardStorage(shard, retrying)
@@ -207,6 +212,6 @@ internal sealed class ShardStorage : IDisposable
         Report = result.Report.ToString();
         _snapshots = SnapshotStore.Open(Ring);
         Recovery.Join(_snapshots, _log.Index);
-        _snapshots.Notes.ForEach(note => options.Log?.Invoke(note));
+        _snapshots.Notes.ForEach(note => options.Report(LogEvent.CorruptionFound, note));
     }
 }

@@ -23,7 +23,11 @@ public sealed class Feed : IDisposable
 
     /// <summary>The packages that ours depend on. They are copied into the feed.</summary>
     /// <remarks>NSec is left out, so every consumer shows that it builds without it.</remarks>
-    internal static readonly string[] Dependencies = ["K4os.Compression.LZ4", "Microsoft.Extensions.ObjectPool"];
+    internal static readonly string[] Dependencies =
+    [
+        "K4os.Compression.LZ4", "Microsoft.Extensions.ObjectPool", "Microsoft.Extensions.Logging.Abstractions",
+        "Microsoft.Extensions.DependencyInjection.Abstractions",
+    ];
 
     private static readonly string[] Settings =
         ["Directory.Build.props", "Directory.Build.targets", "Directory.Packages.props"];

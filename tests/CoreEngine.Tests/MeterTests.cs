@@ -16,6 +16,7 @@ public sealed class MeterTests
     [
         "coreengine.applied",
         "coreengine.closed_timestamp.age",
+        "coreengine.closed_timestamp.age.duration",
         "coreengine.commit.duration",
         "coreengine.conflicts",
         "coreengine.damage.found",
@@ -26,11 +27,13 @@ public sealed class MeterTests
         "coreengine.flush.duration",
         "coreengine.frames.dropped",
         "coreengine.frames.sent",
+        "coreengine.groups.stalled",
         "coreengine.groups.stopped",
         "coreengine.handshakes.refused",
         "coreengine.lag.apply",
         "coreengine.lag.replication",
         "coreengine.leaderless",
+        "coreengine.leaderless.duration",
         "coreengine.leaders",
         "coreengine.leases",
         "coreengine.log.bytes.saved",
@@ -41,12 +44,18 @@ public sealed class MeterTests
         "coreengine.messages.malformed",
         "coreengine.messages.stale",
         "coreengine.mode",
+        "coreengine.proposal.duration",
         "coreengine.proposals",
+        "coreengine.proposals.unknown",
         "coreengine.queue.bytes",
         "coreengine.quorum.silence",
+        "coreengine.quorum.silence.duration",
+        "coreengine.read.duration",
         "coreengine.read.rounds",
+        "coreengine.refusals",
         "coreengine.retries",
         "coreengine.ring.fallback",
+        "coreengine.samples.dropped",
         "coreengine.scrub.bytes",
         "coreengine.scrub.passes",
         "coreengine.snapshot.bytes.captured",
@@ -83,8 +92,10 @@ public sealed class MeterTests
             await cluster.CommitAsync(i);
         }
 
+        _ = await cluster.Group(Replica).ReadAsync(Read.Local);
+        string[] histograms = ["flush", "commit", "proposal", "read"];
         await ScriptedMachine.UntilAsync(
-            () => values.ContainsKey("coreengine.flush.duration") && values.ContainsKey("coreengine.commit.duration"));
+            () => histograms.All(name => values.ContainsKey($"coreengine.{name}.duration")));
         listener.RecordObservableInstruments();
         Assert.Equal(Named, values.Keys.Order(StringComparer.Ordinal));
         Assert.True(values["coreengine.proposals"] >= 50);

@@ -19,7 +19,7 @@ internal static class ClockRules
     private static readonly string[] WallPlaces =
     [
         "src/CoreEngine/EngineShard.cs", "src/CoreEngine/Diagnostics/EngineMeter.cs",
-        "src/CoreEngine/Typed/CommandContext.cs",
+        "src/CoreEngine/Typed/CommandContext.cs", "src/CoreEngine/Telemetry/SamplePublisher.cs",
     ];
 
     /// <summary>No file of the engine itself names another clock.</summary>

@@ -75,7 +75,7 @@ internal sealed class FabricRoundTrip : IDisposable
                 Peers = [peer],
                 Seed = replica,
                 Wake = static () => { },
-                Log = Console.Error.WriteLine,
+                Log = static (_, line) => Console.Error.WriteLine(line),
             },
             new FabricOptions(_provider));
         try

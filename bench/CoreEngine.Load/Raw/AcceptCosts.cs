@@ -93,7 +93,7 @@ internal static class AcceptCosts
             Peers = [new TransportPeer(1, new IPEndPoint(IPAddress.Loopback, 9))],
             Seed = 2,
             Wake = static () => { },
-            Log = static _ => { },
+            Log = static (_, _) => { },
         });
         transport.Start();
         byte[] hello = new byte[Hello.FrameBytes];

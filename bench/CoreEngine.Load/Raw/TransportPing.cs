@@ -171,7 +171,7 @@ internal static class TransportPing
                 Peers = [new TransportPeer(3 - replica, peer)],
                 Seed = replica,
                 Wake = _ring.Wake,
-                Log = static _ => { },
+                Log = static (_, _) => { },
             };
 #pragma warning disable CA2000 // Disposed as the transport.
             if (kind == PeerTransport.IoUring)

@@ -132,7 +132,9 @@ internal sealed class FabricLink : IDisposable
         int result = _inboxes.Close();
         if (result != 0)
         {
-            _shared.Log($"the inbox of replica {Peer} cannot be closed: {FabricEndpoint.TextOf(result)}");
+            _shared.Log(
+                LogEvent.TransportFailed,
+                $"the inbox of replica {Peer} cannot be closed: {FabricEndpoint.TextOf(result)}");
         }
     }
 
@@ -142,7 +144,7 @@ internal sealed class FabricLink : IDisposable
         if (State is FabricState.Greeting or FabricState.Up)
         {
             State = FabricState.Broken;
-            _shared.Log($"the fabric link to replica {Peer} was dropped: {reason}");
+            _shared.Log(LogEvent.PeerDisconnected, $"the fabric link to replica {Peer} was dropped: {reason}");
             _shared.Control.Reset(Peer, "the fabric link was dropped");
         }
     }

@@ -33,7 +33,7 @@ internal sealed class FabricShared(
     /// <summary>Writes that came for a life that is over. They counted for nothing.</summary>
     internal long StaleWrites { get; set; }
 
-    internal void Log(string line) => transport.Log(line);
+    internal void Log(LogEvent kind, string line) => transport.Log(kind, line);
 
     /// <summary>Never zero, and not to be guessed.</summary>
     internal ulong NextEpoch() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;

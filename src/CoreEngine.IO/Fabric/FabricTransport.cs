@@ -108,7 +108,7 @@ internal sealed class FabricTransport : ITransport
         FabricWatcher? watcher = null;
         try
         {
-            watcher = new FabricWatcher(endpoint, _options.Wake, _control.Log);
+            watcher = new FabricWatcher(endpoint, _options.Wake, line => _control.Log(LogEvent.TransportFailed, line));
 #pragma warning restore CA2000
             _control.Start();
             _shared = new FabricShared(_fabric, _options, endpoint, watcher, _control);
@@ -227,7 +227,7 @@ internal sealed class FabricTransport : ITransport
             {
                 link.IsAnnounced = true;
                 change = new LinkEvent(link.Peer, Connected: true, link.Incarnation);
-                _shared.Log($"fabric link to replica {link.Peer} is up");
+                _shared.Log(LogEvent.PeerConnected, $"fabric link to replica {link.Peer} is up");
                 return true;
             }
         }

@@ -87,7 +87,8 @@ internal sealed class Acceptor : IDisposable
         }
 
         state.Counters.Count(refusal);
-        state.Throttled.Write(refusal.ToString(), $"connection from {remote} refused: {refusal}{detail}");
+        state.Throttled.Write(
+            LogEvent.ConnectionRejected, refusal.ToString(), $"connection from {remote} refused: {refusal}{detail}");
     }
 
     private void Run()

@@ -166,7 +166,8 @@ internal sealed class Connection : IConnection
         _outbound.Port.Shutdown();
         _inbound.Close();
         _outbound.Close();
-        _state.Log($"connection to replica {Identity.Replica} ({Identity.Lane}) closed: {reason}");
+        _state.Log(
+            LogEvent.ConnectionClosed, $"connection to replica {Identity.Replica} ({Identity.Lane}) closed: {reason}");
         _link.Closed(this);
     }
 

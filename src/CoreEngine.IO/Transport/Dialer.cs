@@ -92,7 +92,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             Interlocked.Increment(ref state.Counters.DialsFailed);
             if (problem != _lookupProblem && !state.Stopping)
             {
-                state.Log(Unreachable(problem));
+                state.Log(LogEvent.PeerUnreachable, Unreachable(problem));
             }
         }
 
@@ -287,6 +287,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
         _lastRefusal = refusal;
         state.Throttled.Write(
+            LogEvent.ConnectionRejected,
             $"dial {refusal}",
             $"handshake with replica {link.Peer.Replica} ({lane}) at {link.Peer.Address} refused: {refusal}{detail}");
     }
@@ -297,7 +298,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         if (!_silenced && !state.Stopping)
         {
             _silenced = true;
-            state.Log(line);
+            state.Log(LogEvent.PeerUnreachable, line);
         }
     }
 }

@@ -6,7 +6,7 @@ namespace CoreEngine.IO.Transport;
 
 /// <summary>Limits log lines that remote parties can trigger: a short burst per kind, then one a minute.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class LogThrottle(Action<string> log, TimeProvider time)
+internal sealed class LogThrottle(Action<LogEvent, string> log, TimeProvider time)
 {
     /// <summary>Lines of one kind that are written without delay.</summary>
     internal const int Burst = 5;
@@ -21,7 +21,7 @@ internal sealed class LogThrottle(Action<string> log, TimeProvider time)
 
     /// <summary>Writes the line, or counts it if its kind is over the limit.</summary>
     /// <param name="kind">One of a small fixed set; never text from outside.</param>
-    internal void Write(string kind, string line)
+    internal void Write(LogEvent id, string kind, string line)
     {
         long dropped;
         lock (_gate)
@@ -37,6 +37,6 @@ internal sealed class LogThrottle(Action<string> log, TimeProvider time)
             _kinds[kind] = ((refilledAt > now ? refilledAt : now) + Interval, 0);
         }
 
-        log(dropped == 0 ? line : $"{line} ({dropped} similar messages were suppressed)");
+        log(id, dropped == 0 ? line : $"{line} ({dropped} similar messages were suppressed)");
     }
 }

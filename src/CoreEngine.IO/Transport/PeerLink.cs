@@ -176,7 +176,9 @@ internal sealed class PeerLink
                 {
                     Volatile.Write(ref _isReversed, true);
                     Yield();
-                    _state.Log($"replica {Peer.Replica} is running but cannot be reached at {Peer.Address}; accepting "
+                    _state.Log(
+                        LogEvent.PeerUnreachable,
+                        $"replica {Peer.Replica} is running but cannot be reached at {Peer.Address}; accepting "
                         + "its connections instead. If it has moved, update its address");
                 }
             }
@@ -298,7 +300,9 @@ internal sealed class PeerLink
         if (up)
         {
             Interlocked.Add(ref _state.Counters.Reconnects, again ? 1 : 0);
-            _state.Log($"link to replica {Peer.Replica} is up, incarnation {identity.Incarnation:x16}");
+            _state.Log(
+                LogEvent.PeerConnected,
+                $"link to replica {Peer.Replica} is up, incarnation {identity.Incarnation:x16}");
             _state.Options.Wake();
         }
 
@@ -424,7 +428,7 @@ internal sealed class PeerLink
 
         if (wasUp)
         {
-            _state.Log($"link to replica {Peer.Replica} is down");
+            _state.Log(LogEvent.PeerDisconnected, $"link to replica {Peer.Replica} is down");
         }
     }
 }

@@ -87,7 +87,7 @@ internal sealed class PipeTransport : ITransport
     internal bool Knows(uint peer) => Find(peer) is not null;
 
     /// <summary>Logs a line; never throws. Any thread.</summary>
-    internal void Log(string line) => _state.Log(line);
+    internal void Log(LogEvent kind, string line) => _state.Log(kind, line);
 
     /// <summary>Counts a bad frame that came another way than this one. Any thread.</summary>
     internal void Count(FrameFault fault) => _state.Counters.Count(fault);
@@ -131,7 +131,9 @@ internal sealed class PipeTransport : ITransport
         PeerLink? link = _links.FindOrAdd(where, dials) ?? _links.MakeRoom(where, dials);
         if (link is null)
         {
-            _state.Log($"cannot connect to replica {peer} at {address}: the limit is {Limits.ReplicasMax - 1} peers");
+            _state.Log(
+                LogEvent.ResourcesExhausted,
+                $"cannot connect to replica {peer} at {address}: the limit is {Limits.ReplicasMax - 1} peers");
             return;
         }
 
@@ -292,7 +294,9 @@ internal sealed class PipeTransport : ITransport
         int left = _state.Stop(_state.Options.CloseTimeout, _shared is null ? _acceptor : null);
         if (left != 0)
         {
-            _state.Log($"{left} threads of the transport did not end within {_state.Options.CloseTimeout}");
+            _state.Log(
+                LogEvent.ShutdownIncomplete,
+                $"{left} threads of the transport did not end within {_state.Options.CloseTimeout}");
             return;
         }
 

@@ -105,7 +105,8 @@ internal sealed class RingConnection : IConnection, IUringSocket
         }
 
         _port.Shutdown();
-        _state.Log($"connection to replica {Identity.Replica} ({Identity.Lane}) closed: {reason}");
+        _state.Log(
+            LogEvent.ConnectionClosed, $"connection to replica {Identity.Replica} ({Identity.Lane}) closed: {reason}");
         _link.Closed(this);
 
         // What is under way ends by itself; a connection that is not read at the moment would not notice.

@@ -37,7 +37,9 @@ internal sealed class TransportListener : IDisposable
         }
         else
         {
-            _state.Log($"{left} listener threads did not end within {_state.Options.CloseTimeout}");
+            _state.Log(
+                LogEvent.ShutdownIncomplete,
+                $"{left} listener threads did not end within {_state.Options.CloseTimeout}");
         }
     }
 }

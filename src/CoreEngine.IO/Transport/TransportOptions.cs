@@ -39,7 +39,7 @@ internal sealed record TransportOptions
     public required Action Wake { get; init; }
 
     /// <summary>Takes one line per change or refusal, from any thread. Cold path only.</summary>
-    public required Action<string> Log { get; init; }
+    public required Action<LogEvent, string> Log { get; init; }
 
     /// <summary>
     /// Says whether a replica may come with this incarnation: false when it is remembered under another one. Called

@@ -62,11 +62,11 @@ internal sealed class TransportState : IDisposable
     internal bool Stopping => _stopped.IsSet;
 
     /// <summary>Hands one line to the host. A host whose log throws loses the line, not the connection.</summary>
-    internal void Log(string line)
+    internal void Log(LogEvent kind, string line)
     {
         try
         {
-            Options.Log(line);
+            Options.Log(kind, line);
         }
         catch (Exception error)
         {
@@ -106,6 +106,7 @@ internal sealed class TransportState : IDisposable
         {
             // The runtime reports a lack of descriptors or process IDs as a lack of memory.
             Throttled.Write(
+                LogEvent.ResourcesExhausted,
                 "start", $"cannot start thread {name}: the process is out of file descriptors, threads or memory");
             return null;
         }
@@ -152,11 +153,15 @@ internal sealed class TransportState : IDisposable
     {
         try
         {
-            Throttled.Write("failure", $"{what} failed: {(error is SocketException ? error.Message : error)}");
+            Throttled.Write(
+                LogEvent.TransportFailed,
+                "failure", $"{what} failed: {(error is SocketException ? error.Message : error)}");
         }
         catch (Exception)
         {
-            Log("a transport thread failed, and the process lacks the resources to describe the error");
+            Log(
+                LogEvent.TransportFailed,
+                "a transport thread failed, and the process lacks the resources to describe the error");
         }
     }
 

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Log;
@@ -241,7 +242,7 @@ internal sealed class Applier(
         {
             IsStalled = true;
             StallDeadline = long.MaxValue;
-            shard.Options.Log?.Invoke($"group {group.Number} '{group.Name}': {BusyRefusal()}");
+            group.Report(LogEvent.ApplicationBlocked, $"{BusyRefusal()}");
 
             // A slow query keeps its own caller waiting, and nobody else.
             AbandonQueries(BusyRefusal(), Volatile.Read(ref _runningQuery));

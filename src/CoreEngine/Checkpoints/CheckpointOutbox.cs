@@ -1,5 +1,6 @@
 using System;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol;
@@ -71,5 +72,5 @@ internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue)
         return _shard.TrySend(lane, frame, body, tail);
     }
 
-    internal void Log(string text) => _shard.Options.Log?.Invoke($"group {group.Number} '{group.Name}': {text}");
+    internal void Log(LogEvent kind, string text) => group.Report(kind, text);
 }

@@ -1,6 +1,7 @@
 using System;
 using CoreEngine.Apply;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
@@ -118,7 +119,9 @@ internal sealed class GroupCheckpoints
         }
         else if (_outbox.IsDue(OutboxSlot.Reset, 0))
         {
-            _outbox.Log("the snapshot was taken without keys, so the signed history restarts; "
+            _outbox.Log(
+                LogEvent.CheckpointSignersLost,
+                "the snapshot was taken without keys, so the signed history restarts; "
                 + "earlier commands cannot be proven");
             _outbox.Propose(
                 OutboxSlot.Reset, CheckpointEntries.Encode(CheckpointAction.Reset, _group.Shard.Replica, 0));

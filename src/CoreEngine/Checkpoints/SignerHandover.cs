@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol.Checkpoints;
@@ -91,7 +92,9 @@ internal sealed class SignerHandover(
         {
             if (outbox.IsDue(OutboxSlot.Handover, key))
             {
-                outbox.Log("too few checkpoint signers remain to endorse the new members; "
+                outbox.Log(
+                    LogEvent.CheckpointSignersLost,
+                    "too few checkpoint signers remain to endorse the new members; "
                     + "verify later proofs with the keys of the current voters");
                 outbox.Propose(OutboxSlot.Handover, CheckpointEntries.Encode(
                     CheckpointAction.ReplaceSigners, self, Current.Epoch, SignerChain.Encode(target)));
@@ -143,7 +146,7 @@ internal sealed class SignerHandover(
         if (!keys.SequenceEqual(_voterKeys)
             && !KeyRing.TryCreate(Current.Scheme, default, keys, out _voters, out string? error))
         {
-            outbox.Log($"the checkpoint signers cannot follow the membership: {error}");
+            outbox.Log(LogEvent.CheckpointSignersLost, $"the checkpoint signers cannot follow the membership: {error}");
         }
 
         _voterKeys = keys;

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Model.Signing;
@@ -212,7 +213,9 @@ internal sealed class SnapshotFetcher(
         if (_shard.Now >= _logAtNs)
         {
             _logAtNs = _shard.Now + _shard.ProposalTimeoutNs;
-            outbox.Log($"discarded the snapshot from replica {_source} because {reason}; trying another replica");
+            outbox.Log(
+                LogEvent.SnapshotFailed,
+                $"discarded the snapshot from replica {_source} because {reason}; trying another replica");
         }
     }
 }

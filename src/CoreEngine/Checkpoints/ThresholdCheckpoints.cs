@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Model.Signing;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Checkpoints;
@@ -49,7 +50,9 @@ internal sealed class ThresholdCheckpoints(GroupContext group, CheckpointOutbox 
     {
         if (_reported.Add(replica))
         {
-            outbox.Log($"replica {replica} sent an invalid threshold signature share; check its key files");
+            outbox.Log(
+                LogEvent.PeerMisbehaved,
+                $"replica {replica} sent an invalid threshold signature share; check its key files");
         }
     }
 

@@ -1,4 +1,5 @@
 using System.Linq;
+using CoreEngine.IO;
 using CoreEngine.Model;
 
 namespace CoreEngine.Context;
@@ -26,7 +27,7 @@ internal static class BootstrapWait
         long due = now.LeaderlessSinceNs + shard.LeaderlessPatienceNs;
         if (missing != 0 && now.TurnNs >= due && (before.TurnNs < due || before.Core.MissingInitialMembers != missing))
         {
-            shard.Options.Log?.Invoke($"group {group.Number} '{group.Name}': {Describe(shard.Options, missing)}");
+            group.Report(LogEvent.BootstrapWaiting, Describe(shard.Options, missing));
         }
     }
 

@@ -4,6 +4,7 @@ using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Telemetry;
 
 namespace CoreEngine.Context;
 
@@ -73,6 +74,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     }
 
     internal GroupView View { get; } = new();
+
+    /// <summary>Any thread. Null for the control group, whose calls are the engine's own.</summary>
+    internal CallMonitor? Monitor => Number == 0 ? null : shard.Monitor;
 
     /// <summary>Any thread. Why the group stopped.</summary>
     internal EngineFault? Fault => Volatile.Read(ref _fault);

@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 
@@ -91,8 +92,7 @@ internal sealed class GroupEvents(GroupContext group)
         }
         catch (Exception error)
         {
-            group.EngineOptions.Log?.Invoke(
-                $"group {group.Number} '{group.Name}': a callback on Leadership.Lost threw: {error.Message}");
+            group.Report(LogEvent.CallbackFailed, $"a callback on Leadership.Lost threw: {error.Message}");
         }
     }
 

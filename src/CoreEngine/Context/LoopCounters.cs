@@ -20,6 +20,8 @@ internal sealed class LoopCounters
     internal long MessagesMalformed;
     internal long Contradictions;
     internal long ViewChanges;
+    internal long Elections;
+    internal long ReadRounds;
     internal long Superseded;
     internal long SnapshotPiecesDamaged;
     internal long SnapshotBytesCaptured;
@@ -30,6 +32,15 @@ internal sealed class LoopCounters
     internal long DamageRepaired;
     internal long DigestDivergences;
     internal long DigestTies;
+
+    /// <summary>Adds what a group did in one turn. A core counts read rounds per term.</summary>
+    internal void Count(in CoreProgress before, in CoreProgress after)
+    {
+        Elections += Increase(before.Elections, after.Elections);
+        ReadRounds += Increase(before.ReadRounds, after.ReadRounds);
+
+        static long Increase(ulong before, ulong after) => (long)(after >= before ? after - before : after);
+    }
 
     internal void Count(ReceiveResult result)
     {

@@ -6,6 +6,7 @@ using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
+using CoreEngine.Telemetry;
 using CoreEngine.Threading;
 
 namespace CoreEngine.Context;
@@ -57,6 +58,9 @@ internal sealed class ShardContext
     internal Completions Completions { get; }
 
     internal LoopCounters Counters { get; } = new();
+
+    /// <summary>Any thread. Set before the first group opens; null in the simulator.</summary>
+    internal CallMonitor? Monitor { get; set; }
 
     /// <summary>Room for one frame body that is not made of entries.</summary>
     internal byte[] Scratch { get; }

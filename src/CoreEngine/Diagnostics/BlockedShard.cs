@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
 
@@ -35,7 +36,7 @@ internal static class BlockedShard
             if (since != 0 && MonotonicClock.Now() - since >= ShardContext.Nanoseconds(Period)
                 && Interlocked.Exchange(ref reported, since) != since && Describe(loop) is { } text)
             {
-                loop.Options.Log?.Invoke(text);
+                loop.Options.Report(LogEvent.ApplicationBlocked, text);
             }
         }
     }

@@ -5,11 +5,14 @@ using System.Diagnostics.Metrics;
 using System.Globalization;
 using System.Threading;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
+using CoreEngine.Model;
 using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Time;
+using CoreEngine.Telemetry;
 
 namespace CoreEngine.Diagnostics;
 
@@ -18,24 +21,37 @@ namespace CoreEngine.Diagnostics;
 /// and is looked at when a collector asks. Groups are summed, or the worst is told: the number of series does not grow
 /// with the number of groups.
 /// </summary>
-internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
+[SuppressMessage("Design", "CA1001", Justification = "disposed by the work item that Release queues")]
+internal sealed class EngineMeter : IThreadPoolWorkItem
 {
-    [SuppressMessage("Usage", "CA2213", Justification = "disposed by the work item that Dispose queues")]
+    /// <summary>Meters with different tags use separate streams, of which OpenTelemetry allows 1,000 by default.
+    /// </summary>
+    private const int TaggedShardsMax = 16;
+
     private readonly Meter _meter;
     private readonly EngineLoop _loop;
+    private readonly SampleQueue _samples;
+    private readonly CallMonitor _monitor;
+
+    /// <summary>On every value, because some exporters drop a meter's tags. Others export them as labels, so the names
+    /// must differ.</summary>
+    private readonly KeyValuePair<string, object?>[] _tags;
     private GroupRuntime[] _groups = [];
+    private int _owners = 2;
 
     internal EngineMeter(EngineLoop loop, int shard, ShardStorage storage)
     {
         _loop = loop;
         string replica = loop.Replica.ToString(CultureInfo.InvariantCulture);
         KeyValuePair<string, object?>[] tags = [new("replica", replica), new("shard", shard)];
-        _meter = new Meter(new MeterOptions(Engine.MeterName) { Tags = tags });
-        Histogram<double> flush = _meter.CreateHistogram<double>(
-            "coreengine.flush.duration", "s", "From a write's start until it is durable; one at a time is measured.");
-        Histogram<double> commit = _meter.CreateHistogram<double>(
-            "coreengine.commit.duration", "s", "From a proposal's entry into the log until it is committed; sampled.");
-        loop.Latencies = new LatencyTaps(new LatencyRecorder(loop, flush).Add, new LatencyRecorder(loop, commit).Add);
+        _tags = [new("replica.id", replica), new("shard.id", shard)];
+        _meter = new Meter(Engine.MeterName, null, loop.Options.Shards <= TaggedShardsMax ? tags : tags[..1]);
+        var publisher = new SamplePublisher(loop.Options, _meter, _tags);
+        _samples = new SampleQueue(publisher.Publish);
+        loop.Shard.Monitor = _monitor = new CallMonitor(publisher, _samples, loop.Options.TraceSampleRatio);
+        loop.Latencies = new LatencyTaps(
+            ns => _monitor.Record(Operation.Flush, ns), ns => _monitor.Record(Operation.Commit, ns));
+        AddCalls();
         AddGroups();
         AddShard();
         _ = _meter.CreateObservableGauge(
@@ -45,41 +61,54 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
             "1 where io_uring was wanted and is not used, of disk and network; the log says why.");
     }
 
+    internal IEnumerable<GroupRuntime> Groups => _groups;
+
     /// <summary>The shard's thread: a group takes part.</summary>
     internal void Add(GroupRuntime group) => _groups = [.. _groups, group];
 
     /// <summary>The shard's thread: a group was closed.</summary>
     internal void Remove(GroupRuntime group) => _groups = Array.FindAll(_groups, other => other != group);
 
-    /// <summary>Disposes the meter on a worker, because that calls the application's listeners.</summary>
-    public void Dispose()
+    /// <summary>Called when the shard ends and when the engine is disposed, so a faulted shard stays visible. The
+    /// second call disposes the meter on a worker, because that runs the application's listeners.</summary>
+    internal void Release()
     {
-        _loop.Calls.Begin(this, "a metrics listener", null);
-        _loop.Workers.Run(this);
+        if (Interlocked.Decrement(ref _owners) == 0)
+        {
+            _loop.Calls.Begin(this, "a metrics listener", null);
+            _loop.Workers.Run(this);
+        }
     }
 
     void IThreadPoolWorkItem.Execute()
     {
         try
         {
+            _samples.Dispose();
+            _monitor.Publisher.Dispose();
             _meter.Dispose();
         }
         catch (Exception error)
         {
-            _loop.Options.Log?.Invoke($"a metrics listener threw at shutdown: {error.Message}");
+            _loop.Options.Report(LogEvent.CallbackFailed, $"a metrics listener threw at shutdown: {error.Message}");
         }
 
         _loop.Calls.End(this);
     }
 
+    private void AddCalls()
+    {
+        _ = _meter.CreateObservableCounter(
+            "coreengine.refusals", Refusals, unit: null, "Refused proposals and reads, by operation and code.");
+        Count("coreengine.proposals.unknown", "Proposals whose outcome was Unknown.", () => _monitor.UnknownOutcomes);
+        Count("coreengine.samples.dropped", "Spans and latencies lost to slow listeners.", () => _samples.Dropped);
+    }
+
     private void AddGroups()
     {
-        Count("coreengine.elections", "Campaigns of this replica.", () => Sum(static (n, _) => (long)n.Core.Elections));
+        Count("coreengine.elections", "Campaigns of this replica.", () => _loop.Counters.Elections);
         Count("coreengine.view_changes", "Terms that this replica entered.", () => _loop.Counters.ViewChanges);
-        Count(
-            "coreengine.read.rounds",
-            "Rounds that confirmed authority, in the terms led now.",
-            () => Sum(static (n, s) => s.Role == Role.Leader ? (long)n.Core.ReadRounds : 0));
+        Count("coreengine.read.rounds", "ReadIndex rounds of this replica.", () => _loop.Counters.ReadRounds);
         Gauge(
             "coreengine.lag.replication",
             "{entry}",
@@ -91,19 +120,16 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
             "Entries committed but not yet applied.",
             () => MaxOf(static group => (long)(group.View.Read().Frontiers.Committed
                 - group.View.Read().Frontiers.Applied)));
-        Gauge(
+        Duration(
             "coreengine.quorum.silence",
-            "ms",
             "Time since the last contact with a quorum, of the groups led here: time in a partition.",
             () => Max((n, s) => s.Role == Role.Leader && !n.Core.IsResting ? Since(n.Core.QuorumHeardNs) : 0));
-        Gauge(
+        Duration(
             "coreengine.leaderless",
-            "ms",
             "How long nobody has led, of the group that waits longest.",
             () => Max((n, _) => n.LeaderlessSinceNs == 0 ? 0 : Since(n.LeaderlessSinceNs)));
-        Gauge(
+        Duration(
             "coreengine.closed_timestamp.age",
-            "ms",
             "How old the newest closed timestamp is, of the group where it is oldest.",
             () => Max(static (n, _) => n.Core.ClosedStamp == 0 ? 0 : AgeMs(n.Core.ClosedStamp)));
         Gauge(
@@ -113,6 +139,8 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
             () => Sum(static (n, _) => n.Core.IsLeased ? 1 : 0));
         Gauge("coreengine.groups.stopped", "{group}", "Groups that have stopped here after a fault.",
             () => Array.FindAll(_groups, static group => group.Fault is not null).Length);
+        Gauge("coreengine.groups.stalled", "{group}", "Running groups that cannot make progress.",
+            () => Array.FindAll(_groups, IsStalled).Length);
         Gauge("coreengine.leaders", "{group}", "Groups led here.", () => Sum(static (_, s) => IsLeader(s) ? 1 : 0));
         _ = _meter.CreateObservableGauge(
             "coreengine.mode", Modes, "{group}", "Groups by mode: how much they may promise now.");
@@ -162,10 +190,10 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
             () => _loop.IsLogFull ? 1 : 0);
     }
 
-    private static Measurement<long>[] Fallbacks(ShardStorage storage) =>
+    private Measurement<long>[] Fallbacks(ShardStorage storage) =>
     [
-        new(storage.IsDiskFallback ? 1 : 0, new KeyValuePair<string, object?>("part", "disk")),
-        new(storage.IsNetworkFallback ? 1 : 0, new KeyValuePair<string, object?>("part", "network")),
+        new(storage.IsDiskFallback ? 1 : 0, [new("part", "disk"), .. _tags]),
+        new(storage.IsNetworkFallback ? 1 : 0, [new("part", "network"), .. _tags]),
     ];
 
     private IEnumerable<Measurement<long>> Modes()
@@ -178,9 +206,28 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
                 count += group.View.Read().Status.Mode == mode ? 1 : 0;
             }
 
-            yield return new Measurement<long>(count, new KeyValuePair<string, object?>("mode", mode.ToString()));
+            yield return new Measurement<long>(count, [new("mode", mode.ToString()), .. _tags]);
         }
     }
+
+    private IEnumerable<Measurement<long>> Refusals()
+    {
+        foreach (var (operation, name) in new[] { (Operation.Propose, "propose"), (Operation.Read, "read") })
+        {
+            foreach (RefusalCode code in Enum.GetValues<RefusalCode>())
+            {
+                // The usual codes start at zero, because Prometheus sees no increase in the first value of a series.
+                long count = _monitor.Refusals(operation, code);
+                if (count > 0 || code is RefusalCode.NoLeader or RefusalCode.QueueFull)
+                {
+                    yield return new(count, [new("operation", name), new("code", code.ToString()), .. _tags]);
+                }
+            }
+        }
+    }
+
+    private static bool IsStalled(GroupRuntime group) => StallExplainer.Explain(group, MonotonicClock.Now()).Failing
+        is not (ProgressCondition.None or ProgressCondition.Stopped);
 
     private static bool IsLeader(CoreStatus status) => status.Role == Role.Leader;
 
@@ -219,8 +266,16 @@ internal sealed class EngineMeter : IDisposable, IThreadPoolWorkItem
     }
 
     private void Count(string name, string description, Func<long> of) =>
-        _ = _meter.CreateObservableCounter(name, of, unit: null, description);
+        _ = _meter.CreateObservableCounter(name, () => new Measurement<long>(of(), _tags), unit: null, description);
+
+    /// <summary>Publishes a time in milliseconds, and in seconds as OpenTelemetry's conventions ask.</summary>
+    private void Duration(string name, string description, Func<long> milliseconds)
+    {
+        Gauge(name, "ms", description, milliseconds);
+        _ = _meter.CreateObservableGauge(
+            $"{name}.duration", () => new Measurement<double>(milliseconds() / 1e3, _tags), "s", description);
+    }
 
     private void Gauge(string name, string unit, string description, Func<long> of) =>
-        _ = _meter.CreateObservableGauge(name, of, unit, description);
+        _ = _meter.CreateObservableGauge(name, () => new Measurement<long>(of(), _tags), unit, description);
 }

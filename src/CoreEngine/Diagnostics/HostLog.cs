@@ -2,11 +2,12 @@ using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Diagnostics;
 
-/// <summary>Delivers log lines to the application's sink, in order, on a thread of its own. A sink that blocks or
+/// <summary>Delivers log lines to the application's sinks, in order, on a thread of its own. A sink that blocks or
 /// throws loses lines and never delays the engine.</summary>
 internal sealed class HostLog : IDisposable
 {
@@ -14,25 +15,38 @@ internal sealed class HostLog : IDisposable
 
     private static readonly TimeSpan FlushTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly Action<string>? _sink;
+    private readonly List<Action<LogLine>> _sinks = [];
 
     /// <summary>Also the lock. A line stays at the head while it is being delivered.</summary>
-    private readonly Queue<string> _lines = new();
+    private readonly Queue<LogLine> _lines = new();
     private long _dropped;
     private bool _isClosed;
 
-    internal HostLog(Action<string>? sink)
+    internal HostLog(Action<string>? sink, LoggerSink? logger = null)
     {
-        _sink = sink;
-        _isClosed = sink is null;
+        if (logger is not null)
+        {
+            _sinks.Add(logger.Write);
+        }
+
         if (sink is not null)
         {
-            new Thread(Run) { IsBackground = true, Name = "coreengine-log" }.Start();
+            _sinks.Add(line => sink(line.Message));
+        }
+
+        _isClosed = _sinks.Count == 0;
+        if (!_isClosed)
+        {
+            // Without the caller's execution context, whose logging scopes and span would be attached to every line.
+            new Thread(Run) { IsBackground = true, Name = "coreengine-log" }.UnsafeStart();
         }
     }
 
+    /// <summary>Queues text that has no event ID.</summary>
+    internal void Write(string line) => Write(new LogLine(default, line));
+
     /// <summary>Any thread. Never waits for the sink.</summary>
-    internal void Write(string line)
+    internal void Write(LogLine line)
     {
         lock (_lines)
         {
@@ -85,14 +99,16 @@ internal sealed class HostLog : IDisposable
     {
         while (Peek() is { } line)
         {
-            bool isDelivered = TryDeliver(line);
+            LogLine escaped = line with { Message = Escape(line.Message) };
+            bool isDelivered = _sinks.Count(sink => TryDeliver(sink, escaped)) == _sinks.Count;
             lock (_lines)
             {
                 _ = _lines.TryDequeue(out _);
                 _dropped += isDelivered ? 0 : 1;
                 if (isDelivered && _dropped > 0 && _lines.Count < LinesMax / 2)
                 {
-                    Write($"{_dropped} log lines were dropped because the log sink blocked or threw");
+                    string message = $"{_dropped} log lines were dropped because the log sink blocked or threw";
+                    Write(new LogLine(LogEvent.LogLinesDropped, message));
                     _dropped = 0;
                 }
 
@@ -101,7 +117,7 @@ internal sealed class HostLog : IDisposable
         }
     }
 
-    private string? Peek()
+    private LogLine? Peek()
     {
         lock (_lines)
         {
@@ -114,11 +130,11 @@ internal sealed class HostLog : IDisposable
         }
     }
 
-    private bool TryDeliver(string line)
+    private static bool TryDeliver(Action<LogLine> sink, LogLine line)
     {
         try
         {
-            _sink!(Escape(line));
+            sink(line);
             return true;
         }
         catch (Exception)

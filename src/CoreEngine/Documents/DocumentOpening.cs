@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Control;
@@ -167,7 +168,8 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
         }
         catch (EngineOpenException damage) when (damage.IsDamage && host.Options.Peers.Count > 0)
         {
-            host.Options.Log?.Invoke(
+            host.Options.Report(
+                LogEvent.CorruptionFound,
                 $"{Identity} is corrupt here and will be downloaded from the other replicas: {damage.Message}");
             return await host.OpenGroupAsync(
                 name,

@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -313,7 +314,8 @@ internal sealed class DocumentReplication : ISyncPort
                 RejectReason.Forked => "Two data directories wrote with this actor ID, which will be retired.",
                 _ => "The actor ID was retired; its replica will reapply them under a new one.",
             };
-            _loop.Options.Log?.Invoke(
+            _loop.Options.Report(
+                LogEvent.DocumentRecovery,
                 $"{Identity}: events of actor {actor} from replica {peer} are refused: {reason}. {cause}");
         }
 
@@ -325,7 +327,8 @@ internal sealed class DocumentReplication : ISyncPort
 
     void ISyncPort.Lacks(int actor) => Keeper?.Reopen(actor);
 
-    void ISyncPort.Differs(uint peer) => _loop.Options.Log?.Invoke(
+    void ISyncPort.Differs(uint peer) => _loop.Options.Report(
+        LogEvent.StateDiverged,
         $"{Identity}: replica {peer} has the same events but a different state. Repairing the difference.");
 
     /// <summary>The log has applied something: others are told in a turn of its own, at once.</summary>

@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
@@ -31,7 +32,7 @@ internal sealed class KeeperPort(EngineLoop loop, GroupRuntime control, Document
 
     public bool TryPropose(ReadOnlySpan<byte> command) => document.TryPropose(command);
 
-    public void Say(string text) => loop.Options.Log?.Invoke(text);
+    public void Say(string text) => loop.Options.Report(LogEvent.DocumentRecovery, text);
 
     public void Stop(string reason)
     {

@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model.Signing;
@@ -53,7 +54,9 @@ internal sealed class Consensus : IHotStuffHost
 
     void IHotStuffHost.Evidence(uint replica, EvidenceKind kind, ReadOnlySpan<byte> evidence)
     {
-        Log($"replica {replica} signed conflicting or invalid messages ({kind}); export the evidence and replace it");
+        Log(
+            LogEvent.PeerMisbehaved,
+            $"replica {replica} signed conflicting or invalid messages ({kind}); export the evidence and replace it");
         _evidence.Add(_writes, new Evidence(Ring, replica, kind, evidence));
     }
 
@@ -64,7 +67,9 @@ internal sealed class Consensus : IHotStuffHost
             return;
         }
 
-        Log("this replica's key signed a vote that its log lacks, so the directory was restored or the key is used "
+        Log(
+            LogEvent.VotingDisabled,
+            "this replica's key signed a vote that its log lacks, so the directory was restored or the key is used "
             + "twice. It no longer votes; reconfigure the group with a new key for it");
         _votes.Retire(_signer!.Key);
         Core.StopVoting();
@@ -132,7 +137,9 @@ internal sealed class Consensus : IHotStuffHost
         }
 
         _links.Announce();
-        Log($"epoch {Ring.Epoch} has the members {string.Join(", ", Ring.Members.Select(static key => key.Replica))}");
+        Log(
+            LogEvent.MembershipChanged,
+            $"epoch {Ring.Epoch} has the members {string.Join(", ", Ring.Members.Select(static key => key.Replica))}");
     }
 
     [MemberNotNull(nameof(Core), nameof(Ring))]
@@ -143,7 +150,9 @@ internal sealed class Consensus : IHotStuffHost
         _signer = FindSigner();
         if (_signer is null && Ring.IndexOf(_loop.Replica) >= 0)
         {
-            Log($"this replica does not vote in epoch {Ring.Epoch}, because its key for it is missing or retired. If "
+            Log(
+                LogEvent.VotingDisabled,
+                $"this replica does not vote in epoch {Ring.Epoch}, because its key for it is missing or retired. If "
                 + "this is the newest epoch, add that key or reconfigure the group with a new one");
         }
 
@@ -167,5 +176,5 @@ internal sealed class Consensus : IHotStuffHost
             ? key
             : null;
 
-    private void Log(string message) => _loop.Options.Log?.Invoke($"group {_group.Number} '{_group.Name}': {message}");
+    private void Log(LogEvent kind, string message) => _group.Context.Report(kind, message);
 }

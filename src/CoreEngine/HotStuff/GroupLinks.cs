@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -68,8 +69,9 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
         if (header.Correlation != settings && peer is { IsMismatchLogged: false })
         {
             peer.IsMismatchLogged = true;
-            loop.Options.Log?.Invoke(
-                $"group {group.Number} '{group.Name}': ignoring replica {header.From}, whose settings differ. Use the "
+            group.Context.Report(
+                LogEvent.IdentityMismatch,
+                $"ignoring replica {header.From}, whose settings differ. Use the "
                 + "same name, protocol, trusted keys, MaxIdempotencyKeys and RoundsPerLeader on every replica");
         }
 

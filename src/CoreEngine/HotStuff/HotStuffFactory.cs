@@ -1,6 +1,7 @@
 using System;
 using System.Linq;
 using System.Text;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -45,7 +46,8 @@ internal sealed class HotStuffFactory : IProtocolFactory
         var ledger = RecoveredLedger.Of(recovered);
         if (HasLostVotes(recovered, ledger.Votes))
         {
-            loop.Options.Log?.Invoke(
+            loop.Options.Report(
+                LogEvent.VotingDisabled,
                 $"group {options.Group} '{descriptor.Name}': the record of this replica's votes is corrupt, so it "
                 + "retires the keys that it holds now. Create a new key for it and reconfigure the group");
             foreach (ISigner signer in options.Keys!.Signers)

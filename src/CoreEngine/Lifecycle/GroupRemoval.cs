@@ -1,5 +1,6 @@
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Recovery;
 
@@ -58,7 +59,7 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
 
             recovery.Delete(id);
             _lastLsn = loop.Log.StagedEnd;
-            loop.Options.Log?.Invoke($"group {id} is deleted on this replica");
+            loop.Options.Report(LogEvent.GroupDeleted, $"group {id} is deleted on this replica");
         }
 
         return loop.Log.DurableEnd >= _lastLsn && loop.Snapshots.TryDeleteAll(id);

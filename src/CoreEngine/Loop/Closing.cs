@@ -1,4 +1,5 @@
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Membership;
 
@@ -96,7 +97,8 @@ internal static class Closing
 
         if (!loop.Log.Seal())
         {
-            loop.Options.Log?.Invoke(
+            loop.Options.Report(
+                LogEvent.ShutdownIncomplete,
                 "the log could not be sealed; the next start will look for its end, and loses nothing");
         }
     }

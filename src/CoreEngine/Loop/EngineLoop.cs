@@ -218,7 +218,7 @@ internal sealed class EngineLoop
         Schedule.Add(group);
         Shard.Groups.Add(group.Context);
         Identities.Add(group.Context);
-        group.Publish(Options);
+        group.Publish();
         PeerConnections.Opened(group.Configuration);
     }
 
@@ -260,7 +260,7 @@ internal sealed class EngineLoop
         }
 
         group.Context.RecordFault(fault);
-        Options.Log?.Invoke($"group {group.Number} '{group.Name}' stopped: {fault.Reason}");
+        group.Context.ReportStop(fault);
         Proposals.EndAll(group.Proposals);
         Drain(group);
         group.Snapshots.Stop();
@@ -469,7 +469,7 @@ internal sealed class EngineLoop
         bool any = group.Applier.Step();
         any |= group.Snapshots.Step();
         group.Checkpoints?.Step();
-        group.Publish(Options);
+        group.Publish();
         return any;
     }
 }

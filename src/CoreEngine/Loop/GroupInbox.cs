@@ -7,6 +7,7 @@ using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Reads;
+using CoreEngine.Telemetry;
 
 namespace CoreEngine.Loop;
 
@@ -18,6 +19,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly ProposalSlots _slots = group.Slots;
     private readonly Refusal _subQuorumRefusal = group.Driver.SubQuorumRefusal;
     private readonly int _commandBytesMax = group.Driver.CommandBytesMax;
+    private readonly CallMonitor? _monitor = group.Context.Monitor;
     private bool _isHurried;
 
     internal CommandCompressor Compressor { get; } = new(group.Options is { CompressCommands: true, Byzantine: null });
@@ -75,6 +77,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         source.GetAnswer(out ValueTask<Receipt> answer);
         source.Cell.Level = level;
         source.Cell.IsInline = terms.Resumption == Resumption.Inline;
+        source.Cell.IsSampled = terms.Identity.Kind != EntryFlags.SessionControl && IsSampled(source.Correlation);
         if (!Compressor.TryEnqueue(_queue, source.Correlation, terms.Identity, command, level))
         {
             source.Withdraw();
@@ -85,6 +88,15 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         loop.Parking.ProposalArrived(group);
         isQueued = true;
         return answer;
+    }
+
+    /// <summary>Any thread: ends a proposal that was not queued.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    internal ValueTask<Receipt> Refused(Refusal refusal)
+    {
+        Receipt receipt = Receipts.Refused(refusal);
+        _monitor?.RefusedAtOnce(_context.Name, receipt);
+        return new ValueTask<Receipt>(receipt);
     }
 
     /// <summary>Any thread: proposes from within an async method.</summary>
@@ -102,25 +114,27 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         if (_context.IsStopped(out refusal) || IsTooLarge(command.Length, out refusal)
             || IsUnsupported(_context.Options.Durability, out refusal))
         {
-            return false;
+            return RefuseTicket(refusal);
         }
 
         ticket = _slots.RentTicket();
         if (ticket.Generation == 0)
         {
             refusal = new Refusal(RefusalCode.QueueFull, (ulong)_slots.Capacity);
-            return false;
+            return RefuseTicket(refusal);
         }
 
         ulong correlation = ((ulong)ticket.Generation << 32) | (uint)ticket.Slot;
-        _slots.CellOf(correlation).Level = _context.Options.Durability;
+        ref ProposalCell cell = ref _slots.CellOf(correlation);
+        cell.Level = _context.Options.Durability;
+        cell.IsSampled = IsSampled(correlation);
         if (!Compressor.TryEnqueue(_queue, correlation, default, command, _context.Options.Durability))
         {
-            _slots.CellOf(correlation).Stage = ProposalStage.Free;
+            cell.Stage = ProposalStage.Free;
             _slots.Return(ticket.Slot);
             ticket = default;
             refusal = new Refusal(RefusalCode.QueueFull, (ulong)_slots.InUse);
-            return false;
+            return RefuseTicket(refusal);
         }
 
         Hurry(_context.Options.Durability);
@@ -131,6 +145,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     /// <summary>Any thread: hands a read to the shard.</summary>
     internal bool TryEnqueue(IReadRequest request, out Refusal refusal)
     {
+        request.Observe(_monitor, _context.Name);
         if (_context.IsStopped(out refusal) || IsWitness(out refusal))
         {
             return false;
@@ -225,7 +240,13 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static ValueTask<Receipt> Refused(Refusal refusal) => new(Receipts.Refused(refusal));
+    private bool RefuseTicket(Refusal refusal)
+    {
+        _monitor?.RefusedAtOnce(_context.Name, Receipts.Refused(refusal));
+        return false;
+    }
+
+    private bool IsSampled(ulong correlation) => _monitor is not null && _monitor.BeginProposal(correlation);
 
     private bool IsUnsupported(Durability level, out Refusal refusal)
     {

@@ -6,6 +6,7 @@ using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Checkpoints;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Proposals;
@@ -196,15 +197,17 @@ internal sealed class GroupRuntime : IGroupControl
     }
 
     /// <summary>Shows other threads what this turn has changed.</summary>
-    internal void Publish(EngineOptions options)
+    internal void Publish()
     {
         CoreStatus status = Core.Status;
         if (status.Role != _lastStatus.Role || status.Term != _lastStatus.Term || status.Leader != _lastStatus.Leader)
         {
             _loop.Counters.ViewChanges += status.Term != _lastStatus.Term ? 1 : 0;
             bool isRotation = Options.Byzantine is { RoundsPerLeader: > 0 } && status.Mode == _lastStatus.Mode;
-            (isRotation ? null : options.Log)?.Invoke(
-                $"group {Number} '{Name}': {status.Role} in term {status.Term}, leader {status.Leader}");
+            if (!isRotation)
+            {
+                Context.Report(LogEvent.RoleChanged, $"{status.Role} in term {status.Term}, leader {status.Leader}");
+            }
         }
 
         RepairStatus last = _lastStatus.Repair;
@@ -212,7 +215,8 @@ internal sealed class GroupRuntime : IGroupControl
             || status.Repair.Doubt != last.Doubt;
         if (isNews)
         {
-            options.Log?.Invoke($"group {Number} '{Name}': {status.Repair}");
+            LogEvent kind = status.Repair.IsWhole ? LogEvent.RepairCompleted : LogEvent.RepairPending;
+            Context.Report(kind, $"{status.Repair}");
         }
 
         _lastStatus = status;
@@ -229,6 +233,7 @@ internal sealed class GroupRuntime : IGroupControl
         ProgressSample notes = View.Notes.Next(_loop.Now, _lastFrontiers, Context, QueueHeldSince);
         _lastFrontiers = frontiers;
         BootstrapWait.Log(_loop.Shard, Context, View.Notes, notes);
+        _loop.Counters.Count(View.Notes.Core, notes.Core);
         View.Publish(frontiers, status, notes);
         Waiters.Advance(Frontiers.Values);
         PublishEvents();

@@ -1,6 +1,7 @@
 using System;
 using CoreEngine.Checkpoints;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
@@ -106,7 +107,8 @@ internal static class Ingress
         loop.Shard.LinksChangedNs = loop.Now;
         if (!loop.Peers.Meet(change))
         {
-            loop.Options.Log?.Invoke(
+            loop.Options.Report(
+                LogEvent.IdentityMismatch,
                 $"ignoring replica {change.Peer}: it is known under another incarnation. If its data directory "
                 + "was reformatted, remove it from each group and add it again. If no group was ever bootstrapped, "
                 + "reformat all data directories");

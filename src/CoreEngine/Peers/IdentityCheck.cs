@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Protocol;
 
@@ -30,7 +31,8 @@ internal sealed class IdentityCheck(ShardContext shard)
     {
         if (!group.Options.IsLocal && !_byHash.TryAdd(group.IdentityHash, group))
         {
-            shard.Options.Log?.Invoke(
+            shard.Options.Report(
+                LogEvent.DuplicateGroupName,
                 $"{group.Identity} is open under the IDs {_byHash[group.IdentityHash].Number} and {group.Number}. "
                 + "These are separate groups; give each its own name so that swapped IDs can be detected");
         }
@@ -142,7 +144,7 @@ internal sealed class IdentityCheck(ShardContext shard)
         if (isNew && conflict.LogRefilledAtNs - shard.Now <= (LogBurst - 1) * LogPeriodNs)
         {
             conflict.LogRefilledAtNs = long.Max(conflict.LogRefilledAtNs, shard.Now) + LogPeriodNs;
-            shard.Options.Log?.Invoke($"identity mismatch: {message}");
+            shard.Options.Report(LogEvent.IdentityMismatch, $"identity mismatch: {message}");
         }
     }
 

@@ -51,6 +51,11 @@ internal static class FastPathReceipts
     /// <returns>True for a ticket: <see cref="CallAwaited"/> looks whether somebody waits for it.</returns>
     internal static bool Give(GroupProposals group, ref ProposalCell cell, ulong correlation)
     {
+        if (cell.IsSampled)
+        {
+            group.EndSample(cell, correlation);
+        }
+
         if (cell.IsTicket)
         {
             cell.Publish();

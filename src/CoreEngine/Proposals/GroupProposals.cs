@@ -1,4 +1,5 @@
 using System;
+using System.Runtime.CompilerServices;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -106,8 +107,19 @@ internal sealed class GroupProposals
         }
     }
 
+    /// <summary>Not inlined, so that the receipt does not enlarge the fast path's stack frame.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    internal void EndSample(in ProposalCell cell, ulong correlation) =>
+        Context.Monitor!.EndProposal(Context.Name, correlation, cell.ToReceipt());
+
     private void End(ProposalSource source, in Receipt receipt, ReadOnlySpan<byte> reply)
     {
+        Context.Monitor?.Count(receipt);
+        if (source.Cell.IsSampled)
+        {
+            Context.Monitor!.EndProposal(Context.Name, source.Correlation, receipt);
+        }
+
         bool isInline = source.Cell.IsInline;
         if (source.Decide(receipt, reply))
         {

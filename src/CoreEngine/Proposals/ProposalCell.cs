@@ -56,6 +56,9 @@ internal struct ProposalCell
     /// <summary>The host may go on on the shard's thread.</summary>
     internal bool IsInline;
 
+    /// <summary>The proposal was selected for a span or a latency measurement.</summary>
+    internal bool IsSampled;
+
     /// <summary>Bytes of the machine's reply.</summary>
     internal int ReplyLength;
 
@@ -125,6 +128,7 @@ internal struct ProposalCell
         IsTicket = isTicket;
         IsCancellable = false;
         IsInline = false;
+        IsSampled = false;
         Level = Durability.QuorumDurable;
         Ticket = isTicket ? generation : TakenMark | generation;
         return generation;

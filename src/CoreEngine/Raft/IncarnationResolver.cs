@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Protocol;
@@ -175,7 +176,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         Learned++;
         Openings++;
         loop.Peers.Readmit(body.Replica, body.Incarnation);
-        loop.Options.Log?.Invoke(
+        loop.Options.Report(
+            LogEvent.IncarnationAccepted,
             $"replica {body.Replica} is accepted with incarnation {body.Incarnation:x16}: replica {header.From} says "
             + $"that group '{group.Name}' added it at entry {header.Sequence}");
         if (loop.Peers.IsLinked(body.Replica))

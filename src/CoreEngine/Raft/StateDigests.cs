@@ -1,6 +1,7 @@
 using System;
 using System.Globalization;
 using System.Text;
+using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -137,8 +138,7 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
             DigestVerdict.Tie => "no majority holds one state, so nobody stops: compare the replicas' states by hand",
             _ => "too few replicas have reported to determine a majority",
         };
-        loop.Options.Log?.Invoke(
-            $"group {group.Number} '{group.Name}': states differ after index {point.Index}: {what}; {outcome}");
+        group.Context.Report(LogEvent.StateDiverged, $"states differ after index {point.Index}: {what}; {outcome}");
     }
 
     private string Describe(DigestPoint point)

@@ -3,6 +3,7 @@ using System.Collections.Concurrent;
 using System.Threading;
 using System.Threading.Tasks.Sources;
 using CoreEngine.Model;
+using CoreEngine.Telemetry;
 using CoreEngine.Threading;
 
 namespace CoreEngine.Reads;
@@ -12,6 +13,9 @@ internal interface IReadRequest : IResumable
 {
     /// <summary>How fresh it must be.</summary>
     Read Level { get; }
+
+    /// <summary>Before it is queued: names the monitor that receives its result.</summary>
+    void Observe(CallMonitor? monitor, string group);
 
     /// <summary>
     /// Runs between batches, on the machine's thread, when the point is reached; or with a refused point, on any.
@@ -52,6 +56,9 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
     private Refusal _abandonedFor;
     private object? _waiter;
     private int _settled;
+    private CallMonitor? _monitor;
+    private string? _group;
+    private SampleStart _start;
 
     public Read Level { get; private set; }
 
@@ -82,6 +89,9 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
 
         return version;
     }
+
+    public void Observe(CallMonitor? monitor, string group) =>
+        (_monitor, _group, _start) = (monitor, group, monitor?.BeginRead() ?? default);
 
     public void Run(IStateMachine machine, in ReadResult point)
     {
@@ -126,6 +136,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         {
             if (Interlocked.CompareExchange(ref _settled, Retired, Abandoning) == Abandoning)
             {
+                _monitor?.EndRead(_group!, _start, Level.Level, _abandonedFor.Code, 0);
                 _core.SetResult(new QueryResult<TResult>(ReadResult.Refused(_abandonedFor), default));
             }
 
@@ -134,6 +145,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
 
         // A long-lived token would otherwise keep every dropped query alive.
         _ = _registration.Unregister();
+        _monitor?.EndRead(_group!, _start, Level.Level, _result.Point.Refusal.Code, _result.Point.Index);
         if (_error is not null)
         {
             _core.SetException(_error);
@@ -200,6 +212,8 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
             return;
         }
 
+        _monitor = null;
+        _start = default;
         _query = null;
         _argument = default;
         _result = default;

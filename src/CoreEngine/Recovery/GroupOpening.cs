@@ -1,6 +1,7 @@
 using System;
 using System.Linq;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -107,7 +108,8 @@ internal static class GroupOpening
         var group = new GroupRuntime(loop, setup, parts.CreateDriver);
         if (recovered.LostBase > 0)
         {
-            loop.Options.Log?.Invoke(
+            loop.Options.Report(
+                LogEvent.CorruptionFound,
                 $"group {options.Group} '{name}': the snapshot up to {recovered.LostBase} is missing or damaged; this "
                 + "replica gives no vote and serves nothing until a leader has sent what it lost");
         }

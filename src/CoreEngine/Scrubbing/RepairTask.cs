@@ -1,3 +1,4 @@
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
@@ -120,8 +121,9 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
             _isSnapshotAsked = true;
             IsStuck = true;
             group.Snapshots.Ask(null);
-            loop.Options.Log?.Invoke(
-                $"group {group.Number} '{group.Name}': entry {_next} cannot be read any more and no other replica can "
+            group.Context.Report(
+                LogEvent.CorruptionFound,
+                $"entry {_next} cannot be read any more and no other replica can "
                 + "be asked; a snapshot is taken in its place");
         }
     }

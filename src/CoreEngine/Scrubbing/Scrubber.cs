@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Scrub;
 using CoreEngine.IO.Snapshots;
@@ -184,7 +185,7 @@ internal sealed class Scrubber : IShardService
         GroupRuntime? group = _loop.Find(file.Manifest.Group);
         if (group is null || group.Fault is not null)
         {
-            _loop.Options.Log?.Invoke($"{file.Name} is damaged, and its group is not open");
+            _loop.Options.Report(LogEvent.CorruptionFound, $"{file.Name} is damaged, and its group is not open");
             return;
         }
 
@@ -195,7 +196,7 @@ internal sealed class Scrubber : IShardService
 
     private void Note(LogDamage damage)
     {
-        _loop.Options.Log?.Invoke($"repairing corruption: {damage}");
+        _loop.Options.Report(LogEvent.CorruptionFound, $"repairing corruption: {damage}");
         _loop.Log.NoteDamage(damage);
         int before = _tasks.Count;
         if (damage.Lost is null)

@@ -2,6 +2,7 @@ using System;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -171,8 +172,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// part in this turn.</summary>
     internal void NoteDamage(SnapshotFile damaged)
     {
-        shard.Options.Log?.Invoke(
-            $"group {group.Number} '{group.Name}': {damaged.Name} is damaged on this disk; another one is taken");
+        group.Report(LogEvent.CorruptionFound, $"{damaged.Name} is damaged on this disk; another one is taken");
         shard.Snapshots.Discard(damaged);
         _isAsked = true;
     }

@@ -1,4 +1,5 @@
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
 
@@ -100,8 +101,9 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
         if (group.Options.DigestEvery == 0)
         {
             DownloadIndex = index;
-            shard.Options.Log?.Invoke(
-                $"group {group.Number} '{group.Name}': the snapshot at index {index} differs from the one that a "
+            group.Report(
+                LogEvent.StateDiverged,
+                $"the snapshot at index {index} differs from the one that a "
                 + "quorum signed; downloading that one because GroupOptions.DigestEvery is 0");
         }
         else
@@ -120,7 +122,7 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
     private Refusal Report(RefusalCode code, ulong index)
     {
         var refusal = new Refusal(code, index);
-        shard.Options.Log?.Invoke($"group {group.Number} '{group.Name}': no snapshot, so the log is kept: {refusal}");
+        group.Report(LogEvent.SnapshotFailed, $"no snapshot, so the log is kept: {refusal}");
         return refusal;
     }
 }

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.IO;
 
 namespace CoreEngine.Snapshots;
 
@@ -107,8 +108,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
         }
         catch (Exception error)
         {
-            _shard.Options.Log?.Invoke(
-                $"group {_group.Number} '{_group.Name}': disposing a snapshot view threw: {error.Message}");
+            _group.Report(LogEvent.CallbackFailed, $"disposing a snapshot view threw: {error.Message}");
         }
     }
 }

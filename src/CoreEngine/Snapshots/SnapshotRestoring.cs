@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Protocol.Sessions;
@@ -224,8 +225,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
                 return true;
             }
 
-            _shard.Options.Log?.Invoke(
-                $"group {_group.Number} '{_group.Name}': {mismatch}; accepted because GroupOptions.DigestEvery is 0");
+            _group.Report(LogEvent.StateDiverged, $"{mismatch}; accepted because GroupOptions.DigestEvery is 0");
         }
 
         _source.Close();

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Threading;
 using CoreEngine.Apply;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
@@ -226,8 +227,9 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             if (_shard.Now >= _warnAt)
             {
                 _warnAt = long.MaxValue;
-                _shard.Options.Log?.Invoke(
-                    $"group {_group.Number} '{_group.Name}': ISnapshot.WriteAsync has flushed nothing for "
+                _group.Report(
+                    LogEvent.ApplicationBlocked,
+                    "ISnapshot.WriteAsync has flushed nothing for "
                     + $"{_shard.Options.ProposalTimeout}; the log cannot be trimmed until it returns");
             }
 
@@ -273,8 +275,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         Refusal = new Refusal(_error is null ? RefusalCode.NoSnapshots : RefusalCode.SnapshotFailed);
         if (Refusal.Code == RefusalCode.SnapshotFailed)
         {
-            _shard.Options.Log?.Invoke(
-                $"group {_group.Number} '{_group.Name}': no snapshot at {_index}: {_error!.Message}; the log is kept");
+            _group.Report(LogEvent.SnapshotFailed, $"no snapshot at {_index}: {_error!.Message}; the log is kept");
         }
 
         Cancel();

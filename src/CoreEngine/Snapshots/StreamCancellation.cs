@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using CoreEngine.Context;
+using CoreEngine.IO;
 
 namespace CoreEngine.Snapshots;
 
@@ -40,8 +41,7 @@ internal sealed class StreamCancellation(ShardContext shard, GroupContext group)
         }
         catch (AggregateException error)
         {
-            shard.Options.Log?.Invoke(
-                $"group {group.Number} '{group.Name}': a cancellation callback threw: {error.Message}");
+            group.Report(LogEvent.CallbackFailed, $"a cancellation callback threw: {error.Message}");
         }
 
         shard.Calls.End(this);

@@ -1,3 +1,4 @@
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Proposals;
@@ -39,7 +40,7 @@ internal sealed class FullDisk(EngineLoop loop)
         {
             _wasFull = log.IsFull;
             loop.TurnAgain = true;
-            loop.Options.Log?.Invoke(_wasFull
+            loop.Options.Report(_wasFull ? LogEvent.DiskFull : LogEvent.DiskSpaceRecovered, _wasFull
                 ? $"disk: the volume of {loop.Options.Directory} is full, so this replica refuses writes (LogFull). "
                     + $"It is trying to delete old log segments ({log.Segments.Count} of {log.SegmentBytes >> 20} MiB "
                     + "are in use). If writes do not resume, free space on the volume or enlarge it"

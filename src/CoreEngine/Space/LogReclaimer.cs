@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Recovery;
@@ -102,7 +103,8 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
     {
         if (job.Obstacle is { } obstacle && _reported.Add(job.Group))
         {
-            loop.Options.Log?.Invoke(
+            loop.Options.Report(
+                LogEvent.ReclaimBlocked,
                 $"disk: group {job.Group} keeps old log segments from being deleted: {obstacle}. Keep the group open "
                 + "until it has been repaired from other replicas or has taken a snapshot");
         }

@@ -1,5 +1,6 @@
 using System;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Model;
 
@@ -182,8 +183,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
     {
         if (group.Core.Unreadable(Last + 1, _wanted, group.Outputs))
         {
-            shard.Options.Log?.Invoke(
-                $"group {group.Number} '{group.Name}': an entry is unreadable and is fetched from peers: {fault}");
+            group.Report(LogEvent.CorruptionFound, $"an entry is unreadable and is fetched from peers: {fault}");
             return;
         }
 

@@ -108,7 +108,7 @@ internal static class FabricTurnover
                     Peers = [peer],
                     Seed = replica,
                     Wake = static () => { },
-                    Log = _lines.Enqueue,
+                    Log = (_, line) => _lines.Enqueue(line),
                     BackoffMax = TimeSpan.FromMilliseconds(50),
                 },
                 new FabricOptions(provider));

@@ -38,7 +38,7 @@ internal sealed class ConformanceSide : IDisposable
             Peers = peers,
             Seed = incarnation,
             Wake = () => _woken.Release(),
-            Log = Lines.Enqueue,
+            Log = (_, line) => Lines.Enqueue(line),
             BackoffMax = TimeSpan.FromMilliseconds(50),
         };
         Options = change is null ? options : change(options);

@@ -87,16 +87,16 @@ public sealed class TransportRecoveryTests
     {
         List<string> lines = [];
         var time = new ManualTime();
-        var throttle = new LogThrottle(lines.Add, time);
+        var throttle = new LogThrottle((_, line) => lines.Add(line), time);
         for (int i = 0; i < LogThrottle.Burst + 7; i++)
         {
-            throttle.Write("a", "a");
+            throttle.Write(LogEvent.ConnectionRejected, "a", "a");
         }
 
-        throttle.Write("b", "b");
+        throttle.Write(LogEvent.ConnectionRejected, "b", "b");
         time.Seconds = 60;
-        throttle.Write("a", "a");
-        throttle.Write("a", "a");
+        throttle.Write(LogEvent.ConnectionRejected, "a", "a");
+        throttle.Write(LogEvent.ConnectionRejected, "a", "a");
         Assert.Equal(["b", "a (7 similar messages were suppressed)"], lines.Skip(LogThrottle.Burst));
     }
 

@@ -22,7 +22,7 @@ internal sealed class CredentialStore : IDisposable
     private readonly CredentialFiles _files;
     private readonly ClusterId _cluster;
     private readonly uint _replica;
-    private readonly Action<string> _log;
+    private readonly Action<LogEvent, string> _log;
     private readonly Lock _gate = new();
     private readonly Timer _timer;
     private Credentials _current;
@@ -42,7 +42,7 @@ internal sealed class CredentialStore : IDisposable
     /// <param name="log">Takes one line per change, from any thread.</param>
     /// <exception cref="CredentialException">They cannot be used.</exception>
     internal CredentialStore(
-        CredentialFiles files, ClusterId cluster, uint replica, TimeSpan every, Action<string> log)
+        CredentialFiles files, ClusterId cluster, uint replica, TimeSpan every, Action<LogEvent, string> log)
     {
         _files = files;
         _cluster = cluster;
@@ -51,7 +51,7 @@ internal sealed class CredentialStore : IDisposable
         CredentialTexts texts = files.Read();
         _seen = texts.Fingerprint();
         _current = CredentialReader.Read(files, texts, cluster, replica, previous: null, DateTime.UtcNow);
-        log($"peer connections use TLS 1.3 as {_current.Text}");
+        log(LogEvent.CredentialsLoaded, $"peer connections use TLS 1.3 as {_current.Text}");
         TellOfKeyAndTime();
         _timer = new Timer(_ => Look(), state: null, every, every);
     }
@@ -84,7 +84,7 @@ internal sealed class CredentialStore : IDisposable
             _reported = null;
             _warnedAt = null;
             Volatile.Write(ref _current, read);
-            _log($"credentials were renewed: {read.Text}");
+            _log(LogEvent.CredentialsLoaded, $"credentials were renewed: {read.Text}");
             TellOfKeyAndTime();
         }
 
@@ -119,7 +119,9 @@ internal sealed class CredentialStore : IDisposable
                 if (_reported != failure)
                 {
                     _reported = failure;
-                    _log($"the credentials in use stay active because the new ones are unusable: {error.Message}");
+                    _log(
+                        LogEvent.CredentialsInvalid,
+                        $"the credentials in use stay active because the new ones are unusable: {error.Message}");
                 }
 
                 TellOfKeyAndTime();
@@ -141,12 +143,13 @@ internal sealed class CredentialStore : IDisposable
         _warnedAt = Stopwatch.GetTimestamp();
         if (_files.KeyComplaint() is { } complaint)
         {
-            _log(complaint);
+            _log(LogEvent.CredentialsAtRisk, complaint);
         }
 
         if (Current.NotAfterUtc - DateTime.UtcNow < EndsSoon)
         {
             _log(
+                LogEvent.CredentialsAtRisk,
                 $"the certificate expires soon or has expired, after which new connections fail: {Current.Text}; renew "
                 + $"{_files.Certificate} and {_files.Key} (no restart is needed)");
         }

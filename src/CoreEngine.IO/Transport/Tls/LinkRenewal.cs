@@ -87,6 +87,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
             {
                 isDone = false;
                 state.Throttled.Write(
+                    LogEvent.CredentialsInvalid,
                     "renewal",
                     $"the link to replica {link.Peer.Replica} keeps the previous certificate because a handshake with "
                     + "the new one did not succeed; check that replica's log, trust file and clock");

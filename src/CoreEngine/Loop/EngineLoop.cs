@@ -230,6 +230,8 @@ internal sealed class EngineLoop
         _ = Shard.Groups.Remove(group.Context);
         Shard.GroupsClosed++;
         Identities.Remove(group.Context);
+        Proposals.Places.GroupClosed();
+        Latencies?.GroupClosed(group);
         group.Snapshots.Mute();
         group.Queue.Rest();
         group.Log.Close();

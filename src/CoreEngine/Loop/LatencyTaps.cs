@@ -51,6 +51,8 @@ internal sealed class LatencyTaps(Action<long> flushed, Action<long> committed)
         }
     }
 
+    internal void GroupClosed(GroupRuntime group) => _group = _group == group ? null : _group;
+
     /// <summary>A group's turn ends.</summary>
     internal void Completed(GroupRuntime group, long nowNs)
     {

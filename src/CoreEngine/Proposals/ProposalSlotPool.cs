@@ -18,6 +18,9 @@ namespace CoreEngine.Proposals;
 internal sealed class ProposalSlotPool(uint firstGeneration = 0)
 {
     private const long SweepPeriodNs = 500_000_000;
+
+    /// <summary>Covers the time in which a closed group's last receipts are collected or reclaimed.</summary>
+    private const int SweepsAfterClose = 8;
     private const int WordPlaces = 64;
     private const int ChunkLength = 1024;
     private const int ChunkWords = ChunkLength / WordPlaces;
@@ -37,6 +40,7 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
     private int _words;
     private int _owners;
     private long _sweepAt;
+    private int _disowningSweeps;
 
     /// <summary>1 if a proposal has completed without a waiter since the last urgent sweep.</summary>
     private PaddedLong _uncollected;
@@ -124,6 +128,31 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
         {
             _sweepAt = nowNs + SweepPeriodNs;
             Sweep(isUrgent: false);
+            if (_disowningSweeps > 0)
+            {
+                _disowningSweeps--;
+                DisownFreeSlots();
+            }
+        }
+    }
+
+    /// <summary>The shard's thread. A free slot refers to its last group, which would keep that group's state machine
+    /// in memory until the slot is used again.</summary>
+    internal void GroupClosed() => _disowningSweeps = SweepsAfterClose;
+
+    private void DisownFreeSlots()
+    {
+        for (int slot = 0; Has(slot); slot++)
+        {
+            // The slot is rented meanwhile, so that no caller loses the owner that it has just set.
+            ulong bit = 1UL << (slot % WordPlaces);
+            if (At(slot)!.Owner?.Group.Context.Fault is not null
+                && (Interlocked.And(ref Free(slot / WordPlaces), ~bit) & bit) != 0)
+            {
+                CellOf(slot).Owner = 0;
+                At(slot)!.Owner = null;
+                Return(slot);
+            }
         }
     }
 

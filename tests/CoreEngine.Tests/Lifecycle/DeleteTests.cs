@@ -1,6 +1,7 @@
 using System;
 using System.IO;
 using System.Linq;
+using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Tests.Support;
 using Xunit;
@@ -55,6 +56,32 @@ public class DeleteTests
             }
 
             return group;
+        }
+    }
+
+    [Fact]
+    public async Task A_closed_group_does_not_keep_its_state_machine_in_memory()
+    {
+        await using var cluster = await InMemoryCluster.StartAsync(1);
+        WeakReference machine = await UseAndCloseAsync(cluster[1]);
+        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        while (machine.IsAlive)
+        {
+            await Task.Delay(500, timeout.Token);
+            GC.Collect();
+        }
+
+        await AssertAppliedAsync(await OpenAsync(cluster[1]), 1);
+
+        static async Task<WeakReference> UseAndCloseAsync(Engine engine)
+        {
+            var used = new RecordingMachine { InlineSafe = false };
+            Group group = await OpenAsync(engine, 1, used);
+            await CommitAsync(group, 1);
+            await AssertAppliedAsync(group, 1);
+            Assert.True((await group.SnapshotAsync()).IsTaken);
+            await engine.CloseGroupAsync(1).Soon();
+            return new WeakReference(used);
         }
     }
 

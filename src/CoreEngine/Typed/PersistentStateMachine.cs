@@ -1,0 +1,75 @@
+using System;
+using System.Collections.Generic;
+using System.IO.Pipelines;
+using System.Text.Json.Serialization;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Typed;
+
+namespace CoreEngine;
+
+/// <summary>An <see cref="IPersistentStateMachine"/> with typed commands and replies.</summary>
+/// <remarks>Call <see cref="ApplyCommandsAsync"/> inside each batch's transaction.</remarks>
+public abstract class PersistentStateMachine<TCommand, TReply>
+    : TypedStateMachine<TCommand, TReply>, IPersistentStateMachine
+{
+    /// <summary>Uses source-generated JSON. The context must cover the command and reply types.</summary>
+    protected PersistentStateMachine(JsonSerializerContext json)
+        : base(new JsonFormat<TCommand>(json), new JsonFormat<TReply>(json))
+    {
+    }
+
+    /// <summary>Uses other serializers.</summary>
+    protected PersistentStateMachine(ISerializer<TCommand> commands, ISerializer<TReply> replies)
+        : base(commands, replies)
+    {
+    }
+
+    /// <inheritdoc/>
+    public abstract ulong StateDigest { get; }
+
+    /// <inheritdoc/>
+    public abstract ValueTask<ulong> OpenAsync(CancellationToken cancellationToken);
+
+    /// <inheritdoc/>
+    public abstract ValueTask<IReadOnlyList<byte[]>> ReadRecordsAsync(
+        ulong fromIndex, int limit, CancellationToken cancellationToken);
+
+    /// <inheritdoc/>
+    public abstract ValueTask ApplyAsync(PersistentBatch batch, CancellationToken cancellationToken);
+
+    /// <inheritdoc/>
+    public abstract ISnapshot? Capture();
+
+    /// <inheritdoc/>
+    public abstract ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken);
+
+    /// <summary>Decodes a batch's commands, applies them in order, and records their replies.</summary>
+    /// <param name="batch">The batch.</param>
+    /// <param name="apply">Applies one command. It may throw <see cref="CommandRejectedException"/> if it has changed
+    /// nothing.</param>
+    protected async ValueTask ApplyCommandsAsync(
+        PersistentBatch batch, Func<TCommand, CommandContext, ValueTask<TReply>> apply)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        ArgumentNullException.ThrowIfNull(apply);
+        foreach (PersistentCommand entry in batch.Commands)
+        {
+            if (!TryDecode(entry.Bytes.Span, entry.Index, out TCommand? command))
+            {
+                batch.Reply(entry, Reject(entry.Index));
+                continue;
+            }
+
+            try
+            {
+                TReply reply = await apply(command, new(entry.Index, entry.Term, entry.Stamp)).ConfigureAwait(false);
+                batch.Reply(entry, Encode(reply, entry.Index));
+            }
+            catch (CommandRejectedException rejection)
+            {
+                batch.Reply(entry, Reject(entry.Index, rejection.Message));
+            }
+        }
+    }
+}

@@ -1,0 +1,105 @@
+using System;
+using System.Collections.Generic;
+using System.Globalization;
+using System.IO;
+using System.Linq;
+using System.Net;
+using Microsoft.Extensions.Configuration;
+
+namespace CoreEngine.Hosting.Configuration;
+
+/// <summary>Reads <see cref="EngineOptions"/> from a section that all replicas can share.</summary>
+internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSection section)
+{
+    private static readonly IPEndPoint NoListen = new(IPAddress.Loopback, 0);
+
+    internal EngineOptions Read(Func<EngineOptions, EngineOptions>? configure, params string[] otherKeys)
+    {
+        var options = new EngineOptions { Replica = 0, Directory = "", Listen = NoListen, Peers = [.. ReadPeers()] };
+        options = binder.Bind(section, options, [nameof(options.Peers), .. otherKeys]);
+        options = configure?.Invoke(options) ?? options;
+        binder.Require(options.Replica > 0, section, "Replica", "is required: this replica's ID, from 1");
+        binder.Require(options.Directory is not "", section, "Directory", "is required: this replica's data directory");
+        binder.Require(
+            options.Peers.Count > 0 || binder.HasFailed(section.GetSection("Peers")),
+            section,
+            "Peers",
+            """is required: each replica's ID and address, such as { "1": "localhost:7101" } for a cluster of one""");
+        options = SeparateSelf(options) with
+        {
+            Directory = binder.FullPath(options.Directory),
+            TransportSecurity = options.TransportSecurity is not { } tls ? null : tls with
+            {
+                CertificateFile = FindFile(nameof(tls.CertificateFile), tls.CertificateFile),
+                KeyFile = FindFile(nameof(tls.KeyFile), tls.KeyFile),
+                TrustFile = FindFile(nameof(tls.TrustFile), tls.TrustFile),
+            },
+        };
+        IPEndPoint? remote = options.Peers.Select(static peer => peer.EndPoint).Prepend(options.Listen)
+            .OfType<IPEndPoint>().FirstOrDefault(static address => !IPAddress.IsLoopback(address.Address));
+        binder.Require(
+            remote is null || options.TransportSecurity is not null,
+            section,
+            "TransportSecurity",
+            $"is required because {remote} is not a loopback address; set CertificateFile, KeyFile and TrustFile");
+        binder.Validate(section, () => OptionsCheck.Verify(DurationLimits.Apply(options)));
+        return options;
+    }
+
+    /// <summary>Accepts a map from ID to address, or a list of objects shaped like <see cref="Peer"/>.</summary>
+    private IEnumerable<Peer> ReadPeers()
+    {
+        foreach (IConfigurationSection entry in binder.Children(section.GetSection("Peers")))
+        {
+            bool isObject = entry.GetChildren().Any();
+            IConfigurationSection address = isObject ? entry.GetSection("Address") : entry;
+            if (isObject)
+            {
+                binder.RequireKnownKeys(entry, "Replica", "Address");
+            }
+
+            if (!uint.TryParse(isObject ? entry["Replica"] : entry.Key, CultureInfo.InvariantCulture, out uint id)
+                || id == 0)
+            {
+                binder.Fail(entry, """needs a replica ID from 1; write Peers as { "1": "node1:7101", "2": ... }""");
+            }
+            else if (binder.Get<EndPoint>(address) is { } endPoint)
+            {
+                yield return new Peer(id, endPoint);
+            }
+            else
+            {
+                binder.Fail(address, "is required: a host and port, such as node1:7101");
+            }
+        }
+    }
+
+    /// <summary>This replica's entry in the peers supplies its default addresses.</summary>
+    private EngineOptions SeparateSelf(EngineOptions options)
+    {
+        Peer? self = options.Peers.FirstOrDefault(peer => peer.Replica == options.Replica);
+        bool hasListen = !ReferenceEquals(options.Listen, NoListen);
+        binder.Require(
+            self is not null || hasListen || binder.HasFailed(section.GetSection("Peers")),
+            section,
+            "Replica",
+            $"is {options.Replica}, which is not in Peers; add it there, or set Listen");
+        IPAddress local = options.TransportSecurity is null ? IPAddress.Loopback : IPAddress.Any;
+        return self is null ? options : options with
+        {
+            Peers = [.. options.Peers.Where(peer => !ReferenceEquals(peer, self))],
+            Advertise = options.Advertise ?? self.EndPoint,
+            Listen = hasListen ? options.Listen
+                : self.EndPoint as IPEndPoint ?? new(local, ((DnsEndPoint)self.EndPoint).Port),
+        };
+    }
+
+    /// <returns>A path that is never empty, so that the engine's validation does not repeat the mistake.</returns>
+    private string FindFile(string key, string path)
+    {
+        path = binder.FullPath(path);
+        string error = path.Length == 0 ? "is required: a PEM file" : $"names {path}, which is missing or unreadable";
+        binder.Require(File.Exists(path), section, $"TransportSecurity:{key}", error);
+        return path.Length == 0 ? key : path;
+    }
+}

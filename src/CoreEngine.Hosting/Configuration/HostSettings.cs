@@ -1,0 +1,174 @@
+using System;
+using System.Buffers.Binary;
+using System.Collections.Generic;
+using System.IO;
+using System.Security.Cryptography;
+using System.Text;
+using CoreEngine.Crypto;
+using CoreEngine.HotStuff;
+using CoreEngine.Model.Signing;
+using Microsoft.Extensions.Configuration;
+
+namespace CoreEngine.Hosting.Configuration;
+
+/// <summary>The validated settings of an engine, its groups and its documents.</summary>
+internal sealed class HostSettings
+{
+    private readonly SettingsBinder _binder;
+    private readonly IConfigurationSection _section;
+    private readonly Dictionary<uint, string> _names = [];
+    private int _hotStuffGroups;
+
+    private HostSettings(SettingsBinder binder, IConfigurationSection section, EngineOptions engine)
+    {
+        _binder = binder;
+        _section = section;
+        Engine = engine;
+        FormatIfEmpty = binder.Get<bool>(section.GetSection(nameof(FormatIfEmpty)));
+        RestoreFrom = ReadPath(section.GetSection(nameof(RestoreFrom)));
+    }
+
+    private enum ProtocolName
+    {
+        Raft,
+        HotStuff,
+    }
+
+    internal string Path => _section.Path;
+
+    internal EngineOptions Engine { get; }
+
+    internal bool FormatIfEmpty { get; }
+
+    internal string? RestoreFrom { get; }
+
+    internal Dictionary<string, GroupOptions> Groups { get; } = [];
+
+    internal Dictionary<string, DocumentOptions> Documents { get; } = [];
+
+    internal static HostSettings Read(
+        SettingsBinder binder,
+        IConfigurationSection section,
+        Func<EngineOptions, EngineOptions>? configure,
+        CoreEngineBuilder builder)
+    {
+        EngineOptions engine = new EngineSettings(binder, section)
+            .Read(configure, nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(Groups), nameof(Documents));
+        var settings = new HostSettings(binder, section, engine);
+        binder.RequireKnownKeys(section.GetSection(nameof(Groups)), builder.Groups.Keys);
+        binder.RequireKnownKeys(section.GetSection(nameof(Documents)), builder.Documents.Keys);
+        foreach ((string name, var configureGroup) in builder.Groups)
+        {
+            settings.Groups[name] = settings.ReadGroup(name, configureGroup);
+        }
+
+        foreach ((string name, var configureDocument) in builder.Documents)
+        {
+            settings.Documents[name] = settings.ReadDocument(name, configureDocument);
+        }
+
+        settings.ValidateCombination();
+        binder.ThrowIfFailed(section);
+        return settings;
+    }
+
+    /// <summary>Stored data depends on this function. Bit 30 keeps the result apart from IDs set by hand.</summary>
+    private static uint IdOf(string name) =>
+        BinaryPrimitives.ReadUInt32BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name))) >> 2 | 1u << 30;
+
+    private GroupOptions ReadGroup(string name, Func<GroupOptions, GroupOptions>? configure)
+    {
+        IConfigurationSection section = _section.GetSection($"Groups:{name}");
+        bool isHotStuff = _binder.Get<ProtocolName>(section.GetSection("Protocol")) == ProtocolName.HotStuff;
+        GroupOptions options = ReadProtocol(section, isHotStuff) with { Group = IdOf(name) };
+        options = _binder.Bind(section, options, "Protocol", "Keys", "HotStuff");
+        options = configure?.Invoke(options) ?? options;
+        _hotStuffGroups += isHotStuff || options.Byzantine is not null ? 1 : 0;
+        Claim(options.Group, name, section.GetSection(nameof(options.Group)));
+        _binder.Require(
+            options.Shard is not { } shard || (shard >= 0 && shard < Engine.Shards),
+            section,
+            nameof(options.Shard),
+            $"must be at least 0 and less than Shards ({Engine.Shards})");
+        _binder.Validate(section, () => OptionsCheck.Verify(name, options));
+        if (options.Byzantine is { } hotStuff)
+        {
+            _binder.Require(
+                Engine.TransportSecurity is not null || hotStuff.AllowUnauthenticatedPeers,
+                _section,
+                nameof(Engine.TransportSecurity),
+                "is required for HotStuff, or one member could pose as the others");
+            HotStuffOptions others = hotStuff with { AllowUnauthenticatedPeers = true };
+            _binder.Validate(section, () => HotStuffFactory.Validate(Engine, options, others));
+        }
+
+        return options;
+    }
+
+    private GroupOptions ReadProtocol(IConfigurationSection section, bool isHotStuff)
+    {
+        IConfigurationSection tuning = section.GetSection("HotStuff");
+        _binder.Require(isHotStuff || !SettingsBinder.IsSet(tuning), section, "HotStuff", "needs Protocol: HotStuff");
+        HotStuffOptions hotStuff = _binder.Bind(tuning, new HotStuffOptions());
+        string? directory = ReadPath(section.GetSection("Keys"));
+        _binder.Require(
+            directory is not null || !isHotStuff, section, "Keys", "is required: a directory from 'coreengine keys'");
+        try
+        {
+            if (directory is not null && Engine.Replica > 0)
+            {
+                GroupKeys keys = KeyFiles.Load(directory, Engine.Replica);
+                return isHotStuff ? GroupOptions.HotStuff(keys, hotStuff) : GroupOptions.Raft(keys);
+            }
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            _binder.Fail(section.GetSection("Keys"), $"cannot be loaded: {error.Message}");
+        }
+
+        return GroupOptions.Raft();
+    }
+
+    private DocumentOptions ReadDocument(string name, Func<DocumentOptions, DocumentOptions>? configure)
+    {
+        IConfigurationSection section = _section.GetSection($"Documents:{name}");
+        DocumentOptions options = _binder.Bind(section, new DocumentOptions { Number = IdOf(name) });
+        options = configure?.Invoke(options) ?? options;
+        Claim(options.Number, name, section.GetSection(nameof(options.Number)));
+        _binder.Require(options.Number > 0, section, nameof(options.Number), "must be 1 or more");
+        _binder.Validate(section, () => OptionsCheck.Verify(name, options with { Number = 1 }));
+        return options;
+    }
+
+    private string? ReadPath(IConfigurationSection setting) =>
+        _binder.Get<string>(setting) is { Length: > 0 } path ? _binder.FullPath(path) : null;
+
+    private void Claim(uint id, string name, IConfigurationSection setting)
+    {
+        if (!_names.TryAdd(id, name))
+        {
+            _binder.Fail(setting, $"is {id}, which is also the ID of '{_names[id]}'; set an ID for the newer of them");
+        }
+    }
+
+    private void ValidateCombination()
+    {
+        _binder.Require(
+            Engine.Cluster is not null || (!FormatIfEmpty && RestoreFrom is null),
+            _section,
+            nameof(Engine.Cluster),
+            "is required to format or restore: a name or ID that all replicas share");
+        if (_hotStuffGroups > 0)
+        {
+            const string Error = "cannot be used with HotStuff, where a wiped replica could vote again with its old "
+                + "key; prepare the directory once with the coreengine tool";
+            _binder.Require(!FormatIfEmpty, _section, nameof(FormatIfEmpty), Error);
+            _binder.Require(RestoreFrom is null, _section, nameof(RestoreFrom), Error);
+            _binder.Require(
+                _hotStuffGroups == Groups.Count && Documents.Count == 0,
+                _section,
+                nameof(Groups),
+                "mixes HotStuff with Raft groups or documents; an engine can run only one kind");
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>Adds groups and documents to a hosted engine. Each one's ID is derived from its name.</summary>
+public sealed class CoreEngineBuilder
+{
+    internal CoreEngineBuilder(IServiceCollection services) => Services = services;
+
+    /// <summary>The host's services.</summary>
+    public IServiceCollection Services { get; }
+
+    internal Dictionary<string, Func<GroupOptions, GroupOptions>?> Groups { get; } = [];
+
+    internal Dictionary<string, Func<DocumentOptions, DocumentOptions>?> Documents { get; } = [];
+
+    /// <summary>Adds a group. Inject it as <see cref="IGroup{TMachine}"/>, with its name as the service key if several
+    /// groups have this type.</summary>
+    /// <typeparam name="TMachine">The state machine. The container creates it as a singleton keyed by the name, unless
+    /// one is registered already, and disposes it after the engine.</typeparam>
+    /// <param name="name">The permanent name, equal on all replicas.</param>
+    /// <param name="configure">Changes the options read from <c>Groups:name</c>.</param>
+    /// <exception cref="ArgumentException">The name is empty or taken.</exception>
+    public CoreEngineBuilder AddGroup<[DynamicallyAccessedMembers(
+        DynamicallyAccessedMemberTypes.PublicConstructors)] TMachine>(
+        string name, Func<GroupOptions, GroupOptions>? configure = null)
+        where TMachine : class, IStateMachine
+    {
+        RequireUnused(name);
+        Groups.Add(name, configure);
+        Services.TryAddKeyedSingleton<TMachine>(name);
+        Services.AddKeyedSingleton(name, (provider, _) => HostedGroup.Open<TMachine>(provider, name));
+        Add(name, provider => provider.GetRequiredKeyedService<HostedGroup>(name).Group);
+        Add(name, provider => provider.GetRequiredKeyedService<Group>(name).As<TMachine>());
+        return this;
+    }
+
+    /// <summary>Adds a document. Inject it as <see cref="HostedDocument"/>, with its name as the service key if there
+    /// are several.</summary>
+    /// <param name="name">The permanent name, equal on all replicas.</param>
+    /// <param name="configure">Changes the options read from <c>Documents:name</c>.</param>
+    /// <exception cref="ArgumentException">The name is empty or taken.</exception>
+    public CoreEngineBuilder AddDocument(string name, Func<DocumentOptions, DocumentOptions>? configure = null)
+    {
+        RequireUnused(name);
+        Documents.Add(name, configure);
+        Add(name, provider => new HostedDocument(provider, name));
+        return this;
+    }
+
+    private void RequireUnused(string name)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        if (Groups.Keys.Concat(Documents.Keys).Contains(name, StringComparer.OrdinalIgnoreCase))
+        {
+            throw new ArgumentException(
+                $"A group or document named '{name}' was already added. Names must differ in more than case.",
+                nameof(name));
+        }
+    }
+
+    private void Add<T>(string name, Func<IServiceProvider, T> create)
+        where T : class
+    {
+        bool isOnly = !Services.Any(static service => service.ServiceType == typeof(T));
+        Services.AddKeyedSingleton(name, (provider, _) => create(provider));
+        Services.Replace(ServiceDescriptor.Singleton(provider => isOnly
+            ? provider.GetRequiredKeyedService<T>(name)
+            : throw new InvalidOperationException(
+                $"There are several services of type {typeof(T)}. Choose one, as in [FromKeyedServices(\"{name}\")].")));
+    }
+}

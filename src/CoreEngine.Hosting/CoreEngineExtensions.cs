@@ -1,0 +1,67 @@
+using System;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using CoreEngine.Hosting.Configuration;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>Runs a replica as part of a .NET host.</summary>
+public static class CoreEngineExtensions
+{
+    /// <summary>Registers the <see cref="Engine"/>, its <see cref="EngineOptions"/> and two health checks. The engine
+    /// opens before other hosted services start. It hands over leadership and closes after they have stopped.</summary>
+    /// <param name="services">The host's services.</param>
+    /// <param name="configuration">A configuration with a <c>CoreEngine</c> section, or the section to use. Starting
+    /// the host throws an <see cref="Microsoft.Extensions.Options.OptionsValidationException"/> that lists its
+    /// mistakes.</param>
+    /// <param name="configure">Changes the options after they are read and before they are validated.</param>
+    /// <exception cref="InvalidOperationException">An engine is already registered.</exception>
+    public static CoreEngineBuilder AddCoreEngine(
+        this IServiceCollection services,
+        IConfiguration configuration,
+        Func<EngineOptions, EngineOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        ArgumentNullException.ThrowIfNull(configuration);
+        if (services.Any(static service => service.ServiceType == typeof(HostSettings)))
+        {
+            throw new InvalidOperationException("Call AddCoreEngine once, and add all groups to its result.");
+        }
+
+        var builder = new CoreEngineBuilder(services);
+        IConfigurationSection section = configuration as IConfigurationSection
+            ?? configuration.GetSection("CoreEngine");
+        services.AddLogging()
+            .AddSingleton(provider => HostSettings.Read(
+                new SettingsBinder(provider.GetService<IHostEnvironment>()?.ContentRootPath),
+                section,
+                configure,
+                builder))
+            .AddSingleton(static provider => provider.GetRequiredService<HostSettings>().Engine)
+            .AddSingleton(static provider => EngineService.OpenEngine(
+                provider.GetRequiredService<HostSettings>(), provider.GetRequiredService<ILoggerFactory>()))
+            .AddSingleton(static provider => new EngineService(provider))
+            .AddHostedService(static provider => provider.GetRequiredService<EngineService>())
+            .AddHealthChecks()
+            .Add(new("coreengine-live", static provider => new LivenessCheck(provider), null, ["live"]))
+            .Add(new("coreengine-ready", static provider => new ReadinessCheck(provider), null, ["ready"]));
+        return builder;
+    }
+
+    /// <summary>Serves <c>/live</c> and <c>/ready</c> under a prefix. Each runs all health checks with that tag,
+    /// including the application's own.</summary>
+    public static IEndpointConventionBuilder MapCoreEngineHealthChecks(
+        this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string prefix = "/health")
+    {
+        RouteGroupBuilder routes = endpoints.MapGroup(prefix);
+        routes.MapHealthChecks("/live", new() { Predicate = static check => check.Tags.Contains("live") });
+        routes.MapHealthChecks("/ready", new() { Predicate = static check => check.Tags.Contains("ready") });
+        return routes;
+    }
+}

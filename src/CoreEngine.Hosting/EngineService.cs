@@ -1,0 +1,115 @@
+using System;
+using System.Collections.Concurrent;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Hosting.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>Ties the engine to the host's lifetime.</summary>
+/// <remarks>The engine and groups open when they are first resolved, so that any constructor can take them. That blocks
+/// on the local disk, once, and never on another replica.</remarks>
+internal sealed class EngineService(IServiceProvider services) : IHostedLifecycleService
+{
+    private readonly ConcurrentDictionary<string, bool> _creating = new();
+    private Engine? _engine;
+
+    internal Group[] Groups { get; private set; } = [];
+
+    internal HostedDocument[] Documents { get; private set; } = [];
+
+    internal bool IsRunning { get; private set; }
+
+    public Task StartingAsync(CancellationToken cancellationToken)
+    {
+        HostSettings settings = services.GetRequiredService<HostSettings>();
+        _engine = services.GetRequiredService<Engine>();
+        Groups = [.. settings.Groups.Keys.Select(services.GetRequiredKeyedService<Group>)];
+        Documents = [.. settings.Documents.Keys.Select(services.GetRequiredKeyedService<HostedDocument>)];
+        IsRunning = true;
+        return Task.CompletedTask;
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        IsRunning = false;
+        return Task.CompletedTask;
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <summary>Requests have drained by now. Disposal transfers leadership and has its own timeout.</summary>
+    public Task StoppedAsync(CancellationToken cancellationToken) =>
+        _engine?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+
+    /// <summary>The container cannot see a cycle that passes through a factory, and would hang.</summary>
+    internal TMachine CreateMachine<TMachine>(string name)
+        where TMachine : class
+    {
+        if (!_creating.TryAdd(name, true))
+        {
+            throw new InvalidOperationException(
+                $"{typeof(TMachine).Name} depends on its own group '{name}'. Propose commands from another service.");
+        }
+
+        try
+        {
+            return services.GetRequiredKeyedService<TMachine>(name);
+        }
+        finally
+        {
+            _ = _creating.TryRemove(name, out _);
+        }
+    }
+
+    internal static Engine OpenEngine(HostSettings settings, ILoggerFactory loggers) => Task.Run(async () =>
+    {
+        EngineOptions options = settings.Engine;
+        if (!IsFormatted(options.Directory))
+        {
+            await InitializeAsync(settings, loggers.CreateLogger(HostingLog.Category)).ConfigureAwait(false);
+        }
+
+        return await Engine.OpenAsync(options).ConfigureAwait(false);
+    }).GetAwaiter().GetResult();
+
+    /// <summary>Unlike File.Exists, this throws if the directory cannot be read.</summary>
+    private static bool IsFormatted(string directory) =>
+        Directory.Exists(directory) && Directory.EnumerateFiles(directory, "superblock").Any();
+
+    /// <summary>Either way the directory gets a new incarnation ID. Raft members accept it only while they all
+    /// bootstrap, so a wiped replica cannot vote.</summary>
+    private static async Task InitializeAsync(HostSettings settings, ILogger logger)
+    {
+        EngineOptions options = settings.Engine;
+        if (settings.RestoreFrom is { } path)
+        {
+            using FileStream backup = File.OpenRead(path);
+            _ = await Engine.RestoreAsync(backup, options).ConfigureAwait(false);
+            logger.Restored(options.Directory, path);
+        }
+        else if (settings.FormatIfEmpty)
+        {
+            Engine.Format(
+                options.Directory, options.Cluster!.Value, options.Replica, options.SegmentBytes, options.Shards);
+            logger.Formatted(options.Directory, options.Replica, options.Cluster.Value);
+        }
+        else
+        {
+            throw new EngineOpenException(
+                $"The data directory {options.Directory} is not formatted. If this replica has run before, check that "
+                + $"its volume is mounted. Otherwise set {settings.Path}:FormatIfEmpty to true, or run 'coreengine "
+                + $"format {options.Directory} --replica {options.Replica} --cluster "
+                + $"{options.Cluster?.ToString() ?? "ID"}'.");
+        }
+    }
+}

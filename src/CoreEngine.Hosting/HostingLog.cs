@@ -1,0 +1,24 @@
+using System;
+using CoreEngine.Model;
+using Microsoft.Extensions.Logging;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>The log events of the hosting layer.</summary>
+internal static partial class HostingLog
+{
+    internal const string Category = "CoreEngine.Hosting";
+
+    [LoggerMessage(5000, LogLevel.Warning, "Formatted {Directory} for replica {Replica} of cluster {Cluster}. If the "
+        + "cluster has run before, this replica cannot vote until it is added as a new member.")]
+    internal static partial void Formatted(this ILogger logger, string directory, uint replica, ClusterId cluster);
+
+    [LoggerMessage(5001, LogLevel.Warning, "Restored {Directory} from the backup {Backup}.")]
+    internal static partial void Restored(this ILogger logger, string directory, string backup);
+
+    [LoggerMessage(5002, LogLevel.Warning, "Still opening document '{Document}'. {Reason}")]
+    internal static partial void DocumentWaits(this ILogger logger, string document, string reason);
+
+    [LoggerMessage(5003, LogLevel.Critical, "Cannot open document '{Document}'.")]
+    internal static partial void DocumentFailed(this ILogger logger, Exception error, string document);
+}

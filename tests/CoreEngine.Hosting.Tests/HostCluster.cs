@@ -1,0 +1,111 @@
+using System;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Package.Tests;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+
+namespace CoreEngine.Hosting.Tests;
+
+/// <summary>Generic hosts in this process, with real directories and loopback connections.</summary>
+internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAsyncDisposable
+{
+    private readonly Dictionary<int, IHost> _hosts = [];
+    private readonly int _ports = FreePorts.Below(size);
+
+    internal string Root { get; } = Directory.CreateTempSubdirectory("coreengine-hosting-").FullName;
+
+    internal ConcurrentQueue<string> Log { get; } = new();
+
+    /// <summary>Keys below the CoreEngine section, for hosts that start later.</summary>
+    internal Dictionary<string, string?> Settings { get; } = new()
+    {
+        ["Cluster"] = Guid.NewGuid().ToString(),
+        ["FormatIfEmpty"] = "true",
+        ["SegmentBytes"] = "1048576",
+        ["ProposalTimeout"] = "1m",
+        ["DiskStall"] = "1d",
+        ["CloseTimeout"] = "0",
+    };
+
+    internal IServiceProvider this[int replica] => _hosts[replica].Services;
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_hosts.Values.Select(static host => ((IAsyncDisposable)host).DisposeAsync().AsTask()));
+        Directory.Delete(Root, recursive: true);
+    }
+
+    internal static async Task UntilAsync(Func<Task<bool>> condition)
+    {
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        while (!await condition())
+        {
+            await Task.Delay(10, timeout.Token);
+        }
+    }
+
+    /// <summary>Retries across elections, which a loaded machine can cause at any time.</summary>
+    internal static async Task<CommandResult<TReply>> CommitAsync<TCommand, TReply>(
+        IGroup<TypedStateMachine<TCommand, TReply>> group, TCommand command)
+    {
+        var key = IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromHours(1));
+        CommandResult<TReply> result = default;
+        await UntilAsync(async () =>
+            (result = await group.ProposeAsync(command, key)).Receipt.Outcome == Model.Outcome.Committed);
+        return result;
+    }
+
+    internal string DirectoryOf(int replica) => Path.Combine(Root, $"{replica}");
+
+    internal IGroup<T> Group<T>(int replica = 1) => this[replica].GetRequiredService<IGroup<T>>();
+
+    internal Task StartAsync(int replica)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = Root });
+        builder.ConfigureContainer(
+            new DefaultServiceProviderFactory(new() { ValidateOnBuild = true, ValidateScopes = true }));
+        IConfigurationSection section = builder.Configuration.GetSection("CoreEngine");
+        section["Replica"] = section["Directory"] = $"{replica}";
+        for (int peer = 1; peer <= size; peer++)
+        {
+            section[$"Peers:{peer}"] = $"127.0.0.1:{_ports + peer}";
+        }
+
+        foreach ((string key, string? value) in Settings)
+        {
+            section[key] = value;
+        }
+
+        add(builder.Services.AddCoreEngine(builder.Configuration, options => options with { Log = Log.Enqueue }));
+        _hosts.Add(replica, builder.Build());
+        return _hosts[replica].StartAsync();
+    }
+
+    /// <summary>Starts the replicas that are not running, and waits until all are ready.</summary>
+    internal async Task StartAllAsync()
+    {
+        await Task.WhenAll(Enumerable.Range(1, size).Where(id => !_hosts.ContainsKey(id)).Select(StartAsync));
+        await Task.WhenAll(_hosts.Keys.Select(id => UntilAsync(id, "ready", HealthStatus.Healthy)));
+    }
+
+    internal async Task StopAsync(int replica)
+    {
+        _ = _hosts.Remove(replica, out IHost? host);
+        await host!.StopAsync();
+        await ((IAsyncDisposable)host).DisposeAsync();
+    }
+
+    internal async Task<HealthReportEntry> CheckAsync(int replica, string tag) =>
+        (await this[replica].GetRequiredService<HealthCheckService>()
+            .CheckHealthAsync(check => check.Tags.Contains(tag))).Entries.Values.Single();
+
+    internal Task UntilAsync(int replica, string tag, HealthStatus status) =>
+        UntilAsync(async () => (await CheckAsync(replica, tag)).Status == status);
+}

@@ -1,0 +1,112 @@
+using System;
+using System.IO;
+using System.IO.Pipelines;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Microsoft.Data.Sqlite;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests;
+
+public class SqliteMachineTests
+{
+    [Fact]
+    public async Task Rejections_roll_back_and_a_restart_resumes_without_applying_again()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<SqlRunner>("sql"));
+        await cluster.StartAllAsync();
+        IGroup<SqlRunner> sql = cluster.Group<SqlRunner>();
+        var key = IdempotencyKey.Of("first"u8, TimeSpan.FromHours(1));
+        CommandResult<string>[] results = await Task.WhenAll(
+            sql.ProposeAsync("INSERT INTO t VALUES (1) RETURNING n", key).AsTask(),
+            sql.ProposeAsync("INSERT INTO t VALUES (2); SELECT 'reject'").AsTask(),
+            sql.ProposeAsync("INSERT INTO t VALUES (3); INSERT INTO t VALUES (1)").AsTask(),
+            sql.ProposeAsync("INSERT INTO t VALUES (4)").AsTask());
+        Assert.Equal("Applied Rejected Rejected Applied", string.Join(' ', results.Select(static one => one.Status)));
+        Assert.Equal(Outcome.Committed, (await sql.Group.ProposeAsync([0xff])).Outcome);
+        ulong digest = sql.Machine.StateDigest;
+
+        await cluster.StopAsync(1);
+        await cluster.StartAllAsync();
+        sql = cluster.Group<SqlRunner>();
+        Assert.Equal("1", (await sql.ProposeAsync("INSERT INTO t VALUES (1) RETURNING n", key)).Reply);
+        Assert.Equal("1|4", (await sql.QueryAsync(static machine => machine.Run("SELECT n FROM t"))).Value);
+        Assert.Equal((0, digest), (sql.Machine.Calls, sql.Machine.StateDigest));
+
+        Assert.True((await sql.Group.SnapshotAsync()).IsTaken);
+        Assert.Equal("", (await sql.ProposeAsync("INSERT INTO t VALUES (5)")).Reply);
+        await cluster.StopAsync(1);
+        File.Delete(Path.Combine(cluster.DirectoryOf(1), "state.db"));
+        await cluster.StartAllAsync();
+        sql = cluster.Group<SqlRunner>();
+        Assert.Equal("1|4|5", (await sql.QueryAsync(static machine => machine.Run("SELECT n FROM t"))).Value);
+        Assert.Equal((1, digest), (sql.Machine.Calls, sql.Machine.StateDigest));
+    }
+
+    [Fact]
+    public async Task A_snapshot_restores_every_kind_of_table_and_value_as_of_its_capture()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<SqlRunner>("sql"));
+        using var machine = new SqlRunner(new() { Replica = 1, Directory = cluster.Root, Listen = new(0, 0) });
+        _ = await machine.OpenAsync(default);
+        _ = machine.Run("""
+            CREATE TABLE "odd ""name" ("a b", doubled AS ("a b" * 2));
+            INSERT INTO "odd ""name" VALUES (0), (NULL), (-9223372036854775808), (0.1), (9e999), (''), (x''),
+                ('7'), ('ü😀' || char(0) || 'z'), (zeroblob(100000));
+            DELETE FROM "odd ""name" WHERE rowid = 1;
+            CREATE TABLE parent (id INTEGER PRIMARY KEY AUTOINCREMENT);
+            CREATE TABLE child (k TEXT PRIMARY KEY, id REFERENCES parent ON DELETE CASCADE) WITHOUT ROWID;
+            CREATE INDEX by_parent ON child (id);
+            CREATE TRIGGER audit AFTER INSERT ON parent BEGIN INSERT INTO t VALUES (new.id); END;
+            CREATE VIEW everything AS SELECT rowid || typeof("a b") || hex("a b") FROM "odd ""name"
+                UNION ALL SELECT k FROM child UNION ALL SELECT n FROM t UNION ALL SELECT * FROM pragma_user_version;
+            INSERT INTO parent VALUES (5), (9); DELETE FROM parent WHERE id = 9; INSERT INTO child VALUES ('k', 5);
+            PRAGMA user_version = 3;
+            """);
+        string before = machine.Run("SELECT * FROM everything");
+        ISnapshot view = machine.Capture();
+        _ = machine.Run("DELETE FROM parent; CREATE TABLE later (x); PRAGMA user_version = 4");
+        byte[] bytes = await BytesOf(view);
+
+        await Assert.ThrowsAsync<EndOfStreamException>(() => RestoreAsync(machine, bytes[..^1]));
+        Assert.Equal("0", machine.Run("SELECT count(*) FROM later"));
+        await RestoreAsync(machine, bytes);
+        Assert.Equal(before, machine.Run("SELECT * FROM everything"));
+        Assert.Equal(bytes, await BytesOf(machine.Capture()));
+        Assert.Equal("5|9|10", machine.Run("INSERT INTO parent VALUES (NULL); SELECT n FROM t"));
+        Assert.Throws<SqliteException>(() => machine.Run("INSERT INTO child VALUES ('orphan', 77)"));
+
+        _ = machine.Run("CREATE VIRTUAL TABLE words USING fts5(word); DROP TABLE coreengine_progress");
+        await Assert.ThrowsAsync<NotSupportedException>(() => BytesOf(machine.Capture()));
+        await Assert.ThrowsAsync<InvalidOperationException>(async () => await machine.OpenAsync(default));
+    }
+
+    private static async Task RestoreAsync(SqlRunner machine, byte[] bytes) =>
+        await machine.RestoreAsync(PipeReader.Create(new System.Buffers.ReadOnlySequence<byte>(bytes)), default);
+
+    private static async Task<byte[]> BytesOf(ISnapshot view)
+    {
+        using var transaction = (IDisposable)view;
+        using var bytes = new MemoryStream();
+        await view.WriteAsync(PipeWriter.Create(bytes), default);
+        return bytes.ToArray();
+    }
+}
+
+/// <summary>Runs each command as SQL and replies with the first column.</summary>
+internal sealed class SqlRunner(EngineOptions options) : SqliteStateMachine<string, string>(
+    () => new SqliteConnection($"Data Source={options.Directory}/state.db;Pooling=false"), TallyJson.Default)
+{
+    internal int Calls { get; private set; }
+
+    protected override string Schema => "CREATE TABLE t (n UNIQUE)";
+
+    internal string Run(string sql) => string.Join('|', Query(sql, static row => row[0]));
+
+    protected override string Apply(string command, CommandContext context)
+    {
+        Calls++;
+        return Run(command) is var reply and not "reject" ? reply : throw new CommandRejectedException();
+    }
+}

@@ -1,0 +1,39 @@
+using System.Text;
+using Microsoft.AspNetCore.Authentication;
+
+var builder = WebApplication.CreateBuilder(args);
+builder.Services.AddCoreEngine(builder.Configuration).AddGroup<Orders>("orders");
+builder.Services.AddHostedService<Shipper>();
+builder.Services.AddAuthorization();
+builder.Services.AddAuthentication().AddScheme<AuthenticationSchemeOptions, AdminLogin>("Basic", null);
+
+await using var app = builder.Build();
+var orders = app.Services.GetRequiredService<IGroup<Orders>>();
+
+// After a 503 or a broken connection, the client may repeat the request at any instance for ten minutes.
+app.MapPut("/orders/{id}", async (string id, Place order, CancellationToken aborted) =>
+{
+    var key = IdempotencyKey.Of(Encoding.UTF8.GetBytes(id), retention: TimeSpan.FromMinutes(10));
+    var result = await orders.ProposeAsync(order with { Id = id }, key, aborted);
+    return result switch
+    {
+        { Status: CommandStatus.Applied } => Results.Ok(result.Reply),
+        { Status: CommandStatus.Rejected } => Results.Problem(result.Error, statusCode: 422),
+        { Status: CommandStatus.ReplyLost } => Results.Accepted("/orders"),
+        { Receipt.Refusal.Code: RefusalCode.RepeatDiffers } => Results.Problem(result.Error, statusCode: 409),
+        { Receipt.Refusal.Code: RefusalCode.EntryTooLarge } => Results.Problem(result.Error, statusCode: 413),
+        _ => Results.Problem(result.Error, statusCode: 503),
+    };
+});
+app.MapGet("/orders", async (CancellationToken aborted) =>
+{
+    var (read, all) = await orders.QueryAsync(machine => machine.All(), Read.Linearizable, aborted);
+    return read.IsGranted ? Results.Ok(all) : Results.Problem(read.Refusal.Statement, statusCode: 503);
+});
+app.MapGet("/status", () => orders.Group.Status);
+app.MapCoreEngineHealthChecks();
+
+var admin = app.MapGroup("/admin").RequireAuthorization();
+admin.MapGet("/backup", (Engine engine) => Results.Stream(async body => await engine.BackupAsync(body)));
+
+await app.RunAsync();

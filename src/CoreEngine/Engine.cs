@@ -127,9 +127,9 @@ public sealed class Engine : IAsyncDisposable
     /// <summary>Lists the groups in the data directory, open or not, in order of ID.</summary>
     /// <exception cref="InvalidOperationException">The engine was disposed, or a shard has faulted.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
-    public async Task<IReadOnlyList<GroupInfo>> ListGroupsAsync(CancellationToken cancellationToken = default)
+    public async Task<IReadOnlyList<StoredGroup>> ListGroupsAsync(CancellationToken cancellationToken = default)
     {
-        GroupInfo[][] shards = await Task.WhenAll(
+        StoredGroup[][] shards = await Task.WhenAll(
             _host.Shards.ToArray().Select(shard => shard.ListGroupsAsync(cancellationToken))).ConfigureAwait(false);
         return [.. shards.SelectMany(static groups => groups).OrderBy(static group => group.Id)];
     }

@@ -97,8 +97,8 @@ internal sealed class EngineShard
     }
 
     /// <summary>Any thread.</summary>
-    internal async Task<GroupInfo[]> ListGroupsAsync(CancellationToken cancellationToken) =>
-        await Loop.Requests.CallAsync<GroupInfo[]?>(
+    internal async Task<StoredGroup[]> ListGroupsAsync(CancellationToken cancellationToken) =>
+        await Loop.Requests.CallAsync<StoredGroup[]?>(
             Loop.Service<GroupCatalog>().List, static () => null, cancellationToken).ConfigureAwait(false)
         ?? throw StoppedError();
 

@@ -56,10 +56,10 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
         + "deleted.",
         nameof(id));
 
-    internal GroupInfo[] List() =>
+    internal StoredGroup[] List() =>
     [
         .. loop.Shard.Groups.Select(static group => group.Number)
-            .Concat(recovery.Closed.Names.Keys).Concat(recovery.Groups).Select(Describe).OfType<GroupInfo>(),
+            .Concat(recovery.Closed.Names.Keys).Concat(recovery.Groups).Select(Describe).OfType<StoredGroup>(),
     ];
 
     /// <summary>Starts to close or delete a group, or joins the removal that is in flight.</summary>
@@ -98,14 +98,14 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     }
 
     /// <returns>Null for unknown IDs, documents and their control group.</returns>
-    private GroupInfo? Describe(uint id)
+    private StoredGroup? Describe(uint id)
     {
         GroupRuntime? open = loop.Find(id);
         string? name = open?.Name ?? recovery.Closed.Names.GetValueOrDefault(id) ?? recovery.Peek(id)?.Descriptor?.Name;
         name ??= RestorePoint.Of(recovery.Peek(id)?.Snapshot) is { IsDocument: false } restored ? restored.Name : null;
         return name is null || id == 0 || (open?.Options.IsLocal ?? MayBeDocument(id))
             ? null
-            : new GroupInfo(id, name, open is not null);
+            : new StoredGroup(id, name, open is not null);
     }
 
     /// <summary>On disk, a document looks like a group with one initial member next to the control group.</summary>

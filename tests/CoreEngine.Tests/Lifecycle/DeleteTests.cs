@@ -40,7 +40,7 @@ public class DeleteTests
         await cluster.StartAsync(1);
         await UntilAsync(() => !File.Exists(snapshot));
         await Assert.ThrowsAsync<EngineOpenException>(() => OpenAsync(cluster.Engine(1), 2));
-        Assert.Equal([new GroupInfo(1, "test", true)], await cluster.Engine(1).ListGroupsAsync().Soon());
+        Assert.Equal([new StoredGroup(1, "test", true)], await cluster.Engine(1).ListGroupsAsync().Soon());
         await AssertAppliedAsync(cluster.Group(1), 1);
 
         string[] Files(string pattern) => Directory.GetFiles(cluster.Directory(1), pattern);
@@ -96,13 +96,13 @@ public class DeleteTests
         await engine.CloseGroupAsync(2).Soon();
         await engine.DeleteGroupAsync(3).Soon();
         Assert.Same(groups[0], Assert.Single(engine.Groups));
-        Assert.Equal([new(1, "test", true), new GroupInfo(2, "test2", false)], await engine.ListGroupsAsync().Soon());
+        Assert.Equal([new(1, "test", true), new StoredGroup(2, "test2", false)], await engine.ListGroupsAsync().Soon());
         await Assert.ThrowsAsync<ArgumentException>(() => engine.DeleteGroupAsync(9).Soon());
 
         engine = await cluster.RestartAsync(1);
         await engine.DeleteGroupAsync(1).Soon();
         await engine.DeleteGroupAsync(3).Soon();
-        Assert.Equal([new GroupInfo(2, "test2", false)], await engine.ListGroupsAsync().Soon());
+        Assert.Equal([new StoredGroup(2, "test2", false)], await engine.ListGroupsAsync().Soon());
         foreach (uint id in new uint[] { 0, 4, 9 })
         {
             await Assert.ThrowsAsync<ArgumentException>(() => engine.DeleteGroupAsync(id).Soon());

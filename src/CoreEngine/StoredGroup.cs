@@ -4,4 +4,4 @@ namespace CoreEngine;
 /// <param name="Id">The group ID.</param>
 /// <param name="Name">The group's name.</param>
 /// <param name="IsOpen">Whether the group is in <see cref="Engine.Groups"/>.</param>
-public sealed record GroupInfo(uint Id, string Name, bool IsOpen);
+public sealed record StoredGroup(uint Id, string Name, bool IsOpen);

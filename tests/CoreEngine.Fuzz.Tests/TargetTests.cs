@@ -81,6 +81,14 @@ public sealed class TargetTests
         Assert.Empty(expected.Except(PeerTarget.SentTypeNames));
     }
 
+    [Fact]
+    public void The_HotStuff_workload_exercises_sync_snapshots_and_failover()
+    {
+        HashSet<string> expected = ["HotStuffVote", "HotStuffTimeout", "HotStuffSyncReply", "SnapshotChunk"];
+
+        Assert.Empty(expected.Except(HotStuffPeerTarget.SentTypeNames));
+    }
+
     private static bool IsAccepted(Target target, byte[] input)
     {
         string? failure = Trial.Run(target, input, out bool isAccepted);

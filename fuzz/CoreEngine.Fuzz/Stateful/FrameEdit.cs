@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Fuzz.Targets;
 using CoreEngine.IO.Transport;
 using CoreEngine.Protocol;
@@ -19,6 +20,48 @@ internal readonly record struct FrameEdit(byte Type, byte Ordinal, byte Kind, by
 
     /// <summary>Whether the unaltered frame arrives too.</summary>
     internal bool KeepsOriginal => Kind >= 128;
+
+    /// <summary>Inputs that precede frames of these types with copies that have one word zeroed.</summary>
+    internal static byte[][] Seeds(IEnumerable<MessageType> types) =>
+        [.. types.SelectMany(static type => new byte[] { (byte)type, 0, 128 + 64 + 6, 0, 0 }).Chunk(4 * Bytes)];
+
+    /// <param name="counts">By type, the number of frames that the workload sends.</param>
+    internal static MessageType[] SentTypes(int[] counts) =>
+        [.. Enum.GetValues<MessageType>().Where(type => counts[(int)type] > 0)];
+
+    /// <summary>Maps each edit to a frame that the workload sends.</summary>
+    internal static FrameEdit[] Parse(ReadOnlySpan<byte> input, int[] counts)
+    {
+        MessageType[] types = SentTypes(counts);
+        List<FrameEdit> edits = [];
+        for (; input.Length >= Bytes; input = input[Bytes..])
+        {
+            byte type = counts[input[0]] > 0 ? input[0] : (byte)types[input[0] % types.Length];
+            edits.Add(new FrameEdit(type, (byte)(input[1] % counts[type]), input[2], input[3], new(input[4])));
+        }
+
+        return [.. edits.SelectMany(static edit => edit.Sweep())];
+    }
+
+    /// <returns>The altered body, or null if no edit selects the frame.</returns>
+    internal static byte[]? ApplyAll(
+        FrameEdit[] edits, int ordinal, ref FrameHeader header, ReadOnlySpan<byte> body, out bool keepsOriginal)
+    {
+        byte type = header.Type;
+        byte[]? bytes = null;
+        keepsOriginal = true;
+        foreach (FrameEdit edit in edits)
+        {
+            if (edit.Type == type && edit.Ordinal == ordinal)
+            {
+                bytes ??= body.ToArray();
+                edit.Apply(ref header, ref bytes);
+                keepsOriginal = edit.KeepsOriginal;
+            }
+        }
+
+        return bytes;
+    }
 
     /// <summary>This edit, repeated at successive positions of the following frames if its flag says so.</summary>
     internal IEnumerable<FrameEdit> Sweep()

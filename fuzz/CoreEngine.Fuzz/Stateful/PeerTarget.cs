@@ -23,37 +23,16 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
 
     internal static Target Target { get; } = new(
         "peers",
-        static input => Run(Parse(input))._hasAltered,
-        [.. Enum.GetValues<MessageType>().Chunk(4).Select(Seed)])
+        static input => Run(FrameEdit.Parse(input, Baseline.Value))._hasAltered,
+        FrameEdit.Seeds(Enum.GetValues<MessageType>().Where(static type => type < MessageType.HotStuffProposal)))
     {
         IsStateful = true,
         InputBytesMax = 12 * FrameEdit.Bytes,
     };
 
     /// <summary>The message types that the workload sends.</summary>
-    internal static IEnumerable<string> SentTypeNames => SentTypes.Select(static type => type.ToString());
-
-    private static MessageType[] SentTypes =>
-        [.. Enum.GetValues<MessageType>().Where(static type => Baseline.Value[(int)type] > 0)];
-
-    /// <summary>Precedes frames of these types with copies that have one word zeroed.</summary>
-    private static byte[] Seed(MessageType[] types) =>
-        [.. types.SelectMany(static type => new byte[] { (byte)type, 0, 128 + 64 + 6, 0, 0 })];
-
-    /// <summary>Maps each edit to a frame that the workload sends.</summary>
-    private static FrameEdit[] Parse(ReadOnlySpan<byte> input)
-    {
-        int[] counts = Baseline.Value;
-        MessageType[] types = SentTypes;
-        List<FrameEdit> edits = [];
-        for (; input.Length >= FrameEdit.Bytes; input = input[FrameEdit.Bytes..])
-        {
-            byte type = counts[input[0]] > 0 ? input[0] : (byte)types[input[0] % types.Length];
-            edits.Add(new FrameEdit(type, (byte)(input[1] % counts[type]), input[2], input[3], new(input[4])));
-        }
-
-        return [.. edits.SelectMany(static edit => edit.Sweep())];
-    }
+    internal static IEnumerable<string> SentTypeNames =>
+        FrameEdit.SentTypes(Baseline.Value).Select(static type => type.ToString());
 
     private static PeerTarget Run(FrameEdit[] edits)
     {
@@ -70,27 +49,15 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
 
     private FrameFate Alter(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        int ordinal = _sent[header.Type]++;
         FrameHeader altered = header;
-        byte[]? bytes = null;
-        FrameFate fate = FrameFate.Pass;
-        foreach (FrameEdit edit in edits)
-        {
-            if (edit.Type == header.Type && edit.Ordinal == ordinal)
-            {
-                bytes ??= body.ToArray();
-                edit.Apply(ref altered, ref bytes);
-                fate = edit.KeepsOriginal ? FrameFate.Pass : FrameFate.Drop;
-            }
-        }
-
+        byte[]? bytes = FrameEdit.ApplyAll(edits, _sent[header.Type]++, ref altered, body, out bool keeps);
         if (bytes is not null && cluster.World[header.To].IsRunning)
         {
             _hasAltered = true;
             cluster.World.Network.Inject(altered, bytes);
         }
 
-        return fate;
+        return keeps ? FrameFate.Pass : FrameFate.Drop;
     }
 
     private void RunWorkload()

@@ -29,6 +29,10 @@ internal static class KeyTargets
     [
         Text("private-key", static text => SigningKey.FromPem(text).Dispose(), Key.ExportPem()),
         Text("member-keys", static text => Pem.ReadMembers(text), Pem.Write(MemberKey.Create(1, Key))),
+        new(
+            "member-key-text",
+            static bytes => MemberKey.TryParse(Encoding.Latin1.GetString(bytes), out _),
+            [Encoding.ASCII.GetBytes(Ring[0].ToString())]),
         new("key-ring", static bytes => KeyRing.TryRead(Ring.Scheme, default, bytes, out _), [EncodedRing()]),
         new("frost-share", static bytes => FrostShare.Read(bytes) is not null, [Share.ToArray()]),
         new("frost-signing", Sign, SigningSeeds()),

@@ -41,7 +41,7 @@ internal static class ProtocolTargets
     [
         new("bodies", Body, BodySeeds()),
         new("configuration", ConfigurationPayload, [ThreeMembers()]),
-        new("sessions", Sessions, [TableBytes()]),
+        new("sessions", Sessions, [TableBytes(new()), TableBytes(HotStuffTargets.SignedSessions())]),
         new("proposals", Proposals, [ProposalBatch()]),
         new("tree-clock", TreeClock, [ClockBytes()]),
     ];
@@ -123,10 +123,10 @@ internal static class ProtocolTargets
         return true;
     }
 
-    private static byte[] TableBytes()
+    private static byte[] TableBytes(SessionTable table)
     {
         var written = new ArrayBufferWriter<byte>();
-        SessionTableCodec.Write(new SessionTable(), written);
+        SessionTableCodec.Write(table, written);
         return written.WrittenSpan.ToArray();
     }
 

@@ -17,7 +17,7 @@ internal sealed class VoteStore
     private readonly ByteBuffer _safety = new();
     private readonly ByteBuffer _retired = new();
     private readonly ByteBuffer _record = new();
-    private readonly List<Slot> _slots = [];
+    private readonly Dictionary<int, Slot> _slots = [];
 
     /// <summary>The epoch of the newest safety record, or 0 if there is none.</summary>
     internal ulong Epoch { get; private set; }
@@ -32,7 +32,7 @@ internal sealed class VoteStore
     internal ReadOnlySpan<byte> SafetyOf(ulong epoch) => epoch == Epoch ? _safety.Written : default;
 
     internal IEnumerable<byte[]> BlocksOf(ulong epoch) =>
-        _slots.Where(slot => slot.Epoch == epoch).Select(static slot => slot.Block.ToArray());
+        _slots.Values.Where(slot => slot.Epoch == epoch).Select(static slot => slot.Block.ToArray());
 
     internal bool IsRetired(VerifyingKey key)
     {
@@ -77,8 +77,8 @@ internal sealed class VoteStore
         LogWrites writes, ulong epoch, ulong committedHeight, ulong height, ReadOnlySpan<byte> block)
     {
         int index = 0;
-        while (index < _slots.Count
-            && (_slots[index].Epoch, _slots[index].Height).CompareTo((epoch, committedHeight)) > 0)
+        while (_slots.TryGetValue(index, out Slot slot)
+            && (slot.Epoch, slot.Height).CompareTo((epoch, committedHeight)) > 0)
         {
             index++;
         }
@@ -118,12 +118,7 @@ internal sealed class VoteStore
 
     private ReadOnlySpan<byte> Fill(int index, ulong epoch, ulong height, ReadOnlySpan<byte> block)
     {
-        while (_slots.Count <= index)
-        {
-            _slots.Add(new Slot(0, 0, new ByteBuffer(0)));
-        }
-
-        ByteBuffer body = _slots[index].Body;
+        ByteBuffer body = _slots.TryGetValue(index, out Slot slot) ? slot.Body : new ByteBuffer(0);
         body.Clear();
         body.Varint(height);
         body.Raw(block);

@@ -7,7 +7,7 @@
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh bench [args]     builds, then runs the load tool
 #   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
-#   ./build.sh nemesis [--minutes M] [--seed S]
+#   ./build.sh nemesis [--hotstuff] [--minutes M] [--seed S]
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root

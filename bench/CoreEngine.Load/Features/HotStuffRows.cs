@@ -97,7 +97,9 @@ internal sealed class HotStuffRows(FeatureRun run, CancellationToken cancellatio
             Payload = Payload,
             Outstanding = inFlight,
             Run = ++_workload,
-            WarmSeconds = 0.5,
+
+            // A group releases its cache while the other clusters are measured, and refills it under load.
+            WarmSeconds = inFlight == 1 ? 0.5 : 2,
             Seconds = run.Seconds,
         };
         Measurement measured = await ClusterRows.MeasureAsync(cluster, CallForm.Awaited, command, cancellationToken);

@@ -24,6 +24,8 @@ internal static class Program
             ClientCommand.Create(),
             BenchCommand.Create(),
             AdminTool.Create(),
+            BackupCommands.CreateBackup(),
+            BackupCommands.CreateRestore(),
             CheckCommand.Create(),
             InspectCommand.Create(),
             VerifyCommand.Create(),
@@ -63,7 +65,7 @@ internal static class Program
             await Console.Error.WriteLineAsync(error.Message);
             return ExitCode.BadInput;
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or BackupException)
         {
             await Console.Error.WriteLineAsync(error.Message);
             return ExitCode.Fault;

@@ -20,6 +20,9 @@ internal sealed class ServerTarget
     private static readonly string[] Seeds =
     [
         "set k ~1 nx\nincr k\nappend k 2\ncas k a b\nget k\nexists k j\ndel k j\ndbsize\n",
+        "mset k ~1 j 2\nmsetnx i 1\nmget k j\nincrby k ~2\ndecrby k ~3\ndecr j\nsetnx k 1\nunlink k\nauth a b\n",
+        "set k v px %1 nx\nttl k\nexpire k ~2 gt\npexpireat k %3\npttl k\nset k v keepttl\npersist k\nsetex k %2 v\n",
+        "ce.admin backup stale\nce.admin backup next\n",
         "session open 5000\nincr n\nsession repeat 1\nincr n\nsession\nsession close\n",
         "session resume @ %2\nincr n\nsession repeat %1\nset k v\n",
         "readlevel stale %5\nget k\nreadlevel entries ~1\nget k\nreadlevel own\nget k\nreadlevel\n",

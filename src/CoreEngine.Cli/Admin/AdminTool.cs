@@ -2,11 +2,9 @@ using System;
 using System.CommandLine;
 using System.Globalization;
 using System.IO;
-using System.Net;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Server;
 using CoreEngine.Cli.Workload;
@@ -17,15 +15,6 @@ namespace CoreEngine.Cli.Admin;
 /// <summary><c>coreengine admin</c>: asks a running replica, over the port of its clients.</summary>
 internal static class AdminTool
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
-
-    private static readonly Option<string> Connect = new("--connect")
-    {
-        Description = "A replica's client address, as ADDRESS:PORT.",
-        Required = true,
-        Recursive = true,
-    };
-
     private static readonly Option<bool> AsJson = new("--json")
     {
         Description = "Prints the result or error as one JSON object.",
@@ -52,13 +41,13 @@ internal static class AdminTool
             "TRANSFER",
             parsed.GetValue(target).ToString(CultureInfo.InvariantCulture),
             parsed.GetValue(within).ToString(CultureInfo.InvariantCulture)));
-        return new Command("admin", "Administers running replicas.")
+        return AdminConnection.AddOptions(new Command("admin", "Administers running replicas.")
         {
-            Connect, AsJson, status, transfer, Members(), Documents(), Add(), Remove(), Snapshot(), ForceRecover(),
+            AsJson, status, transfer, Members(), Documents(), Add(), Remove(), Snapshot(), ForceRecover(),
             Proof(), Evidence(), RotateKey(),
             Plain("reload-keys", "Makes the replica load new private keys and shares from its key directory."),
             Plain("withdraw", "HotStuff: cancels this member's approval of a change that is not in effect yet."),
-        };
+        });
     }
 
     private static Command Plain(string name, string description)
@@ -174,12 +163,10 @@ internal static class AdminTool
     private static async Task<int> AskAsync(
         ParseResult parsed, string[] words, Func<string, string> export, CancellationToken stop)
     {
-        string address = parsed.GetRequiredValue(Connect);
-        IPEndPoint endpoint = EndpointText.Resolve("--connect", address);
         bool asJson = parsed.GetValue(AsJson);
         try
         {
-            using RespConnection connection = await RespConnection.ConnectAsync(endpoint, Patience, stop);
+            using RespConnection connection = await AdminConnection.OpenAsync(parsed, stop);
             RespReply reply = await connection.CallAsync(["ce.admin", .. words]);
             return Show(reply, export, asJson);
         }
@@ -190,7 +177,8 @@ internal static class AdminTool
         }
         catch (IOException error)
         {
-            Fail("unreachable", $"{error.Message}; is a replica running there, started by 'coreengine run'?", asJson);
+            const string Hint = "is a replica running there, started by 'coreengine run'? Does it need --tls?";
+            Fail("unreachable", $"{error.Message}; {Hint}", asJson);
             return ExitCode.Fault;
         }
     }

@@ -24,7 +24,7 @@ internal static class RunCommand
     /// <summary>Begins the line on standard output that says that clients are served.</summary>
     internal const string ReadyWord = "ready:";
 
-    private const string GroupName = "kv";
+    internal const string GroupName = "kv";
 
     internal static Command Create()
     {
@@ -117,6 +117,7 @@ internal static class RunCommand
     private static async Task<string?> RunAsync(
         ReplicaConfig config, EngineOptions options, ServedKeys? keys, ReplicaConsole console, CancellationToken stop)
     {
+        var security = new ClientSecurity(config, console.Log);
         await RuntimeWarmup.RunAsync();
         await using Engine engine = await Engine.OpenAsync(options, stop);
         var machine = new KeyValueMachine(new KeyValueStoreOptions()) { SortsSnapshots = config.IsHotStuff };
@@ -135,16 +136,15 @@ internal static class RunCommand
         {
             Documents = document,
             Keys = keys,
+            Security = security,
         };
         await using RespServer server = RespServer.Start(config.Client, state);
         console.Log($"cluster {engine.Cluster}; {engine.Recovery}; {engine.Backends}");
         console.Log($"limits: {memory.DataBytesMax >> 20} MiB of keys and values, {state.ConnectionsMax} clients "
             + $"(heap {heapBytes >> 20} MiB, {ProcessLimits.OpenFiles} open files)");
-        if (!IPAddress.IsLoopback(config.Client.Address))
+        if (!IPAddress.IsLoopback(config.Client.Address) && !config.IsClientPortSecure)
         {
-            console.Log(
-                $"serving remote clients at {server.Endpoint} in plaintext and without a password: anyone who can "
-                + "connect can read, write and administer this cluster (remoteClientsInPlaintext)");
+            console.Log($"serving remote clients at {server.Endpoint} {security.Risk} (remoteClientsInPlaintext)");
         }
 
         console.Print(string.Create(

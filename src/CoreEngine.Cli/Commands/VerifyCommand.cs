@@ -1,6 +1,7 @@
 using System;
 using System.CommandLine;
 using System.Globalization;
+using System.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 
@@ -12,13 +13,15 @@ internal static class VerifyCommand
     internal static Command Create()
     {
         var directory =
-            new Argument<string>("DIR") { Description = "The data directory of a replica; it should not be in use." };
+            new Argument<string>("DIR") { Description = "The data directory of a stopped replica, or a backup file." };
         var command =
-            new Command("verify", "Verifies a data directory's checksums and HotStuff block certificates.")
+            new Command("verify", "Verifies a backup, or a data directory's checksums and block certificates.")
         {
             directory,
         };
-        command.SetAction(parsed => DataDirectory.ForEachShard(parsed.GetRequiredValue(directory), Run));
+        command.SetAction(async (parsed, _) => parsed.GetRequiredValue(directory) is var path && File.Exists(path)
+            ? await BackupCommands.VerifyAsync(path)
+            : DataDirectory.ForEachShard(path, Run));
         return command;
     }
 

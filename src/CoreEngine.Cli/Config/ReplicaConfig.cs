@@ -31,6 +31,20 @@ internal sealed record ReplicaConfig
     /// <summary>Clients may be on other machines, though what they say is neither encrypted nor proven.</summary>
     internal bool RemoteClientsInPlaintext { get; init; }
 
+    /// <summary>The client port's PEM certificate chain. Empty for plaintext.</summary>
+    internal string ClientTlsCertificate { get; init; } = string.Empty;
+
+    /// <summary>The PEM private key of that certificate.</summary>
+    internal string ClientTlsKey { get; init; } = string.Empty;
+
+    /// <summary>The passwords that allow reads and writes. Empty if none is needed.</summary>
+    internal string ClientPasswordFile { get; init; } = string.Empty;
+
+    /// <summary>The passwords that also allow administration. Empty if none is needed.</summary>
+    internal string AdminPasswordFile { get; init; } = string.Empty;
+
+    internal bool IsClientPortSecure => ClientTlsCertificate.Length > 0 && ClientPasswordFile.Length > 0;
+
     internal IReadOnlyList<Peer> Peers { get; init; } = [];
 
     /// <summary>True: the cluster exists, and this replica waits until 'coreengine admin add' names it.</summary>

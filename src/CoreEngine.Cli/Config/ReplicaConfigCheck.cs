@@ -17,9 +17,10 @@ internal static class ReplicaConfigCheck
     private const int TlsReloadSecondsMax = 86_400;
     private const string LinkRemedy = "use 127.0.0.1 or [::1], or set tlsCertificate, tlsKey and tlsTrust";
     private const string ClientRemedy = "use 127.0.0.1 or [::1], or set remoteClientsInPlaintext to true if everyone "
-        + "on the network may read, write and administer this cluster";
+        + "on the network may read, write and administer this cluster; to secure the port instead, set "
+        + "clientTlsCertificate, clientTlsKey, clientPasswordFile and adminPasswordFile";
 
-    internal static void Verify(ReplicaConfig config, Complaints complaints)
+    internal static void Verify(ReplicaConfig config, Complaints complaints, bool needsDirectory = true)
     {
         complaints.Require(config.Replica > 0, "replica", "is 0; replica IDs start at 1");
         VerifyTimes(config, complaints);
@@ -32,14 +33,22 @@ internal static class ReplicaConfigCheck
             VerifyLoopback("advertise", config.Advertise, LinkRemedy, complaints);
         }
 
-        if (!config.RemoteClientsInPlaintext)
+        complaints.Require(
+            (config.ClientTlsCertificate.Length == 0) == (config.ClientTlsKey.Length == 0),
+            "clientTlsKey",
+            "and clientTlsCertificate must be set together");
+        complaints.Require(
+            config.ClientPasswordFile.Length == 0 || config.AdminPasswordFile.Length > 0,
+            "adminPasswordFile",
+            "is missing; with clientPasswordFile, administration needs a password of its own");
+        if (!config.RemoteClientsInPlaintext && !config.IsClientPortSecure)
         {
             VerifyLoopback("client", config.Client, ClientRemedy, complaints);
         }
 
         VerifyPeers(config, complaints);
         complaints.Require(
-            Directory.Exists(config.Directory),
+            !needsDirectory || Directory.Exists(config.Directory),
             "directory",
             $"{config.Directory} does not exist; create it with 'coreengine format {config.Directory} --replica "
                 + $"{config.Replica}'");

@@ -19,11 +19,12 @@ internal static class ReplicaConfigReader
         "replica, directory, cluster, listen, advertise, client, remoteClientsInPlaintext, peers, join, heartbeatMs, "
         + "electionMinMs, electionMaxMs, proposalTimeoutMs, spinMicros, gatherMicros, segmentBytes, shards, cores, "
         + "diskRing, peerTransport, fabricProvider, connectionsMax, tlsCertificate, tlsKey, tlsTrust, "
+        + "clientTlsCertificate, clientTlsKey, clientPasswordFile, adminPasswordFile, "
         + "tlsReloadSeconds, maxMemoryBytes, protocol, keys, roundsPerLeader, allowUnauthenticatedPeers";
 
     /// <summary>Reads and checks a file. A relative data directory is meant from where the file stands.</summary>
     /// <exception cref="BadInputException">Names everything that is wrong, with the remedies.</exception>
-    internal static ReplicaConfig Load(string path)
+    internal static ReplicaConfig Load(string path, bool needsDirectory = true)
     {
         byte[] bytes = ReadFile(path);
         var complaints = new Complaints(path);
@@ -41,8 +42,12 @@ internal static class ReplicaConfigReader
             Keys = FullPath(config.Keys, folder),
             TlsKey = FullPath(config.TlsKey, folder),
             TlsTrust = FullPath(config.TlsTrust, folder),
+            ClientTlsCertificate = FullPath(config.ClientTlsCertificate, folder),
+            ClientTlsKey = FullPath(config.ClientTlsKey, folder),
+            ClientPasswordFile = FullPath(config.ClientPasswordFile, folder),
+            AdminPasswordFile = FullPath(config.AdminPasswordFile, folder),
         };
-        ReplicaConfigCheck.Verify(config, complaints);
+        ReplicaConfigCheck.Verify(config, complaints, needsDirectory);
         return complaints.Any ? throw new BadInputException(complaints.ToString()) : config;
     }
 
@@ -128,6 +133,15 @@ internal static class ReplicaConfigReader
         "keys" => config with { Keys = fields.Text() },
         "roundsPerLeader" => config with { RoundsPerLeader = (int)fields.Number(0, int.MaxValue) },
         "allowUnauthenticatedPeers" => config with { AllowUnauthenticatedPeers = fields.Flag() },
+        _ => ReadClientPort(ref fields, config, key),
+    };
+
+    private static ReplicaConfig ReadClientPort(ref JsonFields fields, ReplicaConfig config, string key) => key switch
+    {
+        "clientTlsCertificate" => config with { ClientTlsCertificate = fields.Text() },
+        "clientTlsKey" => config with { ClientTlsKey = fields.Text() },
+        "clientPasswordFile" => config with { ClientPasswordFile = fields.Text() },
+        "adminPasswordFile" => config with { AdminPasswordFile = fields.Text() },
         _ => ReadLimits(ref fields, config, key),
     };
 

@@ -28,6 +28,27 @@ internal enum KeyValueOperation : byte
     /// key old new: sets if the value is old. Reply: 1, or 0 when it is not (an absent key never is).
     /// </summary>
     CompareAndSet = 7,
+
+    /// <summary>key i64: adds the amount. This and all later operations need feature level 4.</summary>
+    IncrementBy = 16,
+
+    /// <summary>(key value)...: sets all. Reply: ok.</summary>
+    SetMany = 17,
+
+    /// <summary>(key value)...: sets all if none exists. Reply: ok or nil.</summary>
+    SetManyIfAbsent = 18,
+
+    /// <summary>key value <see cref="Expiry"/>: sets with a deadline. Reply: ok, or nil if a condition fails.</summary>
+    SetExpiring = 19,
+
+    /// <summary>key <see cref="Expiry"/>: sets the deadline. Reply: 1 or 0.</summary>
+    Expire = 20,
+
+    /// <summary>key: removes the deadline. Reply: 1 or 0.</summary>
+    Persist = 21,
+
+    /// <summary>Advances log time and frees expired keys. Reply: how many.</summary>
+    Tick = 22,
 }
 
 /// <summary>A command as the log holds it, taken apart in place.</summary>
@@ -91,10 +112,11 @@ internal readonly ref struct KeyValueCommand
         var parts = new KeyValueParts(bytes[1..]);
         KeyValueParts walk = parts;
         int count = 0;
+        int operand = OperandBytes(operation);
         while (walk.TryRead(out ReadOnlySpan<byte> part))
         {
-            bool isKey = count == 0 || operation == KeyValueOperation.Delete;
-            if (part.Length > (isKey ? KeyBytesMax : ValueBytesMax))
+            if (part.Length > (IsKey(operation, count) ? KeyBytesMax : ValueBytesMax)
+                || (operand > 0 && walk.IsAtEnd && part.Length != operand))
             {
                 return false;
             }
@@ -111,13 +133,27 @@ internal readonly ref struct KeyValueCommand
         return true;
     }
 
+    internal static bool IsKey(KeyValueOperation operation, int part) => part == 0
+        || operation == KeyValueOperation.Delete
+        || (operation is KeyValueOperation.SetMany or KeyValueOperation.SetManyIfAbsent && part % 2 == 0);
+
+    /// <summary>The size of the last part if that is binary, or else 0.</summary>
+    internal static int OperandBytes(KeyValueOperation operation) => operation switch
+    {
+        KeyValueOperation.IncrementBy => sizeof(long),
+        KeyValueOperation.SetExpiring or KeyValueOperation.Expire => Expiry.Bytes,
+        _ => 0,
+    };
+
     private static bool HasCount(KeyValueOperation operation, int count) => operation switch
     {
         KeyValueOperation.Set or KeyValueOperation.SetIfAbsent or KeyValueOperation.SetIfPresent => count == 2,
-        KeyValueOperation.Append => count == 2,
+        KeyValueOperation.Append or KeyValueOperation.IncrementBy or KeyValueOperation.Expire => count == 2,
         KeyValueOperation.Delete => count is >= 1 and <= KeysMax,
-        KeyValueOperation.Increment => count == 1,
-        KeyValueOperation.CompareAndSet => count == 3,
+        KeyValueOperation.Increment or KeyValueOperation.Persist => count == 1,
+        KeyValueOperation.CompareAndSet or KeyValueOperation.SetExpiring => count == 3,
+        KeyValueOperation.SetMany or KeyValueOperation.SetManyIfAbsent => count is > 0 and <= KeysMax && count % 2 == 0,
+        KeyValueOperation.Tick => count == 0,
         _ => false,
     };
 }

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers.Binary;
 using System.Globalization;
 using CoreEngine.Model;
 
@@ -30,6 +31,9 @@ internal sealed class KeyValueStore
     /// <summary>Digits of a 64-bit decimal, sign included.</summary>
     private const int DigitsMax = 20;
 
+    /// <summary>More than a command can add, so that expired keys do not accumulate under load.</summary>
+    private const int RemovalsPerCommand = 2;
+
     private readonly BlockArena _arena = new();
     private readonly KeyTable _table;
     private readonly KeyValueStoreOptions _options;
@@ -40,8 +44,15 @@ internal sealed class KeyValueStore
         _table = new KeyTable(options.KeysExpected);
     }
 
-    /// <summary>Keys present.</summary>
+    /// <summary>Keys stored, including expired ones that have not been freed yet.</summary>
     internal int Count => _table.Count;
+
+    internal int LiveCount => Count - Deadlines.CountDue(NowMs);
+
+    internal Deadlines Deadlines { get; } = new();
+
+    /// <summary>The log time of the latest command, in Unix milliseconds. Keys due by then count as absent.</summary>
+    internal long NowMs { get; set; }
 
     /// <summary>
     /// Bytes that the state is charged for: each key's block, rounded up as its lengths alone say, and its share of the
@@ -84,7 +95,44 @@ internal sealed class KeyValueStore
     {
         int slot = _table.Find(KeyValueHash.Of(key), key, _arena);
         value = slot < 0 ? default : ValueAt(slot);
-        return slot >= 0;
+        return slot >= 0 && !IsDue(key);
+    }
+
+    internal bool HasRoom(long bytes) => ChargedBytes + bytes <= _options.MemoryBytesMax;
+
+    /// <summary>Sets a value and its deadline. The caller has checked <see cref="HasRoom"/>.</summary>
+    internal void Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long deadline)
+    {
+        ulong hash = KeyValueHash.Of(key);
+        bool fits = TryWrite(hash, _table.Find(hash, key, _arena), key, value) && TrySetDeadline(key, deadline);
+        Invariant.Holds(fits);
+    }
+
+    /// <returns>False if the key is not stored or the memory limit is reached.</returns>
+    internal bool TrySetDeadline(ReadOnlySpan<byte> key, long deadline)
+    {
+        ulong hash = KeyValueHash.Of(key);
+        bool grows = deadline != Deadlines.Never && Deadlines.Of(key) == Deadlines.Never;
+        if (_table.Find(hash, key, _arena) < 0 || (grows && !HasRoom(Deadlines.ChargeOf(key.Length))))
+        {
+            return false;
+        }
+
+        ChargedBytes += Deadlines.Set(key, deadline);
+        Fold(hash ^ unchecked((ulong)deadline));
+        return true;
+    }
+
+    /// <summary>Frees the earliest expired keys, and returns how many.</summary>
+    internal int RemoveDue(int limit)
+    {
+        int count = 0;
+        for (; count < limit && Deadlines.NextMs <= NowMs; count++)
+        {
+            Remove(Deadlines.NextKey);
+        }
+
+        return count;
     }
 
     /// <summary>Shows keys and values as they are now, while they go on changing; ends an earlier view.</summary>
@@ -95,6 +143,8 @@ internal sealed class KeyValueStore
     {
         _arena.Clear();
         _table.Clear();
+        Deadlines.Clear();
+        NowMs = 0;
         ChargedBytes = 0;
         Digest = 0;
     }
@@ -115,6 +165,16 @@ internal sealed class KeyValueStore
 
     private KeyValueReply Execute(in KeyValueCommand command)
     {
+        if (RemoveDue(RemovalsPerCommand) > 0 && IsDue(command.Key))
+        {
+            Remove(command.Key);
+        }
+
+        if (command.Operation > KeyValueOperation.IncrementBy)
+        {
+            return ExtendedOperations.Execute(this, command);
+        }
+
         if (command.Operation == KeyValueOperation.Delete)
         {
             return Delete(command.Keys);
@@ -131,7 +191,9 @@ internal sealed class KeyValueStore
             case KeyValueOperation.SetIfPresent:
                 return slot >= 0 ? Set(hash, slot, in command) : KeyValueReply.Nil;
             case KeyValueOperation.Increment:
-                return Increment(hash, slot, command.Key);
+                return Increment(hash, slot, command.Key, 1);
+            case KeyValueOperation.IncrementBy:
+                return Increment(hash, slot, command.Key, BinaryPrimitives.ReadInt64LittleEndian(command.Second));
             case KeyValueOperation.Append:
                 return Append(hash, slot, in command);
             default:
@@ -140,33 +202,47 @@ internal sealed class KeyValueStore
         }
     }
 
-    private KeyValueReply Set(ulong hash, int slot, in KeyValueCommand command) =>
-        TryWrite(hash, slot, command.Key, command.Second)
-            ? KeyValueReply.Ok
-            : KeyValueReply.Refuse(KeyValueError.OutOfMemory);
+    private KeyValueReply Set(ulong hash, int slot, in KeyValueCommand command)
+    {
+        if (!TryWrite(hash, slot, command.Key, command.Second))
+        {
+            return KeyValueReply.Refuse(KeyValueError.OutOfMemory);
+        }
+
+        ChargedBytes += Deadlines.Set(command.Key, Deadlines.Never);
+        return KeyValueReply.Ok;
+    }
 
     private KeyValueReply Delete(KeyValueParts keys)
     {
         int count = 0;
         while (keys.TryRead(out ReadOnlySpan<byte> key))
         {
-            ulong hash = KeyValueHash.Of(key);
-            int slot = _table.Find(hash, key, _arena);
-            if (slot >= 0)
-            {
-                BlockAddress address = _table.At(slot).Address;
-                ChargedBytes -= _arena.Capacity(address) + SlotCharge;
-                _arena.Free(address);
-                _table.Remove(slot);
-                Fold(hash);
-                count++;
-            }
+            count += !IsDue(key) && Remove(key) ? 1 : 0;
         }
 
         return KeyValueReply.Number(count);
     }
 
-    private KeyValueReply Increment(ulong hash, int slot, ReadOnlySpan<byte> key)
+    private bool IsDue(ReadOnlySpan<byte> key) => Deadlines.NextMs <= NowMs && Deadlines.Of(key) <= NowMs;
+
+    private bool Remove(ReadOnlySpan<byte> key)
+    {
+        ulong hash = KeyValueHash.Of(key);
+        int slot = _table.Find(hash, key, _arena);
+        if (slot >= 0)
+        {
+            BlockAddress address = _table.At(slot).Address;
+            ChargedBytes += Deadlines.Set(key, Deadlines.Never) - _arena.Capacity(address) - SlotCharge;
+            _arena.Free(address);
+            _table.Remove(slot);
+            Fold(hash);
+        }
+
+        return slot >= 0;
+    }
+
+    private KeyValueReply Increment(ulong hash, int slot, ReadOnlySpan<byte> key, long amount)
     {
         Span<byte> digits = stackalloc byte[DigitsMax];
         long number = 0;
@@ -175,12 +251,12 @@ internal sealed class KeyValueStore
             return KeyValueReply.Refuse(KeyValueError.NotAnInteger);
         }
 
-        if (number == long.MaxValue)
+        if (amount > 0 ? number > long.MaxValue - amount : number < long.MinValue - amount)
         {
             return KeyValueReply.Refuse(KeyValueError.Overflow);
         }
 
-        number++;
+        number += amount;
         bool isWritten = number.TryFormat(digits, out int length, default, CultureInfo.InvariantCulture);
         Invariant.Holds(isWritten);
         return TryWrite(hash, slot, key, digits[..length])
@@ -189,7 +265,7 @@ internal sealed class KeyValueStore
     }
 
     /// <summary>Reads a decimal in its one canonical form: no sign but a minus, no leading zero, no space.</summary>
-    private static bool TryParse(ReadOnlySpan<byte> value, out long number)
+    internal static bool TryParse(ReadOnlySpan<byte> value, out long number)
     {
         Span<byte> digits = stackalloc byte[DigitsMax];
         number = 0;

@@ -48,6 +48,23 @@ internal enum CommandCode : byte
     DocumentKeys,
     DocumentToken,
     DocumentWait,
+    MGet,
+    MSet,
+    MSetNx,
+    SetNx,
+    SetEx,
+    PSetEx,
+    IncrBy,
+    Decr,
+    DecrBy,
+    Expire,
+    PExpire,
+    ExpireAt,
+    PExpireAt,
+    Persist,
+    Ttl,
+    PTtl,
+    Auth,
 }
 
 /// <summary>What a command needs, and so what it may run beside.</summary>

@@ -82,6 +82,6 @@ internal static class CommandCommand
         output.SimpleString(entry.Kind is CommandKind.Write or CommandKind.DocumentWrite ? "write"u8 : "readonly"u8);
         output.Integer(entry.HasKey ? 1 : 0);
         output.Integer(entry.HasManyKeys ? -1 : entry.HasKey ? 1 : 0);
-        output.Integer(entry.HasKey ? 1 : 0);
+        output.Integer(entry.HasPairs ? 2 : entry.HasKey ? 1 : 0);
     }
 }

@@ -18,13 +18,15 @@ internal sealed record CommandEntry(CommandCode Code, CommandKind Kind, string N
 
     /// <summary>Whether the first argument is a key.</summary>
     internal bool HasKey => Kind is CommandKind.Write or CommandKind.DocumentWrite
-        || Code is CommandCode.Get or CommandCode.Exists
+        || (Kind == CommandKind.Read && Least > 1)
         || (Kind == CommandKind.DocumentRead && Least > 1 && Code != CommandCode.DocumentWait);
 
-    /// <summary>Whether all arguments are keys.</summary>
-    internal bool HasManyKeys => Code is CommandCode.Del or CommandCode.Exists;
+    /// <summary>Whether keys continue to the last argument.</summary>
+    internal bool HasManyKeys => HasPairs || Code is CommandCode.Del or CommandCode.Exists or CommandCode.MGet;
 
-    internal bool Takes(int count) => count >= Least && (Most == 0 || count <= Most);
+    internal bool HasPairs => Code is CommandCode.MSet or CommandCode.MSetNx;
+
+    internal bool Takes(int count) => count >= Least && (Most == 0 || count <= Most) && (!HasPairs || count % 2 == 1);
 }
 
 /// <summary>All commands, the most frequent first.</summary>
@@ -76,6 +78,24 @@ internal static class CommandTable
         new(CommandCode.DocumentKeys, CommandKind.DocumentRead, "c.keys", 1, 1),
         new(CommandCode.DocumentToken, CommandKind.DocumentRead, "c.token", 1, 1),
         new(CommandCode.DocumentWait, CommandKind.DocumentRead, "c.wait", 2, 2),
+        new(CommandCode.Del, CommandKind.Write, "unlink", 2, 0),
+        new(CommandCode.MGet, CommandKind.Read, "mget", 2, 0),
+        new(CommandCode.MSet, CommandKind.Write, "mset", 3, 0),
+        new(CommandCode.MSetNx, CommandKind.Write, "msetnx", 3, 0),
+        new(CommandCode.SetNx, CommandKind.Write, "setnx", 3, 3),
+        new(CommandCode.SetEx, CommandKind.Write, "setex", 4, 4),
+        new(CommandCode.PSetEx, CommandKind.Write, "psetex", 4, 4),
+        new(CommandCode.IncrBy, CommandKind.Write, "incrby", 3, 3),
+        new(CommandCode.Decr, CommandKind.Write, "decr", 2, 2),
+        new(CommandCode.DecrBy, CommandKind.Write, "decrby", 3, 3),
+        new(CommandCode.Expire, CommandKind.Write, "expire", 3, 0),
+        new(CommandCode.PExpire, CommandKind.Write, "pexpire", 3, 0),
+        new(CommandCode.ExpireAt, CommandKind.Write, "expireat", 3, 0),
+        new(CommandCode.PExpireAt, CommandKind.Write, "pexpireat", 3, 0),
+        new(CommandCode.Persist, CommandKind.Write, "persist", 2, 2),
+        new(CommandCode.Ttl, CommandKind.Read, "ttl", 2, 2),
+        new(CommandCode.PTtl, CommandKind.Read, "pttl", 2, 2),
+        new(CommandCode.Auth, CommandKind.Local, "auth", 2, 3),
     ];
 
     internal static ReadOnlySpan<CommandEntry> All => Entries;

@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
+using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Cli.Server;
 
@@ -17,6 +18,9 @@ internal sealed class KeyValueMachine : IStateMachine
     /// <summary>Index of the last command applied: the state digest belongs to it.</summary>
     internal ulong Index { get; private set; }
 
+    /// <summary>Like <see cref="Index"/>, but without the expiry ticks since the last restore.</summary>
+    internal ulong LastWrite { get; private set; }
+
     /// <summary>Makes snapshots identical on all replicas, so that a quorum can certify them.</summary>
     internal bool SortsSnapshots { get; init; }
 
@@ -28,11 +32,15 @@ internal sealed class KeyValueMachine : IStateMachine
 
     /// <inheritdoc/>
     public ISnapshot? Capture() =>
-        new KeyValueSnapshot(Store.Capture(), Index, Store.Digest, SortsSnapshots ? Store.Count : null);
+        new KeyValueSnapshot(Store.Capture(), Index, Store.Digest, SortsSnapshots ? Store.Count : null)
+        {
+            Deadlines = Store.Deadlines.Capture(),
+            NowMs = Store.NowMs,
+        };
 
     /// <inheritdoc/>
     public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
-        Index = await KeyValueSnapshot.ReadAsync(Store, reader, cancellationToken).ConfigureAwait(false);
+        LastWrite = Index = await KeyValueSnapshot.ReadAsync(Store, reader, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
     public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
@@ -40,8 +48,10 @@ internal sealed class KeyValueMachine : IStateMachine
         Span<byte> reply = stackalloc byte[KeyValueReply.CommandReplyBytesMax];
         foreach (CommittedEntry entry in batch)
         {
+            Store.NowMs = (long)HybridClock.MillisecondsOf(entry.Stamp);
             int length = Store.Apply(entry.Command, reply);
             Index = entry.Index;
+            LastWrite = entry.Command is [(byte)KeyValueOperation.Tick] ? LastWrite : Index;
             if (replies.IsWanted)
             {
                 replies.Reply(entry, reply[..length]);

@@ -12,8 +12,9 @@ using CoreEngine.Cli.KeyValue;
 namespace CoreEngine.Cli.Server;
 
 /// <summary>The store at one index: <c>u64 index | u64 digest</c>, then <c>u32 key length | u32 value length | key |
-/// value</c> per key, then eight bytes of ones.</summary>
-/// <remarks>Little endian.</remarks>
+/// value</c> per key, then <c>u32 key length | i32 -2 | key | i64 deadline | i64 log time</c> per expiring key, then
+/// eight bytes of ones.</summary>
+/// <remarks>Little endian. Without expiring keys, 0.1.0 can read it.</remarks>
 /// <param name="sortedKeys">The number of keys, to sort them. Null keeps this replica's memory order.</param>
 internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest, int? sortedKeys = null)
     : ISnapshot, IDisposable
@@ -21,6 +22,11 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
     private const int HeadBytes = 16;
     private const int LengthsBytes = 8;
     private const int FlushBytes = 128 * 1024;
+    private const int DeadlineMark = -2;
+
+    internal IEnumerable<Deadline> Deadlines { get; init; } = [];
+
+    internal long NowMs { get; init; }
 
     public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
     {
@@ -39,6 +45,20 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
                 {
                     return;
                 }
+            }
+        }
+
+        int unflushed = 0;
+        foreach (Deadline deadline in Deadlines)
+        {
+            WriteLengths(writer, deadline.Key.Length, DeadlineMark);
+            writer.Write(deadline.Key);
+            WriteWords(writer, (ulong)deadline.Ms, (ulong)NowMs);
+            unflushed += LengthsBytes + deadline.Key.Length + HeadBytes;
+            if (unflushed >= FlushBytes)
+            {
+                unflushed = 0;
+                _ = await writer.FlushAsync(cancellationToken).ConfigureAwait(false);
             }
         }
 
@@ -86,10 +106,7 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
             at += capacity;
             if (isLive)
             {
-                Span<byte> lengths = writer.GetSpan(LengthsBytes);
-                BinaryPrimitives.WriteInt32LittleEndian(lengths, key.Length);
-                BinaryPrimitives.WriteInt32LittleEndian(lengths[4..], value.Length);
-                writer.Advance(LengthsBytes);
+                WriteLengths(writer, key.Length, value.Length);
                 writer.Write(key);
                 writer.Write(value);
             }
@@ -127,6 +144,8 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
                 return true;
             }
 
+            bool isDeadline = valueLength == DeadlineMark;
+            valueLength = isDeadline ? HeadBytes : valueLength;
             if (keyLength is < 0 or > KeyValueCommand.KeyBytesMax
             || valueLength is < 0 or > KeyValueCommand.ValueBytesMax)
             {
@@ -138,14 +157,16 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
                 return false;
             }
 
-            Restore(store, rest.Slice(LengthsBytes, keyLength), rest.Slice(LengthsBytes + keyLength, valueLength));
+            ReadOnlySequence<byte> value = rest.Slice(LengthsBytes + keyLength, valueLength);
+            Restore(store, rest.Slice(LengthsBytes, keyLength), value, isDeadline);
             rest = rest.Slice(LengthsBytes + keyLength + valueLength);
         }
 
         return false;
     }
 
-    private static void Restore(KeyValueStore store, in ReadOnlySequence<byte> key, in ReadOnlySequence<byte> value)
+    private static void Restore(
+        KeyValueStore store, in ReadOnlySequence<byte> key, in ReadOnlySequence<byte> value, bool isDeadline)
     {
         byte[]? rented = null;
         ReadOnlySpan<byte> keyBytes = key.FirstSpan;
@@ -160,7 +181,10 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
             valueBytes = rented.AsSpan((int)key.Length, (int)value.Length);
         }
 
-        bool isRestored = store.TryRestore(keyBytes, valueBytes);
+        store.NowMs = isDeadline ? BinaryPrimitives.ReadInt64LittleEndian(valueBytes[8..]) : store.NowMs;
+        bool isRestored = isDeadline
+            ? store.TrySetDeadline(keyBytes, BinaryPrimitives.ReadInt64LittleEndian(valueBytes))
+            : store.TryRestore(keyBytes, valueBytes);
         if (rented is not null)
         {
             ArrayPool<byte>.Shared.Return(rented);
@@ -170,6 +194,14 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
         {
             throw new InvalidDataException("a key of the snapshot does not fit into this replica's store");
         }
+    }
+
+    private static void WriteLengths(PipeWriter writer, int key, int value)
+    {
+        Span<byte> lengths = writer.GetSpan(LengthsBytes);
+        BinaryPrimitives.WriteInt32LittleEndian(lengths, key);
+        BinaryPrimitives.WriteInt32LittleEndian(lengths[4..], value);
+        writer.Advance(LengthsBytes);
     }
 
     private static void WriteWords(PipeWriter writer, ulong first, ulong second)

@@ -8,7 +8,8 @@ namespace CoreEngine.Cli.Server;
 internal static class LocalCommands
 {
     /// <summary>Answers one command. False when the connection shall end after the reply.</summary>
-    internal static bool Answer(CommandCode code, RespReader reader, RespWriter output, ServerState server)
+    internal static bool Answer(
+        CommandCode code, RespReader reader, RespWriter output, ServerState server, ClientLogin login)
     {
         switch (code)
         {
@@ -35,7 +36,10 @@ internal static class LocalCommands
                 AnswerClient(reader, output);
                 break;
             case CommandCode.Hello:
-                AnswerHello(reader, output);
+                AnswerHello(reader, output, login);
+                break;
+            case CommandCode.Auth:
+                AnswerAuth(reader, output, login);
                 break;
             case CommandCode.Quit:
                 output.SimpleString("OK"u8);
@@ -45,7 +49,37 @@ internal static class LocalCommands
                 break;
         }
 
-        return true;
+        return !login.HasFailedTooOften;
+    }
+
+    private static void AnswerAuth(RespReader reader, RespWriter output, ClientLogin login)
+    {
+        ReadOnlySpan<byte> user = reader.Count == 3 ? reader.Argument(1) : "default"u8;
+        if (login.Authenticate(user, reader.Argument(reader.Count - 1)) is { } problem)
+        {
+            output.Error(Encoding.UTF8.GetBytes(problem));
+            return;
+        }
+
+        output.SimpleString("OK"u8);
+    }
+
+    /// <returns>The error reply, or null.</returns>
+    private static string? ApplyHelloOptions(RespReader reader, ClientLogin login)
+    {
+        int auth = 0;
+        for (int i = 2; i < reader.Count; i += i == auth ? 3 : 2)
+        {
+            auth = Is(reader.Argument(i), "AUTH"u8) && i + 2 < reader.Count ? i : auth;
+            if (auth != i && !(Is(reader.Argument(i), "SETNAME"u8) && i + 1 < reader.Count))
+            {
+                return "ERR HELLO takes AUTH user password and SETNAME name";
+            }
+        }
+
+        return auth > 0 ? login.Authenticate(reader.Argument(auth + 1), reader.Argument(auth + 2))
+            : login.Access == Access.None ? ClientLogin.Required
+            : null;
     }
 
     private static void AnswerClient(RespReader reader, RespWriter output)
@@ -67,7 +101,7 @@ internal static class LocalCommands
         output.Error("ERR unknown subcommand or wrong arguments for 'client'; use SETNAME, SETINFO or GETNAME"u8);
     }
 
-    private static void AnswerHello(RespReader reader, RespWriter output)
+    private static void AnswerHello(RespReader reader, RespWriter output, ClientLogin login)
     {
         if (reader.Count > 1 && !reader.Argument(1).SequenceEqual("2"u8))
         {
@@ -75,9 +109,9 @@ internal static class LocalCommands
             return;
         }
 
-        if (reader.Count > 2 && !(Is(reader.Argument(2), "SETNAME"u8) && reader.Count == 4))
+        if (ApplyHelloOptions(reader, login) is { } problem)
         {
-            output.Error("ERR HELLO takes SETNAME only: there are no users to authenticate"u8);
+            output.Error(Encoding.UTF8.GetBytes(problem));
             return;
         }
 

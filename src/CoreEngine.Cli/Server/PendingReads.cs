@@ -25,6 +25,9 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     /// <summary>Reads answered so far.</summary>
     private int _done;
 
+    /// <summary>Whether this batch may still advance log time before it is answered.</summary>
+    private bool _mayTick;
+
     /// <summary>The connection's permit, while its reads are being answered.</summary>
     private TransferPermit? _permit;
 
@@ -69,6 +72,7 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
         Invariant.Holds(Count > 0);
         _permit = permit;
         _done = 0;
+        _mayTick = connection.Level.Level == Read.Linearizable.Level;
         while (_done < Count)
         {
             QueryResult<bool> result = await group.QueryAsync(
@@ -79,6 +83,13 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
             {
                 Refuse(output, result.Point.Refusal);
                 break;
+            }
+
+            _mayTick = false;
+            if (!result.Value)
+            {
+                await ExpiryTicker.TickAsync(group);
+                continue;
             }
 
             pipe.Write(_replies.WrittenSpan);
@@ -115,8 +126,14 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
     }
 
     /// <summary>On the machine's thread: answers reads until enough bytes are gathered.</summary>
+    /// <returns>False, with nothing answered, if log time should be advanced first.</returns>
     private bool Run(KeyValueStore store)
     {
+        if (_mayTick && store.Deadlines.Count > 0 && HasOverdueKey(store))
+        {
+            return false;
+        }
+
         var output = new RespWriter(_replies);
         while (_done < Count && _replies.WrittenCount < ServerLimits.OutputBytesMax)
         {
@@ -136,17 +153,91 @@ internal sealed class PendingReads(Group group, ServerCounters counters, Connect
                 case CommandCode.Get:
                     output.Null();
                     break;
+                case CommandCode.MGet:
+                    if (!TryGetMany(store, entry, output))
+                    {
+                        _done--;
+                        return true;
+                    }
+
+                    break;
+                case CommandCode.Ttl or CommandCode.PTtl:
+                    output.Integer(TimeToLive(store, entry));
+                    break;
                 case CommandCode.Exists:
                     output.Integer(CountPresent(store, entry));
                     break;
                 default:
                     Invariant.Holds(entry.Code == CommandCode.DbSize);
-                    output.Integer(store.Count);
+                    output.Integer(store.LiveCount);
                     break;
             }
         }
 
         return true;
+    }
+
+    /// <summary>Whether a key has expired by this replica's clock, but not yet by the log's.</summary>
+    private bool HasOverdueKey(KeyValueStore store)
+    {
+        long wallMs = ExpiryTicker.WallMs;
+        for (int i = 0; i < _keyCount && store.Deadlines.NextMs <= wallMs; i++)
+        {
+            long deadline = store.Deadlines.Of(Key(i));
+            if (deadline > store.NowMs && deadline <= wallMs)
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <returns>False if the reply must wait for a permit.</returns>
+    private bool TryGetMany(KeyValueStore store, in Entry entry, RespWriter output)
+    {
+        long bytes = 0;
+        for (int i = 0; i < entry.KeyCount; i++)
+        {
+            bytes += store.TryGet(Key(entry.FirstKey + i), out ReadOnlySpan<byte> value) ? value.Length : 0;
+        }
+
+        if (bytes > ServerLimits.MultiGetBytesMax)
+        {
+            output.Error("ERR the values exceed the limit of 4 MiB for one MGET; read fewer keys at a time"u8);
+            return true;
+        }
+
+        if (_replies.WrittenCount + bytes > ServerLimits.KeptBytesMax && !_permit!.TryAcquire())
+        {
+            return false;
+        }
+
+        output.Array(entry.KeyCount);
+        for (int i = 0; i < entry.KeyCount; i++)
+        {
+            if (store.TryGet(Key(entry.FirstKey + i), out ReadOnlySpan<byte> value))
+            {
+                output.Bulk(value);
+            }
+            else
+            {
+                output.Null();
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Counts down by this replica's clock, because log time stands still in an idle group.</summary>
+    private long TimeToLive(KeyValueStore store, in Entry entry)
+    {
+        long deadline = store.Deadlines.Of(Key(entry.FirstKey));
+        long leftMs = long.Max(0, deadline - long.Max(store.NowMs, ExpiryTicker.WallMs));
+        return !store.TryGet(Key(entry.FirstKey), out _) ? -2
+            : deadline == Deadlines.Never ? -1
+            : entry.Code == CommandCode.PTtl ? leftMs
+            : (leftMs + 500) / 1000;
     }
 
     private int CountPresent(KeyValueStore store, in Entry entry)

@@ -24,6 +24,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
 
     /// <summary>Room for every write's reply. Replaced only while no write is pending.</summary>
     private byte[] _replies = new byte[FirstCapacity * KeyValueReply.CommandReplyBytesMax];
+    private bool[] _repliesWithFlag = new bool[FirstCapacity];
     private byte[] _command = ArrayPool<byte>.Shared.Rent(1024);
     private int _bytes;
     private int _committed;
@@ -50,11 +51,13 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
     }
 
     /// <summary>Proposes what was built in the room.</summary>
+    /// <param name="repliesWithFlag">Replies with 1 and 0 instead of OK and nil.</param>
     [SuppressMessage(
         "Reliability", "CA2012", Justification = "Each one is kept until it is awaited once, in SettleAsync.")]
-    internal void Propose(int length)
+    internal void Propose(int length, bool repliesWithFlag)
     {
         Invariant.Holds(!IsFull);
+        _repliesWithFlag[Count] = repliesWithFlag;
         Memory<byte> reply =
             _replies.AsMemory(Count * KeyValueReply.CommandReplyBytesMax, KeyValueReply.CommandReplyBytesMax);
         _receipts[Count++] = connection.Propose(group, _command.AsSpan(0, length), reply);
@@ -101,6 +104,7 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
         {
             int capacity = _receipts.Length * 2;
             _receipts = new ValueTask<Receipt>[capacity];
+            _repliesWithFlag = new bool[capacity];
             _replies = new byte[capacity * KeyValueReply.CommandReplyBytesMax];
         }
 
@@ -120,8 +124,8 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
                 connection.Wrote(receipt.Token);
                 connection.LastWrite = receipt.Token.Index;
                 int start = place * KeyValueReply.CommandReplyBytesMax;
-                WriteReply(
-                    output, _replies.AsSpan(start, int.Min(receipt.ReplyLength, KeyValueReply.CommandReplyBytesMax)));
+                int length = int.Min(receipt.ReplyLength, KeyValueReply.CommandReplyBytesMax);
+                WriteReply(output, _replies.AsSpan(start, length), _repliesWithFlag[place]);
                 break;
             case Outcome.Refused:
                 _refused++;
@@ -134,12 +138,15 @@ internal sealed class PendingWrites(Group group, ServerCounters counters, Connec
         }
     }
 
-    private static void WriteReply(RespWriter output, ReadOnlySpan<byte> bytes)
+    private static void WriteReply(RespWriter output, ReadOnlySpan<byte> bytes, bool isFlag)
     {
         bool read = KeyValueReply.TryRead(bytes, out KeyValueReply reply);
         Invariant.Holds(read);
         switch (reply.Type)
         {
+            case KeyValueReplyType.Ok or KeyValueReplyType.Nil when isFlag:
+                output.Integer(reply.Type == KeyValueReplyType.Ok ? 1 : 0);
+                break;
             case KeyValueReplyType.Ok:
                 output.SimpleString("OK"u8);
                 break;

@@ -39,6 +39,8 @@ internal sealed class RespServer : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly Dictionary<RespSession, Task> _sessions = [];
     private readonly Task _accepting;
+    private readonly CancellationTokenSource _stopTicking = new();
+    private readonly Task _ticking;
     private bool _isStopping;
 
     private RespServer(ServerState state, Socket listener)
@@ -48,6 +50,7 @@ internal sealed class RespServer : IAsyncDisposable
         _parts = new ColdPool<SessionParts>(
             () => new SessionParts(state.Group, state.Counters), static parts => parts.TryReset(), PartsKeptMax);
         _accepting = AcceptAsync();
+        _ticking = ExpiryTicker.RunAsync(state, _stopTicking.Token);
     }
 
     /// <summary>Where clients connect.</summary>
@@ -90,6 +93,13 @@ internal sealed class RespServer : IAsyncDisposable
 
         _listener.Dispose();
         await _accepting;
+        if (!_stopTicking.IsCancellationRequested)
+        {
+            await _stopTicking.CancelAsync();
+            await _ticking;
+            _stopTicking.Dispose();
+        }
+
         Task all;
         lock (_lock)
         {

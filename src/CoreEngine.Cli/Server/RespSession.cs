@@ -9,6 +9,7 @@ using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Documents;
+using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Resp;
 using CoreEngine.IO.Pools;
 
@@ -48,7 +49,12 @@ internal sealed class RespSession : IDisposable
     private readonly DocumentSession _documents;
     private readonly ConnectionState _connection;
     private readonly TransferPermit _permit;
+    private readonly ClientLogin _login;
+    private readonly BackupDownload _backup;
     private long _commands;
+
+    /// <summary>The current command, if it is a write.</summary>
+    private ParsedWrite _write;
 
     /// <summary>Memory reserved for the pending writes.</summary>
     private long _reservedBytes;
@@ -69,7 +75,9 @@ internal sealed class RespSession : IDisposable
     {
         _socket = socket;
         _server = server;
-        var stream = new NetworkStream(socket, ownsSocket: false);
+        _login = new ClientLogin(socket, server);
+        _backup = new BackupDownload(server);
+        Stream stream = _login.Stream;
         _input = PipeReader.Create(
             stream, new StreamPipeReaderOptions(bufferSize: ServerLimits.InputBytes, leaveOpen: true));
         _output = PipeWriter.Create(stream, new StreamPipeWriterOptions(leaveOpen: true));
@@ -90,6 +98,7 @@ internal sealed class RespSession : IDisposable
     /// <exception cref="IOException">The connection broke.</exception>
     internal async Task RunAsync()
     {
+        await _login.HandshakeAsync();
         try
         {
             await ServeAsync();
@@ -111,6 +120,10 @@ internal sealed class RespSession : IDisposable
     {
         _isStopping = true;
         _input.CancelPendingRead();
+        if (_login.IsHandshaking)
+        {
+            Abort();
+        }
     }
 
     /// <summary>Any thread: commands that have not started are answered with an error.</summary>
@@ -122,6 +135,8 @@ internal sealed class RespSession : IDisposable
     public void Dispose()
     {
         _socket.Dispose();
+        _login.Dispose();
+        _backup.Dispose();
         _permit.Dispose();
         _server.Memory.Release(ref _reservedBytes);
         _pool.Return(_parts);
@@ -151,6 +166,13 @@ internal sealed class RespSession : IDisposable
 
             // Decided before the replies leave, or a client that reacts to each would keep the session alive.
             _isEnding |= read.IsCompleted || (_isStopping && _socket.Available == 0);
+            if (_login.Access == Access.None && _reader.ArgumentBytes > ServerLimits.LargeCommandBytes)
+            {
+                // Permits are scarce, so only authenticated clients get them.
+                _replies.Error(Encoding.UTF8.GetBytes(ClientLogin.Required));
+                _isEnding = true;
+            }
+
             await SendAsync();
             if (_reader.ArgumentBytes > ServerLimits.LargeCommandBytes && !_isEnding)
             {
@@ -166,6 +188,7 @@ internal sealed class RespSession : IDisposable
     /// <summary>Closing a socket with unread input resets it, which discards the replies not yet delivered.</summary>
     private async Task LingerAsync()
     {
+        await _login.CloseTlsAsync();
         _socket.Shutdown(SocketShutdown.Send);
         using var total = new CancellationTokenSource(LingerTotalMs);
         using var pause = CancellationTokenSource.CreateLinkedTokenSource(total.Token);
@@ -200,7 +223,7 @@ internal sealed class RespSession : IDisposable
     private async ValueTask TakeAsync(RespReadStatus status)
     {
         CommandEntry? entry = status == RespReadStatus.Command ? CommandTable.Find(_reader.Argument(0)) : null;
-        string? problem = status == RespReadStatus.Command ? _refusal ?? FindProblem(entry) ?? Admit(entry!)
+        string? problem = status == RespReadStatus.Command ? await CheckAsync(entry)
             : Encoding.ASCII.GetString(_reader.Problem);
         CommandKind kind = problem is null ? entry!.Kind : CommandKind.Local;
         if (!MayJoin(kind))
@@ -228,6 +251,15 @@ internal sealed class RespSession : IDisposable
         {
             await SendAsync();
         }
+    }
+
+    /// <summary>Returns the error reply if the command cannot run, or else null.</summary>
+    private ValueTask<string?> CheckAsync(CommandEntry? entry)
+    {
+        string? problem = _refusal ?? _login.Deny(entry) ?? FindProblem(entry) ?? Admit(entry!);
+        bool isGated = problem is null && entry!.Kind == CommandKind.Write
+            && _write.Operation >= KeyValueOperation.IncrementBy && !_server.Upgrade.IsOpen;
+        return isGated ? _server.Upgrade.WaitAsync() : new(problem);
     }
 
     /// <summary>Runs a command while no other is pending.</summary>
@@ -262,8 +294,8 @@ internal sealed class RespSession : IDisposable
         bool fits = entry.Code is CommandCode.Del or CommandCode.DocumentDel or CommandCode.DocumentRemove
             or CommandCode.DocumentRemoveFields || entry.Kind switch
             {
-                CommandKind.Write =>
-                    _connection.IsRepeating || _server.Memory.TryReserve(_reader.ArgumentBytes, ref _reservedBytes),
+                CommandKind.Write => _connection.IsRepeating
+                    || _server.Memory.TryReserve(WriteCommands.BytesOf(_write, _reader), ref _reservedBytes),
                 CommandKind.DocumentWrite => _server.Memory.CanGrowDocument(),
                 _ => true,
             };
@@ -290,7 +322,7 @@ internal sealed class RespSession : IDisposable
         switch (entry.Kind)
         {
             case CommandKind.Write:
-                WriteCommands.Propose(entry.Code, _reader, _writes);
+                WriteCommands.Propose(entry.Code, _write, _reader, _writes);
                 break;
             case CommandKind.Read:
                 _reads.Add(entry.Code);
@@ -304,7 +336,7 @@ internal sealed class RespSession : IDisposable
                 _documents.Commit(entry.Code, _server.Documents!.Document!);
                 break;
             default:
-                _isEnding = !LocalCommands.Answer(entry.Code, _reader, _replies, _server);
+                _isEnding = !LocalCommands.Answer(entry.Code, _reader, _replies, _server, _login);
                 break;
         }
     }
@@ -315,7 +347,7 @@ internal sealed class RespSession : IDisposable
         if (entry is not null)
         {
             return !entry.Takes(_reader.Count) ? $"ERR wrong number of arguments for '{entry.Name}' command"
-                : entry.Kind == CommandKind.Write ? WriteCommands.FindProblem(entry.Code, _reader)
+                : entry.Kind == CommandKind.Write ? ParseWrite(entry.Code)
                 : entry.Kind is CommandKind.DocumentWrite or CommandKind.DocumentRead ? FindDocumentProblem(entry)
                 : null;
         }
@@ -327,6 +359,12 @@ internal sealed class RespSession : IDisposable
         }
 
         return text.ToString();
+    }
+
+    private string? ParseWrite(CommandCode code)
+    {
+        _write = WriteSyntax.Parse(code, _reader);
+        return WriteCommands.FindProblem(_write, _reader);
     }
 
     private string? FindDocumentProblem(CommandEntry entry) =>
@@ -346,6 +384,16 @@ internal sealed class RespSession : IDisposable
     private async ValueTask InquireAsync(CommandCode code)
     {
         string[] sections = Words(code == CommandCode.Admin ? AdminWordBytesMax : ShownBytesMax);
+        if (code == CommandCode.Admin && sections[0].Equals("BACKUP", StringComparison.OrdinalIgnoreCase))
+        {
+            if (await _backup.AnswerAsync(sections, _replies) is { } problem)
+            {
+                Write(AdminReply.Error(problem));
+            }
+
+            return;
+        }
+
         if (code == CommandCode.Admin)
         {
             AdminReply reply = await AdminCommand.AnswerAsync(_server, sections, _connection.LastWrite);

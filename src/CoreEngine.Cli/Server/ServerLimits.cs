@@ -12,6 +12,9 @@ internal static class ServerLimits
     /// <summary>Bytes of replies that are gathered before they are sent.</summary>
     internal const int OutputBytesMax = 128 * 1024;
 
+    /// <summary>Bytes of the values of one MGET, which is buffered whole so that it is atomic.</summary>
+    internal const int MultiGetBytesMax = 4 * 1024 * 1024;
+
     /// <summary>Bytes that a connection asks the socket for at a time.</summary>
     internal const int InputBytes = 64 * 1024;
 

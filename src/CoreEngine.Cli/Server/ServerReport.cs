@@ -92,6 +92,7 @@ internal static class ServerReport
         Add(text, "term", status.Term);
         Add(text, "leader", status.Leader);
         Add(text, "mode", status.Mode.ToString().ToLowerInvariant());
+        Add(text, "feature_level", group.FeatureLevel);
         Add(text, "appended", at.Appended);
         Add(text, "durable", at.Durable);
         Add(text, "applied", at.Applied);
@@ -132,7 +133,7 @@ internal static class ServerReport
         QueryResult<StoreSummary> result = await group.QueryAsync(
             static (KeyValueMachine machine, bool _) => new StoreSummary(
                 machine.Store.Count, machine.Store.ChargedBytes, machine.Store.HeldBytes, machine.Index,
-                machine.StateDigest),
+                machine.StateDigest, machine.Store.Deadlines.Count),
             false,
             Read.Local);
         if (!result.Point.IsGranted)
@@ -142,7 +143,7 @@ internal static class ServerReport
         }
 
         StoreSummary store = result.Value;
-        Add(text, "db0", string.Create(CultureInfo.InvariantCulture, $"keys={store.Keys},expires=0,avg_ttl=0"));
+        Add(text, "db0", $"keys={store.Keys},expires={store.Expiring},avg_ttl=0");
         Add(text, "charged_bytes", store.ChargedBytes);
         Add(text, "held_bytes", store.HeldBytes);
         Add(text, "state_index", store.Index);
@@ -190,5 +191,6 @@ internal static class ServerReport
         text.Append(name).Append(':').Append(shown).Append("\r\n");
     }
 
-    private readonly record struct StoreSummary(int Keys, long ChargedBytes, long HeldBytes, ulong Index, ulong Digest);
+    private readonly record struct StoreSummary(
+        int Keys, long ChargedBytes, long HeldBytes, ulong Index, ulong Digest, int Expiring);
 }

@@ -18,6 +18,9 @@ internal sealed record ServedEngine(Engine Host, EngineOptions Options);
 internal sealed class ServerState(
     ServedEngine engine, Group group, MemoryBudget memory, int connectionsMax, Action<string> log)
 {
+    /// <summary>Backups being downloaded. Changed with <see cref="Interlocked"/>.</summary>
+    internal int Backups;
+
     private int _connections;
 
     /// <summary>The tool's version.</summary>
@@ -33,6 +36,10 @@ internal sealed class ServerState(
 
     /// <summary>The log for events that clients can repeat.</summary>
     internal LogThrottle Log { get; } = new(log, TimeProvider.System);
+
+    internal ClientSecurity Security { get; init; } = ClientSecurity.Open;
+
+    internal UpgradeGate Upgrade { get; } = new(engine.Host, group);
 
     internal ServerCounters Counters { get; } = new();
 

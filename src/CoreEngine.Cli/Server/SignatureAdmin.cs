@@ -77,7 +77,7 @@ internal static class SignatureAdmin
         if (index == 0)
         {
             QueryResult<ulong> latest = await group.QueryAsync(
-                static (KeyValueMachine machine, bool _) => machine.Index, false, Read.Linearizable);
+                static (KeyValueMachine machine, bool _) => machine.LastWrite, false, Read.Linearizable);
             return !latest.Point.IsGranted ? AdminCommand.Refused(latest.Point.Refusal)
                 : latest.Value == 0 ? AdminReply.Error("ERR there is no write to prove yet")
                 : await ProveAsync(group, latest.Value);

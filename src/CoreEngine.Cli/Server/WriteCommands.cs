@@ -1,5 +1,5 @@
 using System;
-using System.Text;
+using System.Buffers.Binary;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Cli.Resp;
 using CoreEngine.Model;
@@ -10,19 +10,14 @@ namespace CoreEngine.Cli.Server;
 internal static class WriteCommands
 {
     /// <summary>Why a write cannot be proposed: the text of its error; null when it can.</summary>
-    internal static string? FindProblem(CommandCode code, RespReader reader)
+    internal static string? FindProblem(in ParsedWrite write, RespReader reader)
     {
-        if (!TryOperation(code, reader, out KeyValueOperation operation))
+        int operand = KeyValueCommand.OperandBytes(write.Operation);
+        int size = 1 + (operand == 0 ? 0 : KeyValueCommandWriter.SizeOf(operand));
+        for (int i = 0; i < write.Parts; i++)
         {
-            return "ERR syntax error: SET takes NX or XX after the value; expiry and GET are not supported";
-        }
-
-        int size = 1;
-        int parts = PartsOf(operation, reader);
-        for (int i = 1; i <= parts; i++)
-        {
-            bool isKey = i == 1 || operation == KeyValueOperation.Delete;
-            int length = reader.Argument(i).Length;
+            bool isKey = KeyValueCommand.IsKey(write.Operation, i);
+            int length = Part(write, reader, i).Length;
             int limit = isKey ? KeyValueCommand.KeyBytesMax : KeyValueCommand.ValueBytesMax;
             if (length > limit)
             {
@@ -34,59 +29,46 @@ internal static class WriteCommands
 
         return size > Limits.EntryBytesMax
             ? $"ERR a command of {size} bytes is longer than the limit of {Limits.EntryBytesMax}"
-            : parts > KeyValueCommand.KeysMax ? $"ERR {parts} keys are more than the limit of {KeyValueCommand.KeysMax}"
-            : null;
+            : write.Problem;
     }
+
+    /// <summary>The bytes to reserve for a write, beyond those for one key's bookkeeping.</summary>
+    internal static int BytesOf(in ParsedWrite write, RespReader reader) =>
+        reader.ArgumentBytes + write.Operation switch
+        {
+            KeyValueOperation.SetMany or KeyValueOperation.SetManyIfAbsent =>
+                write.Parts / 2 * KeyValueStore.ChargeOf(1),
+            KeyValueOperation.SetExpiring or KeyValueOperation.Expire => Deadlines.ChargeOf(reader.Argument(1).Length),
+            _ => 0,
+        };
 
     /// <summary>Proposes a write in which no problem was found.</summary>
-    internal static void Propose(CommandCode code, RespReader reader, PendingWrites writes)
+    internal static void Propose(CommandCode code, in ParsedWrite write, RespReader reader, PendingWrites writes)
     {
-        bool known = TryOperation(code, reader, out KeyValueOperation operation);
-        Invariant.Holds(known);
-        int size = 1;
-        int parts = PartsOf(operation, reader);
-        for (int i = 1; i <= parts; i++)
+        int size = reader.ArgumentBytes + (reader.Count * KeyValueParts.LengthBytesMax) + Expiry.Bytes;
+        scoped var writer = new KeyValueCommandWriter(writes.Room(size), write.Operation);
+        bool fits = true;
+        for (int i = 0; i < write.Parts; i++)
         {
-            size += KeyValueCommandWriter.SizeOf(reader.Argument(i).Length);
+            fits &= writer.TryAdd(Part(write, reader, i));
         }
 
-        var writer = new KeyValueCommandWriter(writes.Room(size), operation);
-        for (int i = 1; i <= parts; i++)
+        Span<byte> operand = stackalloc byte[Expiry.Bytes];
+        int length = KeyValueCommand.OperandBytes(write.Operation);
+        if (length == Expiry.Bytes)
         {
-            bool fits = writer.TryAdd(reader.Argument(i));
-            Invariant.Holds(fits);
+            new Expiry(write.Options, write.Number).Write(operand);
+        }
+        else
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(operand, write.Number);
         }
 
-        writes.Propose(writer.Written);
+        fits &= length == 0 || writer.TryAdd(operand[..length]);
+        Invariant.Holds(fits);
+        writes.Propose(writer.Written, repliesWithFlag: code is CommandCode.SetNx or CommandCode.MSetNx);
     }
 
-    private static int PartsOf(KeyValueOperation operation, RespReader reader) => operation switch
-    {
-        KeyValueOperation.Delete => reader.Count - 1,
-        KeyValueOperation.Increment => 1,
-        KeyValueOperation.CompareAndSet => 3,
-        _ => 2,
-    };
-
-    private static bool TryOperation(CommandCode code, RespReader reader, out KeyValueOperation operation)
-    {
-        operation = code switch
-        {
-            CommandCode.Set => KeyValueOperation.Set,
-            CommandCode.Del => KeyValueOperation.Delete,
-            CommandCode.Incr => KeyValueOperation.Increment,
-            CommandCode.Append => KeyValueOperation.Append,
-            _ => KeyValueOperation.CompareAndSet,
-        };
-        if (code != CommandCode.Set || reader.Count == 3)
-        {
-            return true;
-        }
-
-        ReadOnlySpan<byte> option = reader.Argument(3);
-        operation = Ascii.EqualsIgnoreCase(option, "NX"u8) ? KeyValueOperation.SetIfAbsent
-            : KeyValueOperation.SetIfPresent;
-        return reader.Count == 4
-            && (operation == KeyValueOperation.SetIfAbsent || Ascii.EqualsIgnoreCase(option, "XX"u8));
-    }
+    private static ReadOnlySpan<byte> Part(in ParsedWrite write, RespReader reader, int index) =>
+        reader.Argument(index + (write.SkipsSecond && index > 0 ? 2 : 1));
 }

@@ -3,6 +3,7 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.IO;
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Text;
 using System.Threading;
@@ -30,6 +31,7 @@ internal sealed class RespConnection : IDisposable
     private readonly ArrayBufferWriter<byte> _output = new(4096);
     private CancellationTokenSource _timer = new();
     private byte[] _input = new byte[16 * 1024];
+    private SslStream? _tls;
     private int _start;
     private int _end;
 
@@ -88,6 +90,13 @@ internal sealed class RespConnection : IDisposable
             socket.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Encrypts the connection. Only the asynchronous methods may be used afterwards.</summary>
+    internal Task StartTlsAsync(SslClientAuthenticationOptions options)
+    {
+        _tls = new SslStream(new NetworkStream(_socket));
+        return _tls.AuthenticateAsClientAsync(options, StartTimer());
     }
 
     /// <summary>Queues encoded commands, and blocks to send the queue if it is full.</summary>
@@ -178,6 +187,12 @@ internal sealed class RespConnection : IDisposable
         {
             CancellationToken token = StartTimer();
             ReadOnlyMemory<byte> rest = _output.WrittenMemory;
+            if (_tls is not null)
+            {
+                await _tls.WriteAsync(rest, token);
+                rest = default;
+            }
+
             while (!rest.IsEmpty)
             {
                 rest = rest[await _socket.SendAsync(rest, SocketFlags.None, token)..];
@@ -208,6 +223,7 @@ internal sealed class RespConnection : IDisposable
 
     public void Dispose()
     {
+        _tls?.Dispose();
         _socket.Dispose();
         _timer.Dispose();
     }
@@ -235,7 +251,9 @@ internal sealed class RespConnection : IDisposable
         int received;
         try
         {
-            received = await _socket.ReceiveAsync(_input.AsMemory(_end), SocketFlags.None, StartTimer());
+            received = _tls is null
+                ? await _socket.ReceiveAsync(_input.AsMemory(_end), SocketFlags.None, StartTimer())
+                : await _tls.ReadAsync(_input.AsMemory(_end), StartTimer());
         }
         catch (Exception error) when (error is SocketException or OperationCanceledException or ObjectDisposedException)
         {

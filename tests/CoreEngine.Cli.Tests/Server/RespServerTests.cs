@@ -35,7 +35,7 @@ public sealed class RespServerTests
             ("CLIENT SETNAME me", "+OK"), ("CLIENT SETINFO LIB-NAME x", "+OK"), ("CLIENT GETNAME", "nil"),
             ("CONFIG GET save", "[save ]"), ("CONFIG GET append*", "[appendonly yes appendfsync always]"),
             ("CONFIG GET nothing", "[]"),
-            ("COMMAND COUNT", ":44"), ("COMMAND DOCS", "[]"),
+            ("COMMAND COUNT", ":62"), ("COMMAND DOCS", "[]"),
             ("HELLO 3", "-NOPROTO unsupported protocol version: this server speaks RESP2"),
         ];
         foreach ((string command, string reply) in script)
@@ -62,9 +62,9 @@ public sealed class RespServerTests
         [
             "# Server", "# Replication", "# Durability", "# Stats", "# Keyspace", "role:leader", "term:1", "leader:1",
             "mode:target",
-            "acknowledgement:quorum/", "appended:2", "durable:2", "applied:2", "committed:2", "trimmed:0",
+            "acknowledgement:quorum/", "appended:3", "durable:3", "applied:3", "committed:3", "trimmed:0",
             "db0:keys=1", "fault:none",
-            "state_index:2", "writes_committed:1",
+            "state_index:3", "writes_committed:1",
         ];
         Assert.All(wanted, line => Assert.Contains(line, all, StringComparison.Ordinal));
 
@@ -158,13 +158,13 @@ public sealed class RespServerTests
     [InlineData("CAS a b", "-ERR wrong number of arguments for 'cas' command")]
     [InlineData("DEL", "-ERR wrong number of arguments for 'del' command")]
     [InlineData("INCR a b", "-ERR wrong number of arguments for 'incr' command")]
-    [InlineData("SET a b EX 10", "-ERR syntax error")]
+    [InlineData("SET a b GET", "-ERR syntax error")]
     [InlineData("SET a b NX XX", "-ERR syntax error")]
     [InlineData("FLUSHALL", "-ERR FLUSHALL and FLUSHDB are not supported")]
     [InlineData("CONFIG SET save x", "-ERR only CONFIG GET is supported")]
     [InlineData("CLIENT KILL x", "-ERR unknown subcommand")]
     [InlineData("COMMAND NOSUCH", "-ERR unknown subcommand")]
-    [InlineData("HELLO 2 AUTH a b", "-ERR HELLO takes SETNAME only")]
+    [InlineData("HELLO 2 AUTH a b", "-ERR AUTH called without any password")]
     public async Task What_cannot_be_done_is_an_error_and_the_connection_goes_on(string command, string reply)
     {
         await using ServedReplica replica = await ServedReplica.StartAsync();

@@ -37,7 +37,8 @@ internal sealed class ServedReplica : IAsyncDisposable
     internal ColdPool<SessionParts> Parts => _server.Parts;
 
     internal static async Task<ServedReplica> StartAsync(
-        int connectionsMax = 64, long heapBytes = long.MaxValue, Action<string>? log = null, long heapInUse = 0)
+        int connectionsMax = 64, long heapBytes = long.MaxValue, Action<string>? log = null, long heapInUse = 0,
+        ClientSecurity? security = null, int? featureLevel = null)
     {
         const long SegmentBytes = 4 * 1024 * 1024;
         var directory = new TemporaryDirectory();
@@ -49,6 +50,7 @@ internal sealed class ServedReplica : IAsyncDisposable
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
             SegmentBytes = SegmentBytes,
         };
+        options = featureLevel is { } level ? options with { FeatureLevel = level } : options;
         Engine engine = await Engine.OpenAsync(options);
         var machine = new KeyValueMachine(new KeyValueStoreOptions());
         Group group = await engine.OpenGroupAsync("kv", machine, GroupOptions.Raft());
@@ -62,7 +64,11 @@ internal sealed class ServedReplica : IAsyncDisposable
         var state = new ServerState(new ServedEngine(engine, options), group, memory, connectionsMax, log)
         {
             Documents = document,
+            Security = security ?? ClientSecurity.Open,
         };
+
+        // The second entry raises the feature level.
+        await group.WaitAsync(Frontier.Applied, featureLevel is null ? 2UL : 1);
         return new ServedReplica(
             directory, engine, state, RespServer.Start(new IPEndPoint(IPAddress.Loopback, 0), state));
     }

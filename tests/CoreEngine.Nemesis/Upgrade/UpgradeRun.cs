@@ -62,6 +62,7 @@ internal sealed class UpgradeRun
                     views => views[leader.Number - 1] is { IsLeader: true }, $"replica {leader.Number} does not lead");
                 await SendSnapshotAsync(leader, follower);
                 await ContinueSessionAsync(follower);
+                await CheckNewCommandsAsync(replica);
                 await _stage.Load.GoesOnAsync();
                 say($"  replica {leader.Number} led, and replica {follower.Number} caught up from its snapshot");
             }
@@ -78,6 +79,24 @@ internal sealed class UpgradeRun
         await Cluster.CallAsync(leader, ["CE.ADMIN", "STATUS"], reply => Trimmed(reply) > followerEnd);
         await follower.StartAsync();
         await Cluster.CaughtUpAsync(follower);
+    }
+
+    /// <summary>A released replica would skip these entries, so they must be refused until none is left.</summary>
+    private async Task CheckNewCommandsAsync(NemesisReplica upgraded)
+    {
+        string[] command = ["SET", "expiring", "1", "EX", "3600"];
+        if (upgraded == Cluster.Replicas[^1])
+        {
+            await Cluster.CallAsync(upgraded, command);
+            return;
+        }
+
+        using RespConnection connection = await Cluster.ConnectAsync(upgraded);
+        RespReply reply = await connection.CallAsync(command);
+        if (!reply.IsError("UPGRADING"u8) && !reply.IsError("NOLEADER"u8))
+        {
+            throw new NemesisException($"a mixed cluster answered SET with EX: {reply.String}");
+        }
     }
 
     private static ulong Trimmed(RespReply status) => (ulong)JsonNode.Parse(status.Text.Span)!["trimmed"]!;

@@ -33,7 +33,7 @@ internal sealed record CredentialFiles(string Certificate, string Key, string Tr
         .Replace("----------BEGIN", "-----\n-----BEGIN", StringComparison.Ordinal)
         .ReplaceLineEndings("\n");
 
-    private static string ReadOne(string path)
+    internal static string ReadOne(string path)
     {
         try
         {

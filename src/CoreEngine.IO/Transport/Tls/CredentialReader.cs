@@ -64,6 +64,20 @@ internal static class CredentialReader
             : credentials;
     }
 
+    /// <summary>Reads an ordinary server certificate, whose name and issuer only its clients check.</summary>
+    /// <exception cref="CredentialException">The files cannot be used.</exception>
+    [SuppressMessage("Reliability", "CA2000", Justification = "the context owns the certificate")]
+    internal static SslStreamCertificateContext ReadServer(string certificate, string key)
+    {
+        var files = new CredentialFiles(certificate, key, Trust: certificate);
+        CredentialTexts texts = files.Read();
+        X509Certificate2Collection chain = CertificatesOf(certificate, texts.Certificate);
+        X509Certificate2 leaf = WithKey(files, texts);
+        VerifyTime(files, leaf, DateTime.UtcNow);
+        chain.RemoveAt(0);
+        return ContextOf(files, leaf, chain);
+    }
+
     private static SslStreamCertificateContext ContextOf(
         CredentialFiles files, X509Certificate2 leaf, X509Certificate2Collection chain)
     {
@@ -80,7 +94,7 @@ internal static class CredentialReader
         }
     }
 
-    private static X509Certificate2Collection CertificatesOf(string path, string text)
+    internal static X509Certificate2Collection CertificatesOf(string path, string text)
     {
         var found = new X509Certificate2Collection();
         try

@@ -1,0 +1,114 @@
+using System;
+using System.CommandLine;
+using System.IO;
+using System.Net;
+using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Config;
+using CoreEngine.Cli.Server;
+using CoreEngine.Cli.Workload;
+using CoreEngine.IO.Transport.Tls;
+
+namespace CoreEngine.Cli.Admin;
+
+/// <summary>The options with which <c>admin</c> and <c>backup</c> reach a replica.</summary>
+internal static class AdminConnection
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
+
+    private static readonly Option<string> Connect = new("--connect")
+    {
+        Description = "A replica's client address, as HOST:PORT.",
+        Required = true,
+        Recursive = true,
+    };
+
+    private static readonly Option<bool> Tls = new("--tls")
+    {
+        Description = "Uses TLS with the system's trusted roots.",
+        Recursive = true,
+    };
+
+    private static readonly Option<string?> Trust = Text("--tls-trust", "Uses TLS with the roots in this PEM file.");
+    private static readonly Option<string?> Name =
+        Text("--tls-name", "Uses TLS and expects this name in the certificate. Default: the host of --connect.");
+    private static readonly Option<string?> PasswordFile =
+        Text("--password-file", "A file with the administration password. Default: $COREENGINE_PASSWORD.");
+
+    internal static Command AddOptions(Command command)
+    {
+        Array.ForEach<Option>([Connect, Tls, Trust, Name, PasswordFile], command.Add);
+        return command;
+    }
+
+    /// <exception cref="BadInputException">An option, the certificate or the password is wrong.</exception>
+    /// <exception cref="IOException">The replica is unreachable.</exception>
+    internal static async Task<RespConnection> OpenAsync(ParseResult parsed, CancellationToken stop)
+    {
+        string address = parsed.GetRequiredValue(Connect);
+        IPEndPoint endpoint = EndpointText.Resolve(Connect.Name, address);
+        SslClientAuthenticationOptions? tls = TlsOf(parsed, address[..address.LastIndexOf(':')].Trim('[', ']'));
+        string? password = parsed.GetValue(PasswordFile) is { } path
+            ? ClientSecurity.ReadPasswords(PasswordFile.Name, path)[0]
+            : Environment.GetEnvironmentVariable("COREENGINE_PASSWORD");
+        RespConnection connection = await RespConnection.ConnectAsync(endpoint, Timeout, stop);
+        try
+        {
+            await LogInAsync(connection, tls, password);
+            return connection;
+        }
+        catch
+        {
+            connection.Dispose();
+            throw;
+        }
+    }
+
+    private static Option<string?> Text(string name, string description) =>
+        new(name) { Description = description, Recursive = true };
+
+    private static SslClientAuthenticationOptions? TlsOf(ParseResult parsed, string host)
+    {
+        var options = new SslClientAuthenticationOptions { TargetHost = parsed.GetValue(Name) ?? host };
+        if (parsed.GetValue(Trust) is not { } path)
+        {
+            return parsed.GetValue(Tls) || parsed.GetValue(Name) is not null ? options : null;
+        }
+
+        try
+        {
+            X509Certificate2Collection roots = CredentialReader.CertificatesOf(path, CredentialFiles.ReadOne(path));
+            options.CertificateChainPolicy = Credentials.PolicyOf(roots);
+            return options;
+        }
+        catch (CredentialException error)
+        {
+            throw new BadInputException($"{Trust.Name}: {error.Message}", error);
+        }
+    }
+
+    private static async Task LogInAsync(
+        RespConnection connection, SslClientAuthenticationOptions? tls, string? password)
+    {
+        try
+        {
+            await (tls is null ? Task.CompletedTask : connection.StartTlsAsync(tls));
+        }
+        catch (Exception error) when (error is AuthenticationException or OperationCanceledException)
+        {
+            throw new BadInputException(
+                $"the TLS handshake failed ({error.Message}); check --tls-trust and --tls-name, and that the replica "
+                + "sets clientTlsCertificate",
+                error);
+        }
+
+        if (!string.IsNullOrEmpty(password)
+            && await connection.CallAsync("AUTH", password) is { Type: RespReplyType.Error } reply)
+        {
+            throw new BadInputException($"the replica rejected the password: {reply.String}");
+        }
+    }
+}

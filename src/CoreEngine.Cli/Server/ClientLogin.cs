@@ -1,0 +1,122 @@
+using System;
+using System.IO;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Cli.Server;
+
+/// <summary>One connection's TLS session and permissions.</summary>
+internal sealed class ClientLogin : IDisposable
+{
+    internal const string Required = "NOAUTH Authentication required.";
+
+    private const int FailuresMax = 5;
+
+    private readonly ServerState _server;
+    private readonly Socket _socket;
+    private readonly NetworkStream _network;
+    private readonly SslStream? _tls;
+
+    /// <summary>Closes a connection that would occupy a slot without ever logging in.</summary>
+    private readonly Timer? _deadline;
+    private volatile bool _isHandshaking;
+    private int _failures;
+
+    internal ClientLogin(Socket socket, ServerState server)
+    {
+        (_socket, _server) = (socket, server);
+        Access = server.Security.Anonymous;
+        _network = new NetworkStream(socket, ownsSocket: false);
+        _isHandshaking = server.Security.HasTls;
+        _tls = _isHandshaking ? new SslStream(_network) : null;
+        _deadline = _isHandshaking || Access == Access.None
+            ? new Timer(_ => socket.Dispose(), null, server.Security.LoginTimeout, Timeout.InfiniteTimeSpan)
+            : null;
+    }
+
+    internal Stream Stream => (Stream?)_tls ?? _network;
+
+    internal Access Access { get; private set; }
+
+    /// <summary>Any thread.</summary>
+    internal bool IsHandshaking => _isHandshaking;
+
+    internal bool HasFailedTooOften => _failures >= FailuresMax;
+
+    public void Dispose()
+    {
+        _deadline?.Dispose();
+        _tls?.Dispose();
+        _network.Dispose();
+    }
+
+    /// <exception cref="IOException">The handshake failed.</exception>
+    internal async Task HandshakeAsync()
+    {
+        if (_tls is null)
+        {
+            return;
+        }
+
+        try
+        {
+            await _tls.AuthenticateAsServerAsync(
+                new SslServerAuthenticationOptions { ServerCertificateContext = _server.Security.Certificate });
+        }
+        catch (AuthenticationException error)
+        {
+            _server.Log.Write(
+                "tls",
+                $"the TLS handshake with client {_socket.RemoteEndPoint} failed; it must use TLS and trust "
+                + $"clientTlsCertificate: {error.GetBaseException().Message}");
+            throw new IOException("The TLS handshake failed.", error);
+        }
+
+        _isHandshaking = false;
+        Grant(Access);
+    }
+
+    internal Task CloseTlsAsync() => _tls?.ShutdownAsync() ?? Task.CompletedTask;
+
+    /// <returns>The error reply if the connection may not run the command, or else null.</returns>
+    internal string? Deny(CommandEntry? entry) => Access switch
+    {
+        Access.None when entry?.Code is not (CommandCode.Auth or CommandCode.Hello or CommandCode.Quit) => Required,
+        Access.Data when entry?.Code == CommandCode.Admin =>
+            "NOPERM CE.ADMIN needs the administration password; send AUTH, or use --password-file",
+        _ => null,
+    };
+
+    /// <returns>The error reply, or null on success. A failure leaves the permissions as they were.</returns>
+    internal string? Authenticate(ReadOnlySpan<byte> user, ReadOnlySpan<byte> password)
+    {
+        if (_server.Security.Anonymous == Access.Admin)
+        {
+            return "ERR AUTH called without any password configured; see clientPasswordFile and adminPasswordFile";
+        }
+
+        Access access = _server.Security.AccessOf(password);
+        if (user.SequenceEqual("default"u8) ? access != Access.None
+            : user.SequenceEqual("admin"u8) && access == Access.Admin)
+        {
+            Grant(access);
+            return null;
+        }
+
+        _failures++;
+        _server.Log.Write("auth", $"client {_socket.RemoteEndPoint} sent a wrong user name or password");
+        return "WRONGPASS invalid username-password pair or user is disabled.";
+    }
+
+    private void Grant(Access access)
+    {
+        Access = access;
+        if (access != Access.None)
+        {
+            _deadline?.Dispose();
+        }
+    }
+}

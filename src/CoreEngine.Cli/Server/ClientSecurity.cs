@@ -1,0 +1,133 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Net.Security;
+using System.Security.Cryptography;
+using System.Text;
+using System.Threading;
+using CoreEngine.Cli.Config;
+using CoreEngine.IO.Transport.Tls;
+
+namespace CoreEngine.Cli.Server;
+
+/// <summary>What a connection may do.</summary>
+internal enum Access
+{
+    None,
+    Data,
+    Admin,
+}
+
+/// <summary>The client port's certificate and passwords, reloaded from their files. Thread-safe.</summary>
+internal sealed class ClientSecurity
+{
+    private readonly ReplicaConfig _config;
+    private readonly Action<string> _log;
+    private readonly Lock _lock = new();
+    private Loaded _loaded;
+    private long _loadedAtMs = Environment.TickCount64;
+
+    /// <exception cref="BadInputException">A file is unusable.</exception>
+    internal ClientSecurity(ReplicaConfig config, Action<string> log)
+    {
+        (_config, _log) = (config, log);
+        _loaded = Load();
+    }
+
+    internal static ClientSecurity Open { get; } = new(new ReplicaConfig(), static _ => { });
+
+    internal bool HasTls => _config.ClientTlsCertificate.Length > 0;
+
+    /// <summary>What a connection may do before AUTH.</summary>
+    internal Access Anonymous => _config.ClientPasswordFile.Length > 0 ? Access.None
+        : _config.AdminPasswordFile.Length > 0 ? Access.Data
+        : Access.Admin;
+
+    /// <summary>Describes a port that lacks TLS or a client password.</summary>
+    internal string Risk => (HasTls ? "with TLS" : "in plaintext") + Anonymous switch
+    {
+        Access.Admin => " and without a password: anyone who can connect can read, write and administer this cluster",
+        Access.Data => " and without a client password: anyone who can connect can read and write",
+        _ => ": anyone who can watch the network can read the passwords",
+    };
+
+    /// <summary>How long a connection may take for its TLS handshake and AUTH.</summary>
+    internal TimeSpan LoginTimeout { get; init; } = TimeSpan.FromSeconds(30);
+
+    internal SslStreamCertificateContext? Certificate => Current().Certificate;
+
+    /// <summary>Reads one password from each line that is not blank.</summary>
+    /// <exception cref="BadInputException">The file is unreadable or has none.</exception>
+    internal static string[] ReadPasswords(string setting, string path)
+    {
+        try
+        {
+            string[] lines = [.. File.ReadLines(path).Select(static line => line.Trim()).Where(l => l.Length > 0)];
+            return lines.Length > 0 ? lines : throw new BadInputException($"{setting}: {path} contains no password");
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            throw new BadInputException($"{setting}: cannot read {path}: {error.Message}", error);
+        }
+    }
+
+    /// <summary>Compares hashes in constant time, which reveals neither the content nor the length.</summary>
+    internal Access AccessOf(ReadOnlySpan<byte> password)
+    {
+        Loaded loaded = Current();
+        byte[] hash = SHA256.HashData(password);
+        return Contains(loaded.Admin, hash) ? Access.Admin : Contains(loaded.Client, hash) ? Access.Data : Access.None;
+    }
+
+    private static bool Contains(byte[][] hashes, byte[] hash) =>
+        Array.Exists(hashes, known => CryptographicOperations.FixedTimeEquals(known, hash));
+
+    private static byte[][] HashesOf(string setting, string path) => path.Length == 0
+        ? []
+        : [.. ReadPasswords(setting, path).Select(static line => SHA256.HashData(Encoding.UTF8.GetBytes(line)))];
+
+    private Loaded Current()
+    {
+        lock (_lock)
+        {
+            if (Environment.TickCount64 - _loadedAtMs >= _config.TlsReloadSeconds * 1000L)
+            {
+                _loadedAtMs = Environment.TickCount64;
+                try
+                {
+                    _loaded = Load();
+                }
+                catch (BadInputException error)
+                {
+                    _log($"the client port keeps its current certificate and passwords: {error.Message}");
+                }
+            }
+
+            return _loaded;
+        }
+    }
+
+    private Loaded Load()
+    {
+        byte[][] client = HashesOf("clientPasswordFile", _config.ClientPasswordFile);
+        byte[][] admin = HashesOf("adminPasswordFile", _config.AdminPasswordFile);
+        if (Array.Exists(client, hash => Contains(admin, hash)))
+        {
+            throw new BadInputException("adminPasswordFile: contains a client password; use a different one");
+        }
+
+        try
+        {
+            return new Loaded(
+                client,
+                admin,
+                HasTls ? CredentialReader.ReadServer(_config.ClientTlsCertificate, _config.ClientTlsKey) : null);
+        }
+        catch (CredentialException error)
+        {
+            throw new BadInputException($"clientTlsCertificate: {error.Message}", error);
+        }
+    }
+
+    private sealed record Loaded(byte[][] Client, byte[][] Admin, SslStreamCertificateContext? Certificate);
+}

@@ -1,0 +1,63 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.KeyValue;
+using CoreEngine.Model;
+
+namespace CoreEngine.Cli.Server;
+
+/// <summary>Advances log time when a key is due, since an idle group appends nothing.</summary>
+/// <remarks>Only the entry's timestamp decides what expires, so an early or repeated tick is harmless.</remarks>
+internal static class ExpiryTicker
+{
+    private static readonly TimeSpan Period = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Followers tick this much later, in case the leader does not.</summary>
+    private const int FollowerDelayMs = 1000;
+
+    internal static long WallMs => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds();
+
+    internal static ValueTask<Receipt> TickAsync(Group group, CancellationToken stop = default) =>
+        group.FeatureLevel >= FeatureLevels.KeyExpiry
+            ? group.ProposeAsync([(byte)KeyValueOperation.Tick], stop)
+            : default;
+
+    internal static async Task RunAsync(ServerState server, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            try
+            {
+                await WatchAsync(server.Group, server.Engine.Host.Replica, stop);
+            }
+            catch (OperationCanceledException)
+            {
+                return;
+            }
+            catch (Exception error)
+            {
+                server.LogFailure("expiring keys", error);
+            }
+        }
+    }
+
+    private static async Task WatchAsync(Group group, uint replica, CancellationToken stop)
+    {
+        using var timer = new PeriodicTimer(Period);
+        KeyValueStore store = ((KeyValueMachine)group.Runtime.Machine).Store;
+        (long LogMs, long SeenAtMs) last = default;
+        while (await timer.WaitForNextTickAsync(stop))
+        {
+            // After a clock jump, log time can be ahead of every wall clock.
+            last = store.NowMs == last.LogMs ? last : (store.NowMs, Environment.TickCount64);
+            long nowMs = long.Max(WallMs, last.LogMs + Environment.TickCount64 - last.SeenAtMs);
+            uint leader = group.Status.Leader;
+            bool isDue = leader != 0 && store.Deadlines.NextMs <= nowMs - (leader == replica ? 0 : FollowerDelayMs);
+            while (isDue)
+            {
+                Receipt receipt = await TickAsync(group, stop);
+                isDue = receipt.Token.IsValid && store.Deadlines.NextMs <= store.NowMs;
+            }
+        }
+    }
+}

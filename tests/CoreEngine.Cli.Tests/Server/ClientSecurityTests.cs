@@ -1,0 +1,164 @@
+using System;
+using System.IO;
+using System.Net;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Config;
+using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Server;
+using CoreEngine.Model;
+using StackExchange.Redis;
+using Xunit;
+using static CoreEngine.Cli.Tests.Admin.AdminCalls;
+using static CoreEngine.Cli.Tests.Server.StringCommandTests;
+
+namespace CoreEngine.Cli.Tests.Server;
+
+public sealed class ClientSecurityTests : IDisposable
+{
+    private const string Tls = """ "clientTlsCertificate": "cert", "clientTlsKey": "key", """;
+    private const string Admin = """ "adminPasswordFile": "admin", """;
+    private const string Passwords = Admin + """ "clientPasswordFile": "client", """;
+
+    private readonly TemporaryDirectory _files = new();
+
+    public ClientSecurityTests()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=test", key, HashAlgorithmName.SHA256);
+        var names = new SubjectAlternativeNameBuilder();
+        names.AddIpAddress(IPAddress.Loopback);
+        request.CertificateExtensions.Add(names.Build());
+        using X509Certificate2 certificate =
+            request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+        File.WriteAllText(_files.File("cert"), certificate.ExportCertificatePem());
+        File.WriteAllText(_files.File("key"), key.ExportPkcs8PrivateKeyPem());
+        File.WriteAllText(_files.File("client"), "\uFEFFold\r\n\r\nuser\r\n");
+        File.WriteAllText(_files.File("admin"), "boss\n");
+    }
+
+    public void Dispose() => _files.Dispose();
+
+    [Fact]
+    public async Task Passwords_SeparateDataFromAdministration_AndAreReloaded()
+    {
+        var security = new ClientSecurity(Load(Passwords) with { TlsReloadSeconds = 0 }, static _ => { });
+        await using ServedReplica replica = await ServedReplica.StartAsync(security: security);
+        using RespWire wire = replica.Connect();
+        foreach (CommandEntry entry in CommandTable.All.ToArray())
+        {
+            Run(wire, entry.Name is "auth" or "quit" ? "nonsense > -NOAUTH" : $"{entry.Name} > -NOAUTH");
+        }
+
+        Run(wire, """
+            AUTH admin user > -WRONGPASS | HELLO 2 AUTH default x > -WRONGPASS | SET a 1 > -NOAUTH | AUTH old > +OK
+            SET a 1 > +OK | CE.ADMIN FORCE-RECOVER accept-data-loss > -NOPERM | CE.ADMIN BACKUP > -NOPERM
+            AUTH admin boss > +OK | CE.ADMIN BACKUP > +OK | AUTH default user > +OK | CE.ADMIN BACKUP NEXT > -NOPERM
+            """);
+        await File.WriteAllTextAsync(_files.File("client"), "new");
+        Run(wire, "AUTH old > -WRONGPASS | AUTH new > +OK");
+        await File.WriteAllTextAsync(_files.File("client"), string.Empty);
+        Run(wire, "AUTH new > +OK | AUTH x > -WRONGPASS | AUTH x > -WRONGPASS | PING > closed");
+        using RespWire next = replica.Connect();
+        Run(next, "GET a > -NOAUTH");
+        Assert.StartsWith("[server", next.Call("HELLO", "2", "AUTH", "default", "new"), StringComparison.Ordinal);
+        Run(next, "GET a > 1");
+    }
+
+    [Fact]
+    public async Task AConnectionThatNeverLogsIn_IsClosed()
+    {
+        var security = new ClientSecurity(Load(Tls), static _ => { }) { LoginTimeout = TimeSpan.FromMilliseconds(50) };
+        await using ServedReplica replica = await ServedReplica.StartAsync(security: security);
+        using RespWire wire = replica.Connect();
+        Exception? error = Record.Exception(() => Assert.Equal("closed", wire.Read()));
+        Assert.True(error is null or IOException { Message: "the connection failed: ConnectionReset" }, $"{error}");
+    }
+
+    [Theory]
+    [InlineData(Tls + Admin, "0.0.0.0:1", "not a loopback address")]
+    [InlineData(Passwords, "0.0.0.0:1", "not a loopback address")]
+    [InlineData(Tls + Admin + """ "clientPasswordFile": "admin", """, "0.0.0.0:1", "use a different one")]
+    [InlineData(""" "clientPasswordFile": "client", """, "127.0.0.1:1", "password of its own")]
+    [InlineData(""" "adminPasswordFile": "none", """, "127.0.0.1:1", "adminPasswordFile: cannot read")]
+    [InlineData(""" "clientTlsKey": "key", """, "127.0.0.1:1", "set together")]
+    [InlineData(""" "clientTlsCertificate": "cert", "clientTlsKey": "admin", """, "127.0.0.1:1", "contain the key")]
+    public void UnsafeOrIncompleteSettings_AreRefused(string settings, string client, string cause) => Assert.Contains(
+        cause,
+        Assert.Throws<BadInputException>(() => new ClientSecurity(Load(settings, client), static _ => { })).Message,
+        StringComparison.Ordinal);
+
+    [Fact]
+    public async Task StackExchangeRedis_WorksOverTls_BeforeAndAfterABackupIsRestored()
+    {
+        var client = new IPEndPoint(IPAddress.Loopback, FreePorts.Find(1)[0]);
+        using var replica = new ReplicaProcess(DemoDirectory.Create(_files.File("run")), 1, client);
+        ReplicaConfig config = Load(Tls + Passwords, $"{client}");
+        Array.ForEach(Directory.GetFiles(_files.Path), file =>
+            File.Copy(file, Path.Combine(Path.GetDirectoryName(replica.ConfigFile)!, Path.GetFileName(file))));
+        Engine.Format(replica.DataDirectory, new ClusterId(1, 2), 1, config.SegmentBytes);
+        await replica.StartAsync();
+        byte[] large = RandomNumberGenerator.GetBytes(400_000);
+        await using (ConnectionMultiplexer redis = await ConnectAsync(client))
+        {
+            await UseEverydayCallsAsync(redis.GetDatabase());
+            await redis.GetDatabase().StringSetAsync("large", large);
+        }
+
+        string file = _files.File("backup");
+        string[] backup = ["backup", file, "--connect", $"{client}", "--tls-trust", _files.File("cert")];
+        Assert.Equal(2, (await ToolAsync([.. backup, "--password-file", _files.File("client")])).Code);
+        backup = [.. backup, "--password-file", _files.File("admin")];
+        Assert.Equal(2, (await ToolAsync([.. backup, "--tls-name", "other"])).Code);
+        Assert.Empty(Directory.GetFiles(_files.Path, "backup*"));
+        Assert.Contains("group 'kv'", (await ToolAsync(backup)).Text, StringComparison.Ordinal);
+        await replica.KillAsync();
+        Directory.Delete(replica.DataDirectory, recursive: true);
+        Assert.Equal(0, (await ToolAsync("restore", file, "--config", replica.ConfigFile)).Code);
+        await replica.StartAsync();
+
+        await using ConnectionMultiplexer again = await ConnectAsync(client);
+        Assert.Equal(large, (byte[]?)await again.GetDatabase().StringGetAsync("large"));
+        Assert.InRange((await again.GetDatabase().KeyTimeToLiveAsync("lock"))!.Value.TotalMinutes, 50, 60);
+        Assert.Equal(0, await replica.StopAsync());
+    }
+
+    private static async Task UseEverydayCallsAsync(IDatabase db)
+    {
+        TimeSpan hour = TimeSpan.FromHours(1);
+        Assert.True(await db.StringSetAsync([new("a", 1), new("b", "two")]));
+        Assert.Equal(["1", RedisValue.Null, "two"], await db.StringGetAsync(["a", "none", "b"]));
+        Assert.Equal(11, await db.StringIncrementAsync("a", 10));
+        Assert.Equal(10, await db.StringDecrementAsync("a"));
+        Assert.Equal(7, await db.StringDecrementAsync("a", 3));
+        Assert.False(await db.StringSetAsync("a", 0, null, When.NotExists));
+        Assert.True(await db.StringSetAsync("c", 0, hour, When.Always));
+        Assert.True(await db.KeyPersistAsync("c"));
+        Assert.True(await db.KeyExpireAsync("c", hour));
+        Assert.True(await db.KeyExpireAsync("c", DateTime.UtcNow - hour));
+        Assert.False(await db.KeyExistsAsync("c"));
+        Assert.True(await db.LockTakeAsync("lock", "me", hour));
+        Assert.False(await db.LockTakeAsync("lock", "you", hour));
+        Assert.True(await db.KeyDeleteAsync("a"));
+        Assert.Equal(1, await db.KeyDeleteAsync(["a", "b"]));
+    }
+
+    private Task<ConnectionMultiplexer> ConnectAsync(IPEndPoint endpoint)
+    {
+        var options = ConfigurationOptions.Parse(
+            $"{endpoint},ssl=true,sslHost=127.0.0.1,password=user,connectTimeout=40000,asyncTimeout=40000");
+        options.CheckCertificateRevocation = false;
+        options.TrustIssuer(_files.File("cert"));
+        return ConnectionMultiplexer.ConnectAsync(options);
+    }
+
+    private ReplicaConfig Load(string settings, string client = "127.0.0.1:1")
+    {
+        File.WriteAllText(_files.File("replica-1.json"), $$"""
+            { {{settings}} "replica": 1, "directory": "replica-1", "listen": "127.0.0.1:{{FreePorts.Find(1)[0]}}",
+              "client": "{{client}}", "peers": [], "segmentBytes": 4194304 }
+            """);
+        return ReplicaConfigReader.Load(_files.File("replica-1.json"), needsDirectory: false);
+    }
+}

@@ -17,6 +17,9 @@ internal sealed class GroupView
 
     internal bool IsStopped => Volatile.Read(ref _isStopped);
 
+    /// <summary>The entries that the slowest voter lacks, if this replica leads.</summary>
+    internal ulong ReplicationLag => ReadAll().Notes.Core.LagMax;
+
     /// <summary>The shard's thread: publishes the final view, in which the group leads and promises nothing.</summary>
     internal void Stop(in FrontierValues frontiers, long nowNs)
     {

@@ -138,7 +138,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             "Groups led here under a lease.",
             () => Sum(static (n, _) => n.Core.IsLeased ? 1 : 0));
         Gauge("coreengine.groups.stopped", "{group}", "Groups that have stopped here after a fault.",
-            () => Array.FindAll(_groups, static group => group.Fault is not null).Length);
+            () => Array.FindAll(_groups, static group => group.Fault is { IsOrderly: false }).Length);
         Gauge("coreengine.groups.stalled", "{group}", "Running groups that cannot make progress.",
             () => Array.FindAll(_groups, IsStalled).Length);
         Gauge("coreengine.leaders", "{group}", "Groups led here.", () => Sum(static (_, s) => IsLeader(s) ? 1 : 0));

@@ -1,0 +1,91 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Microsoft.AspNetCore.Http;
+
+namespace CoreEngine.Hosting.Dashboard;
+
+/// <summary>What the page polls: totals, one page of groups, and the members of the selected group. Its size does not
+/// depend on the number of groups.</summary>
+internal sealed record DashboardStatus(
+    EngineSummary Engine, GroupPage Groups, GroupRow? Selected, MemberRow[] Members, ChartPoint[] History)
+{
+    private const int PageSize = 12;
+
+    private static readonly TimeSpan ShardTimeout = TimeSpan.FromMilliseconds(500);
+
+    internal static async Task WriteAsync(HttpContext context, Engine engine, ChartHistory history)
+    {
+        IQueryCollection query = context.Request.Query;
+        GroupRow[] all =
+        [
+            .. engine.Host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
+                .Select(static runtime => new GroupRow(new Group(runtime)))
+                .OrderBy(static row => row.Health).ThenBy(static row => row.Name, StringComparer.OrdinalIgnoreCase),
+        ];
+        var summary = new EngineSummary(
+            engine.Replica,
+            engine.Cluster.ToString(),
+            engine.Fault?.Reason,
+            all.Length,
+            all.Count(static row => row.Role == "Leader"),
+            all.Count(static row => row.Health == GroupHealth.Stalled),
+            all.Count(static row => row.Health == GroupHealth.Stopped));
+        GroupPage page = PageOf(all, query["filter"].ToString(), int.TryParse(query["page"], out int at) ? at : 0);
+        GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
+        selected ??= page.Rows.FirstOrDefault();
+        MemberRow[] members = selected is { IsDocument: false }
+            ? await MembersAsync(selected.Group).ConfigureAwait(false)
+            : [];
+        var status = new DashboardStatus(summary, page, selected, members, history.Points);
+        await context.Response.WriteAsJsonAsync(status, DashboardJson.Default.DashboardStatus).ConfigureAwait(false);
+    }
+
+    private static GroupPage PageOf(GroupRow[] all, string filter, int page)
+    {
+        GroupRow[] matches = Array.FindAll(all, row => row.Name.Contains(filter, StringComparison.OrdinalIgnoreCase));
+        page = int.Clamp(page, 0, (matches.Length - 1) / PageSize);
+        return new GroupPage(page, page * PageSize, matches.Length, [.. matches.Skip(page * PageSize).Take(PageSize)]);
+    }
+
+    private static async Task<MemberRow[]> MembersAsync(Group group)
+    {
+        using var timeout = new CancellationTokenSource(ShardTimeout);
+        IReadOnlyList<PeerStatus> peers;
+        try
+        {
+            peers = await group.GetPeersAsync(timeout.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            // The page must work while the shard is blocked. It shows the connections as unknown.
+            peers = [];
+        }
+
+        return
+        [
+            .. from member in @group.Members.Members
+               let peer = peers.FirstOrDefault(peer => peer.Replica == member.Replica)
+               select new MemberRow(member.Replica, member.Kind, AddressOf(member), peer),
+        ];
+    }
+
+    private static string? AddressOf(Member member) =>
+        member.EndPoint is System.Net.DnsEndPoint name ? $"{name.Host}:{name.Port}" : member.EndPoint?.ToString();
+}
+
+internal sealed record EngineSummary(
+    uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Stalled, int Stopped);
+
+internal sealed record GroupPage(int Page, int Skipped, int Matches, GroupRow[] Rows);
+
+internal sealed record MemberRow(uint Replica, MemberKind Kind, string? Address, PeerStatus? Peer);
+
+[JsonSourceGenerationOptions(JsonSerializerDefaults.Web, UseStringEnumConverter = true)]
+[JsonSerializable(typeof(DashboardStatus))]
+internal sealed partial class DashboardJson : JsonSerializerContext;

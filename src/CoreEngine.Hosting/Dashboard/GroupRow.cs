@@ -1,0 +1,55 @@
+using CoreEngine.Model;
+
+namespace CoreEngine.Hosting.Dashboard;
+
+/// <summary>In the order in which the page lists groups.</summary>
+internal enum GroupHealth
+{
+    Stopped,
+    Stalled,
+    Healthy,
+}
+
+/// <summary>A group's or document's status at one moment. Reading it does not involve the shard's thread.</summary>
+internal sealed class GroupRow(Group group)
+{
+    private readonly GroupStatus _status = group.Status;
+    private readonly ProgressReport _progress = group.ExplainProgress();
+
+    internal Group Group => group;
+
+    public uint Id => group.Number;
+
+    public string Name => group.Name;
+
+    /// <summary>A document's group is its local log, which has no other members.</summary>
+    public bool IsDocument => group.Runtime.Options.IsLocal;
+
+    public string Protocol => IsDocument ? "Document" : group.HotStuffStatus is null ? "Raft" : "HotStuff";
+
+    public string Durability => group.Durability;
+
+    public string Role => IsDocument ? "Document" : _status.Role;
+
+    public ulong Term => group.HotStuffStatus?.Term ?? _status.Term;
+
+    public uint Leader => IsDocument ? 0 : _status.Leader;
+
+    public FrontierValues Frontiers => _status.Frontiers;
+
+    public int Pending => _status.PendingProposals;
+
+    /// <summary>Entries that the slowest voter lacks. Only a Raft leader knows.</summary>
+    public ulong? Lag => Role == "Leader" && Protocol == "Raft" ? group.Runtime.View.ReplicationLag : null;
+
+    public GroupHealth Health => _progress.Failing switch
+    {
+        ProgressCondition.None => GroupHealth.Healthy,
+        ProgressCondition.Stopped => GroupHealth.Stopped,
+        _ => GroupHealth.Stalled,
+    };
+
+    public string Problem => group.Fault?.Reason ?? _progress.Statement;
+
+    public long ProblemSeconds => (long)_progress.For.TotalSeconds;
+}

@@ -1,0 +1,186 @@
+// Text from the server reaches the page only through textContent.
+const POLL_MS = 1000;
+const TIMEOUT_MS = 4000;
+const TONES = { Healthy: "good", Stalled: "warn", Stopped: "bad" };
+
+const $ = id => document.getElementById(id);
+const main = document.querySelector("main");
+const exact = value => value?.toLocaleString("en") ?? "–";
+const short = value => value?.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 }) ?? "–";
+const duration = s => s < 120 ? `${s} s` : s < 7200 ? `${Math.floor(s / 60)} min` : `${Math.floor(s / 3600)} h`;
+
+let page = 0;
+let points = [];
+let latestRequest = 0;
+let timer;
+let updatedAt;
+
+// Unchanged text is left alone, so that it can be selected and copied.
+function set(element, text, className = element.className) {
+    if (element.textContent !== String(text)) element.textContent = text;
+    element.className = className;
+}
+
+// Reuses the rows, which keeps the keyboard focus. Each cell holds one element with the given tag.
+function fillTable(table, tags, items, fillRow) {
+    const body = table.tBodies[0];
+    while (body.rows.length > items.length) body.deleteRow(-1);
+    while (body.rows.length < items.length) {
+        const row = body.insertRow();
+        for (const tag of tags) row.insertCell().append(document.createElement(tag));
+    }
+    items.forEach((item, i) => fillRow(item, [...body.rows[i].cells].map(cell => cell.firstChild)));
+}
+
+function showEngine(engine) {
+    const problems = engine.stalled + engine.stopped;
+    document.title = `${problems ? `(${problems}) ` : ""}Replica ${engine.replica} · CoreEngine`;
+    set($("replica"), `replica ${engine.replica}`);
+    set($("cluster"), `Cluster ${engine.cluster}`);
+    set($("fault"), engine.fault ? `A shard has stopped: ${engine.fault}` : "");
+    set($("total-groups"), exact(engine.groups));
+    set($("total-leading"), exact(engine.leading));
+    set($("total-stalled"), exact(engine.stalled), engine.stalled ? "warn" : "");
+    set($("total-stopped"), exact(engine.stopped), engine.stopped ? "bad" : "");
+}
+
+function showGroups({ engine, groups, selected }) {
+    fillTable($("groups"), ["a", "span", "span", "span", "span"], groups.rows, (group, cells) => {
+        const [name, health, leader, committed, lag] = cells;
+        set(name, group.name);
+        name.href = `#${group.id}`;
+        name.setAttribute("aria-current", group.id === selected?.id);
+        set(health, group.health, `badge ${TONES[group.health]}`);
+        health.title = group.problem;
+        const here = group.leader === engine.replica ? " (here)" : "";
+        set(leader, group.leader ? group.leader + here : "–");
+        set(committed, exact(group.frontiers.committed));
+        set(lag, exact(group.lag));
+    });
+    const end = groups.skipped + groups.rows.length;
+    const empty = engine.groups ? "No group matches the filter." : "No group is open.";
+    set($("range"), end ? `${exact(groups.skipped + 1)}–${exact(end)} of ${exact(groups.matches)}` : empty);
+    page = groups.page;
+    $("previous").disabled = page === 0;
+    $("next").disabled = end === groups.matches;
+    $("previous").hidden = $("next").hidden = groups.rows.length === groups.matches;
+}
+
+function connectionOf(peer) {
+    if (!peer) return ["Unknown", "badge"];
+    if (!peer.isConnected) return ["Disconnected", "badge bad"];
+    return peer.needsSnapshot ? ["Needs snapshot", "badge warn"] : ["Connected", "badge good"];
+}
+
+function showDetail({ engine, selected: group, members }) {
+    $("detail").hidden = !group;
+    if (!group) return;
+    const tone = TONES[group.health];
+    const facts = group.isDocument ? ["local log"] : [`${group.role} in term ${group.term}`, group.durability];
+    set($("name"), group.name);
+    set($("health"), group.health, `badge ${tone}`);
+    set($("facts"), [group.protocol, `ID ${group.id}`, ...facts, `${exact(group.pending)} pending`].join(" · "));
+    const since = group.health === "Healthy" ? "" : `${group.health} for ${duration(group.problemSeconds)}: `;
+    set($("problem"), since + (group.problem ?? ""), `notice ${tone}`);
+    for (const [name, index] of Object.entries(group.frontiers)) set($(`frontier-${name}`), exact(index));
+    $("membership").hidden = members.length === 0;
+    $("lag-note").hidden = group.protocol !== "Raft" || !group.leader || group.leader === engine.replica;
+    fillTable($("members"), Array(5).fill("span"), members, (member, [id, role, address, connection, lag]) => {
+        set(id, member.replica);
+        set(role, member.replica === group.leader ? "Leader" : member.kind === "None" ? "Leaving" : member.kind);
+        set(address, member.address ?? "–");
+        set(connection, ...(member.replica === engine.replica ? ["This replica", "badge"] : connectionOf(member.peer)));
+        set(lag, exact(member.peer?.lag));
+    });
+}
+
+function drawChart(svg, series, emptyText) {
+    const add = (tag, attributes, text = "") => {
+        const element = svg.appendChild(document.createElementNS(svg.namespaceURI, tag));
+        for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+        element.textContent = text;
+    };
+    const now = points.at(-1)?.time ?? 0;
+    const span = [30, 60, 120].find(seconds => now <= seconds + 1.5) ?? 300;
+    const shown = points.filter(point => now - point.time <= span);
+    const values = shown.flatMap(point => series.map(name => point[name])).filter(value => value !== null);
+    const highest = Math.max(0, ...values) || 2;
+    const top = [1, 2, 4, 6, 10].map(step => step * 10 ** Math.floor(Math.log10(highest))).find(v => v >= highest);
+    const [left, right, bottom] = [40, svg.clientWidth - 2, svg.clientHeight - 20];
+    const x = time => right - (now - time) / span * (right - left);
+    const y = value => bottom - value / top * (bottom - 8);
+
+    svg.replaceChildren();
+    for (const value of [0, top / 2, top]) {
+        add("line", { x1: left, x2: right, y1: y(value), y2: y(value) });
+        add("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, short(value));
+    }
+    add("text", { x: left, y: bottom + 16 }, `${duration(span)} ago`);
+    add("text", { x: right, y: bottom + 16, "text-anchor": "end" }, updatedAt?.toLocaleTimeString());
+    if (!values.length) add("text", { x: (left + right) / 2, y: y(top * 0.7), "text-anchor": "middle" }, emptyText);
+    for (const name of series) {
+        // A second without a value leaves a gap, and an isolated value becomes a dot.
+        const steps = shown.map((point, i) => point[name] === null ? ""
+            : `${i > 0 && shown[i - 1][name] !== null ? "L" : "M"}${x(point.time)} ${y(point[name])}h0.1`);
+        add("path", { class: name, d: steps.join("") });
+        set($(name), short(points.at(-1)?.[name]));
+    }
+}
+
+function drawCharts() {
+    drawChart($("rate"), ["applied", "failed"], "No data yet");
+    drawChart($("latency"), ["p50", "p99"], "No proposals at this replica");
+}
+
+async function load() {
+    const url = new URL(location);
+    const query = { format: "json", filter: $("filter").value, page, group: location.hash.slice(1) };
+    for (const [name, value] of Object.entries(query)) url.searchParams.set(name, value);
+    url.username = url.password = "";
+    try {
+        const response = await fetch(url, { redirect: "manual", signal: AbortSignal.timeout(TIMEOUT_MS) });
+        if (response.ok) return { status: await response.json() };
+        return response.type === "opaqueredirect" || [401, 403].includes(response.status)
+            ? { error: "Access denied. Reload the page to sign in." }
+            : { error: `The server replied with HTTP ${response.status}. Retrying.` };
+    } catch {
+        return { error: "Connection lost. Retrying." };
+    }
+}
+
+async function refresh() {
+    clearTimeout(timer);
+    const request = ++latestRequest;
+    const { status, error } = await load();
+    if (request !== latestRequest) return;
+    timer = setTimeout(refresh, document.hidden ? 10 * POLL_MS : POLL_MS);
+    main.classList.toggle("stale", !status);
+    if (!status) {
+        document.title = "Offline · CoreEngine";
+        set($("connection"), "Offline", "badge bad");
+        set($("offline"), error + (updatedAt ? ` The data below is from ${updatedAt.toLocaleString()}.` : ""));
+        return;
+    }
+    updatedAt = new Date();
+    points = status.history;
+    main.hidden = false;
+    set($("connection"), "Live", "badge good");
+    set($("offline"), "");
+    showEngine(status.engine);
+    showGroups(status);
+    showDetail(status);
+    drawCharts();
+}
+
+function turnTo(number) {
+    page = number;
+    refresh();
+}
+
+$("filter").addEventListener("input", () => turnTo(0));
+$("previous").addEventListener("click", () => turnTo(page - 1));
+$("next").addEventListener("click", () => turnTo(page + 1));
+document.addEventListener("visibilitychange", refresh);
+addEventListener("hashchange", () => refresh().then(() => $("detail").scrollIntoView({ block: "nearest" })));
+addEventListener("resize", drawCharts);
+refresh();

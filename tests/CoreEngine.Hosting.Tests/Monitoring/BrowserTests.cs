@@ -1,0 +1,190 @@
+using System;
+using System.Collections.Concurrent;
+using System.Diagnostics;
+using System.IO;
+using System.Linq;
+using System.Text.RegularExpressions;
+using System.Threading.Tasks;
+using Microsoft.AspNetCore.Builder;
+using PuppeteerSharp;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Monitoring;
+
+/// <summary>Uses the dashboard in Chromium. Screenshots are left beside the test assembly.</summary>
+[Trait("Category", "Long")]
+[Collection(nameof(PrometheusTests))]
+public sealed class BrowserTests : IAsyncLifetime
+{
+    private const string Markup = "</script><img src=x onerror=\"window.ran=1\"><b>&amp;";
+
+    private readonly ConcurrentQueue<string> _errors = [];
+    private IBrowser _browser = null!;
+    private IPage _page = null!;
+
+    public async Task InitializeAsync()
+    {
+        string[] arguments = ["--disable-gpu", "--no-proxy-server", "--disable-component-update", "--disable-quic",
+            "--host-resolver-rules=\"MAP * ~NOTFOUND, EXCLUDE 127.0.0.1\""];
+        _browser = await Puppeteer.LaunchAsync(new LaunchOptions
+        {
+            ExecutablePath = ToolFactAttribute.Find("chromium"),
+            Args = Environment.IsPrivilegedProcess ? [.. arguments, "--no-sandbox"] : arguments,
+            DefaultViewport = new ViewPortOptions { Width = 1280, Height = 720 },
+            Timeout = 120_000,
+        });
+        _page = await _browser.NewPageAsync();
+        _page.DefaultTimeout = 90_000;
+        _page.PageError += (_, error) => _errors.Enqueue(error.Message);
+    }
+
+    public async Task DisposeAsync()
+    {
+        await _browser.DisposeAsync();
+        Assert.Empty(_errors);
+    }
+
+    [ToolFact("chromium")]
+    public async Task The_page_follows_load_a_lost_member_and_a_lost_quorum()
+    {
+        await using var cluster = new MonitoredCluster();
+        await cluster.StartAsync(3);
+        string[] names = ["orders", "inventory", "payments", "shipping", "invoices"];
+        Group[] groups = await Task.WhenAll(names.Select(name => cluster.OpenAsync(name)));
+        await Task.WhenAll(groups.Select(static group => group.WaitForLeaderAsync()));
+        await cluster.FaultAsync(groups[4]);
+        await OpenAsync(cluster);
+        await ShowsAsync("#problem", cluster.Error);
+        await _page.ClickAsync("a[href='#1']");
+        await ShowsAsync("#name", "orders");
+        await LoadAsync(groups[..4], 18);
+
+        await cluster.Engines[2].DisposeAsync();
+        await LoadAsync(groups[..4], 8);
+        await cluster.UntilAsync(async () =>
+        {
+            await groups[0].TransferLeadershipAsync(1, TimeSpan.FromSeconds(5));
+            return groups[0].Status.Role == "Leader";
+        });
+        Task load = LoadAsync(groups[..4], 5);
+        await ShowsAsync("#members tbody tr:nth-child(1)", "Leader");
+        await ShowsAsync("#members tbody tr:nth-child(3)", "Disconnected[1-9]");
+        await ShowsAsync("#p99", "[1-9]");
+        await ShowsAsync("#applied", "[1-9]");
+        Assert.True(await IsAsync("document.querySelector('path.applied').getBBox().height > 10"));
+        await ScreenshotAsync("desktop");
+        await load;
+
+        await cluster.Engines[1].DisposeAsync();
+        await groups[0].ProposeAsync([0]);
+        await ShowsAsync("#problem", "Stalled for .*no quorum");
+        await UsePhoneAsync();
+        await ScreenshotAsync("phone");
+    }
+
+    [ToolFact("chromium")]
+    public async Task A_thousand_groups_are_paged_and_markup_in_names_and_errors_stays_text()
+    {
+        await using var cluster = new MonitoredCluster { Error = Markup };
+        await cluster.StartAsync(1);
+        await Task.WhenAll(Enumerable.Range(1, 998).Select(i => cluster.OpenAsync($"tenant-{i:000}")));
+        await cluster.OpenAsync(new string('M', 100));
+        await cluster.FaultAsync(await cluster.OpenAsync($"z{Markup}"));
+        await OpenAsync(cluster);
+        await ShowsAsync("#range", "1–12 of 1,000");
+        await ShowsAsync("#total-stalled", "^0$");
+        foreach (string selector in new[] { "#groups a", "#name", "#problem" })
+        {
+            await ShowsAsync(selector, Markup);
+        }
+
+        Assert.True(await IsAsync("!window.ran && !document.querySelector('img')"));
+        Assert.True(await IsAsync("performance.getEntriesByType('resource').every("
+            + "e => e.name.startsWith(location.href) && e.transferSize < 30000)"));
+        await ScreenshotAsync("many");
+        await UsePhoneAsync();
+        await _page.ClickAsync("#next");
+        await ShowsAsync("#range", "13–24 of 1,000");
+        await _page.TypeAsync("#filter", "T-77");
+        await ShowsAsync("#range", "1–10 of 10$");
+        await _page.TypeAsync("#filter", "&");
+        await ShowsAsync("#range", "No group matches");
+    }
+
+    [ToolFact("chromium")]
+    public async Task Stale_data_is_marked_until_the_server_or_the_sign_in_is_back()
+    {
+        await using var cluster = new MonitoredCluster();
+        await cluster.StartAsync(1);
+        await OpenAsync(cluster);
+        await ShowsAsync("#range", "No group is open");
+        await cluster.OpenAsync("orders");
+        await ShowsAsync("#name", "orders");
+        await cluster.App!.StopAsync();
+        await ShowsAsync("#offline", "Connection lost.*data below is from");
+        await ScreenshotAsync("offline");
+
+        cluster.Role = null;
+        var reply = new TaskCompletionSource();
+        Task delay = Task.CompletedTask;
+        await cluster.ServeAsync(app =>
+        {
+            app.Use(next => async context =>
+            {
+                await delay;
+                await next(context);
+            });
+            app.MapCoreEngineDashboard();
+        });
+        await ShowsAsync("#offline", "Access denied");
+        (delay, cluster.Role) = (reply.Task, "operator");
+        await ShowsAsync("#offline", "Connection lost");
+        reply.SetResult();
+        await ShowsAsync("#connection", "Live");
+        Assert.True(await IsAsync("!document.querySelector('.stale') && !offline.checkVisibility()"));
+    }
+
+    private static async Task LoadAsync(Group[] groups, int seconds)
+    {
+        for (var clock = Stopwatch.StartNew(); clock.Elapsed.TotalSeconds < seconds; await Task.Delay(20))
+        {
+            await Task.WhenAll(groups.SelectMany(static (group, i) =>
+                Enumerable.Range(0, 40 / (i + 1)).Select(_ => group.ProposeAsync([0]).AsTask())));
+        }
+    }
+
+    private async Task OpenAsync(MonitoredCluster cluster)
+    {
+        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
+        await _page.GoToAsync($"{cluster.Url}coreengine");
+    }
+
+    private async Task UsePhoneAsync()
+    {
+        await _page.SetViewportAsync(new ViewPortOptions { Width = 360, Height = 740 });
+        await _page.EmulateMediaFeaturesAsync(
+            [new MediaFeatureValue { MediaFeature = MediaFeature.PrefersColorScheme, Value = "dark" }]);
+        Assert.True(await IsAsync("document.documentElement.scrollWidth <= 360"));
+        Assert.True(await IsAsync(@"getComputedStyle(document.body).backgroundColor.match(/\d+/g).every(v => v < 50)"));
+    }
+
+    private async Task ShowsAsync(string selector, string pattern)
+    {
+        var clock = Stopwatch.StartNew();
+        string text;
+        do
+        {
+            await Task.Delay(100);
+            text = await _page.EvaluateFunctionAsync<string>(
+                "s => { const e = document.querySelector(s); return e?.checkVisibility() ? e.textContent : ''; }",
+                selector);
+        }
+        while (!Regex.IsMatch(text, pattern) && _errors.IsEmpty && clock.Elapsed.TotalSeconds < 60);
+        Assert.Matches(pattern, text);
+    }
+
+    private Task<bool> IsAsync(string expression) => _page.EvaluateExpressionAsync<bool>(expression);
+
+    private Task ScreenshotAsync(string name) => _page.ScreenshotAsync(
+        Path.Combine(AppContext.BaseDirectory, $"dashboard-{name}.png"), new ScreenshotOptions { FullPage = true });
+}

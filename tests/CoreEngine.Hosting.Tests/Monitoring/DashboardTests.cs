@@ -1,0 +1,90 @@
+using System;
+using System.Net;
+using System.Net.Http;
+using System.Text.Json.Nodes;
+using System.Threading.Tasks;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Monitoring;
+
+/// <summary>Checks the dashboard's access rules and data over HTTP.</summary>
+public sealed class DashboardTests
+{
+    [Theory]
+    [InlineData(false, "200 403 200")]
+    [InlineData(true, "403 403 200")]
+    public async Task The_page_and_its_data_follow_the_applications_authorization(bool hasFallback, string customer)
+    {
+        AuthorizationPolicy operators = new AuthorizationPolicyBuilder().RequireRole("operator").Build();
+        await using var cluster = new MonitoredCluster();
+        await cluster.StartAsync(1);
+        await cluster.ServeAsync(
+            app =>
+            {
+                app.MapCoreEngineDashboard();
+                app.MapGroup("/admin").RequireAuthorization(operators).MapCoreEngineDashboard("/engine");
+                app.MapCoreEngineDashboard("/open").AllowAnonymous();
+            },
+            services => services.AddAuthorizationBuilder().SetFallbackPolicy(hasFallback ? operators : null));
+        (string?, string)[] cases = [(null, "401 401 200"), ("customer", customer), ("operator", "200 200 200")];
+        foreach ((string? role, string expected) in cases)
+        {
+            cluster.Role = role;
+            Assert.Equal(expected, $"{await Get("coreengine")} {await Get("admin/engine/")} {await Get("open")}");
+        }
+
+        using HttpResponseMessage post = await cluster.Http.PostAsync(new Uri(cluster.Url, "coreengine"), null);
+        Assert.Equal(HttpStatusCode.MethodNotAllowed, post.StatusCode);
+
+        async Task<int> Get(string path)
+        {
+            using HttpResponseMessage page = await cluster.Http.GetAsync(new Uri(cluster.Url, path));
+            using HttpResponseMessage json = await cluster.Http.GetAsync(new Uri(cluster.Url, $"{path}?format=json"));
+            Assert.Equal(page.StatusCode, json.StatusCode);
+            return (int)page.StatusCode;
+        }
+    }
+
+    [Fact]
+    public async Task Without_authorization_services_the_page_is_not_served()
+    {
+        await using var cluster = new MonitoredCluster();
+        await cluster.StartAsync(1);
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls(cluster.Url.ToString());
+        builder.Services.AddRouting().AddSingleton(cluster.Engines[0]);
+        await using WebApplication app = builder.Build();
+        app.MapCoreEngineDashboard();
+        await app.StartAsync();
+        HttpRequestException error = await Assert.ThrowsAsync<HttpRequestException>(() => StatusAsync(cluster, ""));
+        Assert.Equal(HttpStatusCode.InternalServerError, error.StatusCode);
+        await app.StopAsync();
+    }
+
+    [Fact]
+    public async Task The_data_lists_documents_tolerates_bad_queries_and_explains_a_blocked_shard()
+    {
+        await using var cluster = new MonitoredCluster();
+        await cluster.StartAsync(1);
+        Group group = await cluster.OpenAsync("orders");
+        await cluster.Engines[0].OpenDocumentAsync("cart", new DocumentOptions { Number = 9 });
+        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
+        Assert.Equal("Document", (string?)(await StatusAsync(cluster, "filter=CART"))["selected"]!["protocol"]);
+        foreach (string query in new[] { "page=-1&group=x", "page=2147483647&group=77", "page=1e99&page=2" })
+        {
+            Assert.Equal(3, (await StatusAsync(cluster, query))["groups"]!["rows"]!.AsArray().Count);
+        }
+
+        await group.WaitForLeadershipAsync();
+        Assert.True(group.TryPropose([MonitoredCluster.Block], out _, out _));
+        await cluster.UntilAsync(async () => (await StatusAsync(cluster, "group=1"))["selected"]!["problem"]!
+            .ToString().Contains("'orders' is blocking", StringComparison.Ordinal));
+    }
+
+    private static async Task<JsonNode> StatusAsync(MonitoredCluster cluster, string query) =>
+        JsonNode.Parse(await cluster.Http.GetStringAsync(new Uri(cluster.Url, $"coreengine?format=json&{query}")))!;
+}

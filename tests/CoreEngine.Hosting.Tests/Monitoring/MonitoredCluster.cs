@@ -1,0 +1,163 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Net;
+using System.Net.Http;
+using System.Security.Claims;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Package.Tests;
+using Microsoft.AspNetCore.Authentication;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.DependencyInjection;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Monitoring;
+
+/// <summary>Real engines on loopback, and a web server for the first of them.</summary>
+internal sealed class MonitoredCluster : IAsyncDisposable
+{
+    /// <summary>The command that makes the state machine throw.</summary>
+    internal const byte Throw = 1;
+
+    /// <summary>The command that blocks the shard's thread until disposal.</summary>
+    internal const byte Block = 2;
+
+    private const long SegmentBytes = 4 * 1024 * 1024;
+
+    private readonly CancellationTokenSource _timeout = new(TimeSpan.FromMinutes(3));
+    private readonly TaskCompletionSource _unblocked = new();
+    private uint _groups;
+
+    internal string Root { get; } = Directory.CreateTempSubdirectory("coreengine-monitoring-").FullName;
+
+    internal List<Engine> Engines { get; } = [];
+
+    internal WebApplication? App { get; private set; }
+
+    internal Uri Url { get; } = new($"http://{FreeAddress()}");
+
+    internal HttpClient Http { get; } = new(new SocketsHttpHandler { UseProxy = false });
+
+    /// <summary>The role of whoever sends a request; null if nobody is signed in.</summary>
+    internal string? Role { get; set; } = "operator";
+
+    internal string Error { get; init; } = "unknown currency 'XTS'";
+
+    internal static IPEndPoint FreeAddress() => new(IPAddress.Loopback, FreePorts.Below(1) + 1);
+
+    internal async Task StartAsync(int replicas, int shards = 1)
+    {
+        Peer[] peers = [.. Enumerable.Range(1, replicas).Select(static id => new Peer((uint)id, FreeAddress()))];
+        foreach (Peer self in peers)
+        {
+            string directory = Path.Combine(Root, $"r{self.Replica}");
+            var cluster = new ClusterId(0x5F1C_92AB_7E30_44D6, 0x8B17_C0DE_2A69_F053);
+            Engine.Format(directory, cluster, self.Replica, SegmentBytes, shards);
+            Engines.Add(await Engine.OpenAsync(new EngineOptions
+            {
+                Replica = self.Replica,
+                Directory = directory,
+                Listen = self.Address,
+                Peers = [.. peers.Where(peer => peer != self)],
+                SegmentBytes = SegmentBytes,
+                Shards = shards,
+                DiskStall = TimeSpan.FromMinutes(1),
+            }));
+        }
+    }
+
+    /// <summary>Opens a group on all replicas, and returns the first replica's.</summary>
+    internal async Task<Group> OpenAsync(string name)
+    {
+        var options = new GroupOptions { Group = ++_groups };
+        return (await Task.WhenAll(Engines
+            .Select(engine => engine.OpenGroupAsync(name, new Machine(this), options).AsTask())))[0];
+    }
+
+    internal async Task ServeAsync(Action<WebApplication> map, Action<IServiceCollection>? configure = null)
+    {
+        await (App?.DisposeAsync() ?? default);
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls(Url.ToString());
+        builder.Services.AddRouting().AddSingleton(Engines[0]).AddAuthorization()
+            .AddAuthenticationCore(static options => options.AddScheme<RoleHandler>("role", null))
+            .AddScoped(_ => new RoleHandler(Role));
+        configure?.Invoke(builder.Services);
+        App = builder.Build();
+        map(App);
+        await App.StartAsync();
+    }
+
+    internal Task FaultAsync(Group group) =>
+        UntilAsync(async () => (await group.ProposeAsync([Throw])).Refusal.Code == RefusalCode.GroupFaulted);
+
+    internal async Task UntilAsync(Func<Task<bool>> condition)
+    {
+        while (!await condition())
+        {
+            Assert.False(_timeout.IsCancellationRequested, "The condition was not met in time.");
+            await Task.Delay(50);
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _unblocked.SetResult();
+        if (App is not null)
+        {
+            await App.StopAsync();
+            await App.DisposeAsync();
+        }
+
+        await Task.WhenAll(Engines.Select(static engine => engine.DisposeAsync().AsTask()));
+        _timeout.Dispose();
+        Http.Dispose();
+        Directory.Delete(Root, recursive: true);
+    }
+
+    private sealed class Machine(MonitoredCluster cluster) : IStateMachine
+    {
+        public bool InlineSafe => true;
+
+        public ulong StateDigest => 0;
+
+        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
+        {
+            foreach (CommittedEntry entry in batch)
+            {
+                if (entry.Command is [Throw])
+                {
+                    throw new FormatException(cluster.Error);
+                }
+
+                if (entry.Command is [Block])
+                {
+                    cluster._unblocked.Task.Wait();
+                }
+            }
+        }
+    }
+
+    private sealed class RoleHandler(string? role) : IAuthenticationHandler
+    {
+        private HttpContext? _context;
+
+        public Task InitializeAsync(AuthenticationScheme scheme, HttpContext context) =>
+            Task.FromResult(_context = context);
+
+        public Task<AuthenticateResult> AuthenticateAsync() => Task.FromResult(role is null
+            ? AuthenticateResult.NoResult()
+            : AuthenticateResult.Success(new(new(new ClaimsIdentity([new(ClaimTypes.Role, role)], "role")), "role")));
+
+        public Task ChallengeAsync(AuthenticationProperties? properties) =>
+            Task.FromResult(_context!.Response.StatusCode = 401);
+
+        public Task ForbidAsync(AuthenticationProperties? properties) =>
+            Task.FromResult(_context!.Response.StatusCode = 403);
+    }
+}

@@ -68,7 +68,7 @@ internal sealed class ClientLogin : IDisposable
         }
         catch (AuthenticationException error)
         {
-            _server.Log.Write(
+            _server.Log(
                 "tls",
                 $"the TLS handshake with client {_socket.RemoteEndPoint} failed; it must use TLS and trust "
                 + $"clientTlsCertificate: {error.GetBaseException().Message}");
@@ -107,7 +107,7 @@ internal sealed class ClientLogin : IDisposable
         }
 
         _failures++;
-        _server.Log.Write("auth", $"client {_socket.RemoteEndPoint} sent a wrong user name or password");
+        _server.Log("auth", $"client {_socket.RemoteEndPoint} sent a wrong user name or password");
         return "WRONGPASS invalid username-password pair or user is disabled.";
     }
 

@@ -180,7 +180,7 @@ internal sealed class RespServer : IAsyncDisposable
         }
 
         _state.Counters.AddRejected();
-        _state.Log.Write("clients", isReserved
+        _state.Log("clients", isReserved
             ? $"rejecting clients to keep file descriptors for the log and peers; raise the limit of {limit} open files"
             : $"rejecting clients at the limit of {_state.ConnectionsMax}; raise connectionsMax or the heap limit");
         await socket.SendAsync("-ERR max number of clients reached\r\n"u8.ToArray());

@@ -304,7 +304,7 @@ internal sealed class RespSession : IDisposable
             return null;
         }
 
-        _server.Log.Write(
+        _server.Log(
             "memory", "refusing writes at the memory limit: delete keys, or raise the heap limit or maxMemoryBytes");
         return "OOM command not allowed when used memory > 'maxmemory'.";
     }

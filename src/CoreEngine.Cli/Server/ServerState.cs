@@ -21,6 +21,7 @@ internal sealed class ServerState(
     /// <summary>Backups being downloaded. Changed with <see cref="Interlocked"/>.</summary>
     internal int Backups;
 
+    private readonly LogThrottle _log = new((_, line) => log(line), TimeProvider.System);
     private int _connections;
 
     /// <summary>The tool's version.</summary>
@@ -33,9 +34,6 @@ internal sealed class ServerState(
     internal MemoryBudget Memory { get; } = memory;
 
     internal int ConnectionsMax { get; } = int.Min(connectionsMax, memory.ConnectionsMax);
-
-    /// <summary>The log for events that clients can repeat.</summary>
-    internal LogThrottle Log { get; } = new(log, TimeProvider.System);
 
     internal ClientSecurity Security { get; init; } = ClientSecurity.Open;
 
@@ -71,12 +69,15 @@ internal sealed class ServerState(
 
     internal void Leave() => Interlocked.Decrement(ref _connections);
 
+    /// <summary>Logs an event that clients can repeat, at a limited rate for each kind.</summary>
+    internal void Log(string kind, string line) => _log.Write(default, kind, line);
+
     /// <summary>Logs an unexpected exception. Never throws.</summary>
     internal void LogFailure(string what, Exception error)
     {
         try
         {
-            Log.Write(what, $"{what} failed: {(error is SocketException ? error.Message : error)}");
+            Log(what, $"{what} failed: {(error is SocketException ? error.Message : error)}");
         }
         catch (Exception logError)
         {

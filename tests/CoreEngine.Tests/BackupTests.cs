@@ -172,6 +172,7 @@ public sealed class BackupTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Backup_WithoutAQuorumNeedsAllowStale_AndDifferentBackupsDoNotBootstrap()
     {
         await using Cluster old = await Cluster.OpenAsync(2, QuickClose);

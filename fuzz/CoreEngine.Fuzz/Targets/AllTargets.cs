@@ -20,6 +20,7 @@ internal static class AllTargets
         .. HotStuffTargets.List,
         HotStuffCoreTarget.Create(),
         HotStuffPeerTarget.Target,
+        BackupTarget.Target,
         ServerTarget.Create(),
         ApiTarget.Target,
         PeerTarget.Target,

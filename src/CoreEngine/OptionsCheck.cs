@@ -186,8 +186,14 @@ internal static class OptionsCheck
         }
     }
 
-    internal static void Verify(Durability level) => Require(
-        level <= Durability.QuorumDurable, nameof(Durability), $"is {level}, which is not a defined level");
+    internal static void Verify(Durability level)
+    {
+        // This runs for each proposal, so the message is built only on failure.
+        if (level > Durability.QuorumDurable)
+        {
+            Require(false, nameof(Durability), $"is {level}, which is not a defined level");
+        }
+    }
 
     internal static void Verify(SessionOptions options) => Require(
         options.Timeout.TotalMilliseconds is >= Limits.SessionTimeoutMsMin and <= Limits.SessionTimeoutMsMax,

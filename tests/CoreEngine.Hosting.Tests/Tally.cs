@@ -19,11 +19,15 @@ internal sealed partial class TallyJson : JsonSerializerContext;
 internal sealed class ReadOnlyState
 {
     public List<string> Names { get; } = [];
+
+    public KeyValuePair<int, Guid?> Pair { get; set; }
 }
 
 internal sealed class PrivateState
 {
     private int _count;
+
+    public string? Name { get; set; }
 
     internal int Next() => ++_count;
 }

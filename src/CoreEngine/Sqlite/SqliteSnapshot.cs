@@ -63,7 +63,11 @@ internal sealed class SqliteSnapshot : ISnapshot, IDisposable
         }
         finally
         {
-            await (command?.DisposeAsync() ?? default).ConfigureAwait(false);
+            if (command is not null)
+            {
+                await command.DisposeAsync().ConfigureAwait(false);
+            }
+
             target.RollBack();
             _ = target.Execute($"PRAGMA foreign_keys = {foreignKeys}");
         }

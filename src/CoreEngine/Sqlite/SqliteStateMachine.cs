@@ -92,22 +92,29 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     public sealed override async ValueTask ApplyAsync(PersistentBatch batch, CancellationToken cancellationToken)
     {
         _ = Execute("BEGIN IMMEDIATE");
-        await ApplyCommandsAsync(batch, (command, context) =>
+        try
         {
-            cancellationToken.ThrowIfCancellationRequested();
-            return new(ApplyAtomically(command, context));
-        }).ConfigureAwait(false);
-        _ = Execute(
-            """
-            REPLACE INTO coreengine_progress VALUES ($1, $2);
-            DELETE FROM coreengine_progress WHERE idx < $3;
-            UPDATE coreengine_state SET digest = $4 WHERE digest <> $4;
-            COMMIT
-            """,
-            (long)batch.LastIndex,
-            batch.CreateRecord(),
-            (long)batch.KeepFrom,
-            unchecked((long)RejectionDigest));
+            await ApplyCommandsAsync(batch, (command, context) =>
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                return new(ApplyAtomically(command, context));
+            }).ConfigureAwait(false);
+            _ = Execute(
+                """
+                REPLACE INTO coreengine_progress VALUES ($1, $2);
+                DELETE FROM coreengine_progress WHERE idx < $3;
+                UPDATE coreengine_state SET digest = $4 WHERE digest <> $4;
+                COMMIT
+                """,
+                (long)batch.LastIndex,
+                batch.CreateRecord(),
+                (long)batch.KeepFrom,
+                unchecked((long)RejectionDigest));
+        }
+        finally
+        {
+            Connection.RollBack();
+        }
     }
 
     /// <inheritdoc/>
@@ -120,7 +127,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
         LoadDigest();
     }
 
-    /// <summary>Rolls back a batch that failed, and closes the database.</summary>
+    /// <summary>Closes the database.</summary>
     public void Dispose()
     {
         Dispose(true);

@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -33,7 +34,6 @@ internal sealed class JsonFormat<T> : ISerializer<T>
     public T Deserialize(ReadOnlySpan<byte> bytes) => JsonSerializer.Deserialize(bytes, _type)!;
 
     /// <summary>System.Text.Json skips fields silently, which would lose them from commands and snapshots.</summary>
-    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "trimming only makes the check find less")]
     private static void RequireNoSkippedFields(JsonSerializerContext json, Type? type, HashSet<Type> seen)
     {
         type = type is null ? null : Nullable.GetUnderlyingType(type) ?? type;
@@ -42,13 +42,10 @@ internal sealed class JsonFormat<T> : ISerializer<T>
             return;
         }
 
-        BindingFlags visibility = contract.Properties.Count == 0 ? BindingFlags.NonPublic : default;
-        visibility |= json.Options.IncludeFields ? default : BindingFlags.Public;
-        if (contract.Kind == JsonTypeInfoKind.Object
-            && Array.Find(type.GetFields(BindingFlags.Instance | visibility), IsUnmarked) is { } field)
+        if (contract.Kind == JsonTypeInfoKind.Object && FindSkipped(type, json.Options.IncludeFields) is { } name)
         {
             throw new ArgumentException(
-                $"JSON would lose the field {type.Name}.{field.Name}. Make it a public property, or mark it with "
+                $"JSON would lose {type.Name}.{name}. Make it a public property, or mark it with "
                 + "[JsonInclude] or [JsonIgnore]. For tuples, set IncludeFields in [JsonSourceGenerationOptions].",
                 nameof(json));
         }
@@ -59,8 +56,32 @@ internal sealed class JsonFormat<T> : ISerializer<T>
         }
     }
 
-    private static bool IsUnmarked(FieldInfo field) =>
-        !field.IsDefined(typeof(JsonIncludeAttribute)) && !field.IsDefined(typeof(JsonIgnoreAttribute));
+    /// <remarks>A private field counts as stored if a serialized property has its name. NativeAOT may drop the metadata
+    /// of that property, so only public fields are checked there.</remarks>
+    [UnconditionalSuppressMessage("Trimming", "IL2070", Justification = "trimming only makes the check find less")]
+    private static string? FindSkipped(Type type, bool includesFields)
+    {
+        const BindingFlags Own = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic
+            | BindingFlags.DeclaredOnly;
+        PropertyInfo[] properties = type.GetProperties(Own);
+        foreach (FieldInfo field in type.GetFields(Own))
+        {
+            string name = field.Name.Split('>')[0].TrimStart('<');
+            string stem = name.StartsWith("m_", StringComparison.Ordinal) ? name[2..] : name;
+            bool isStored = field.IsPublic ? includesFields : !RuntimeFeature.IsDynamicCodeSupported || properties.Any(
+                property => property.Name.Trim('_').Equals(stem.Trim('_'), StringComparison.OrdinalIgnoreCase)
+                    && (property.GetMethod is { IsPublic: true } || IsMarked(property)));
+            if (!isStored && !IsMarked(field))
+            {
+                return name;
+            }
+        }
+
+        return type.BaseType is { } parent ? FindSkipped(parent, includesFields) : null;
+    }
+
+    private static bool IsMarked(MemberInfo member) =>
+        member.IsDefined(typeof(JsonIncludeAttribute)) || member.IsDefined(typeof(JsonIgnoreAttribute));
 
     private static IEnumerable<Type?> PartsOf(JsonTypeInfo contract) =>
     [

@@ -73,7 +73,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
 
     internal static Engine OpenEngine(HostSettings settings, ILoggerFactory loggers) => Task.Run(async () =>
     {
-        EngineOptions options = settings.Engine;
+        EngineOptions options = settings.Engine with { LoggerFactory = settings.Engine.LoggerFactory ?? loggers };
         if (!IsFormatted(options.Directory))
         {
             await InitializeAsync(settings, loggers.CreateLogger(HostingLog.Category)).ConfigureAwait(false);

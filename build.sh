@@ -240,6 +240,7 @@ platforms() {
 pack() {
     local project
     build_cross_libraries
+    build_project src/CoreEngine.Hosting
     build_project src/CoreEngine.Cli
     lay_out
     rm -rf "$root/out/packages"
@@ -256,7 +257,7 @@ lint() {
     cd "$root"
     dotnet format whitespace --folder --verify-no-changes --exclude out '**/obj' '**/bin' \
         || stop "the formatting differs; run: dotnet format whitespace CoreEngine.sln"
-    shellcheck build.sh .ci/run bench/*.sh tests/*/*.sh || stop "shellcheck failed"
+    shellcheck build.sh .ci/run bench/*.sh src/samples/*/*.sh tests/*/*.sh || stop "shellcheck failed"
 }
 
 run_nemesis() {

@@ -18,7 +18,7 @@ public sealed class Feed : IDisposable
     private static readonly string[] Projects =
     [
         "CoreEngine.Model", "CoreEngine.Protocol", "CoreEngine.IO", "CoreEngine", "CoreEngine.Simulation",
-        "CoreEngine.Crypto",
+        "CoreEngine.Crypto", "CoreEngine.Hosting",
     ];
 
     /// <summary>The packages that ours depend on. They are copied into the feed.</summary>
@@ -39,6 +39,20 @@ public sealed class Feed : IDisposable
 
     /// <summary>The folder with the tree's CoreEngine.sln.</summary>
     internal static string Root { get; } = FindRoot();
+
+    /// <summary>The packages that this tree was built with.</summary>
+    internal static string MachineCache { get; } = Environment.GetEnvironmentVariable("NUGET_PACKAGES") ?? Path.Combine(
+        Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
+
+    internal Dictionary<string, string> SdkEnvironment => new()
+    {
+        ["NUGET_PACKAGES"] = Cache,
+        ["DOTNET_CLI_UI_LANGUAGE"] = "en",
+        ["DOTNET_NOLOGO"] = "1",
+        ["DOTNET_CLI_TELEMETRY_OPTOUT"] = "1",
+        ["MSBUILDDISABLENODEREUSE"] = "1",
+        ["UseSharedCompilation"] = "false",
+    };
 
     /// <summary>Where the packages lie.</summary>
     internal string Packages => Path.Combine(_home, "feed");
@@ -84,28 +98,18 @@ public sealed class Feed : IDisposable
 
     /// <summary>Runs the SDK of this tree; no server of it outlives the call.</summary>
     internal Task<ShellResult> DotnetAsync(string directory, params string[] arguments) =>
-        Shell.RunAsync("dotnet", arguments, directory, new Dictionary<string, string>
-        {
-            ["NUGET_PACKAGES"] = Cache,
-            ["DOTNET_CLI_UI_LANGUAGE"] = "en",
-            ["DOTNET_NOLOGO"] = "1",
-            ["DOTNET_CLI_TELEMETRY_OPTOUT"] = "1",
-            ["MSBUILDDISABLENODEREUSE"] = "1",
-            ["UseSharedCompilation"] = "false",
-        });
+        Shell.RunAsync("dotnet", arguments, directory, SdkEnvironment);
 
     public void Dispose() => Directory.Delete(_home, recursive: true);
 
     /// <summary>The dependency as this tree was built with it, from where the build has put it.</summary>
     private void CopyDependency(string dependency)
     {
-        string packages = Environment.GetEnvironmentVariable("NUGET_PACKAGES") ?? Path.Combine(
-            Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".nuget", "packages");
         string version = XDocument.Load(Path.Combine(Root, "Directory.Packages.props")).Descendants("PackageVersion")
             .Single(item => item.Attribute("Include")!.Value == dependency).Attribute("Version")!.Value;
         string name = dependency.ToLowerInvariant();
         File.Copy(
-            Path.Combine(packages, name, version, $"{name}.{version}.nupkg"),
+            Path.Combine(MachineCache, name, version, $"{name}.{version}.nupkg"),
             Path.Combine(Packages, $"{name}.{version}.nupkg"));
     }
 

@@ -20,6 +20,7 @@ public class PackageContentTests(Feed feed)
     [InlineData("CoreEngine.IO")]
     [InlineData("CoreEngine")]
     [InlineData("CoreEngine.Simulation")]
+    [InlineData("CoreEngine.Hosting")]
     [InlineData("CoreEngine.Crypto", "NSec.Cryptography")]
     public async Task A_package_holds_assembly_documentation_and_readme(string project, string extra = "CoreEngine")
     {

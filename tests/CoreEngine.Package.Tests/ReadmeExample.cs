@@ -8,7 +8,7 @@ namespace CoreEngine.Package.Tests;
 /// <summary>The manual's programs, as a newcomer would copy them.</summary>
 internal static class ReadmeExample
 {
-    /// <summary>The program in the first screen.</summary>
+    /// <summary>The program of one replica.</summary>
     internal const string First = "example";
 
     /// <summary>The program of three replicas.</summary>
@@ -26,16 +26,15 @@ internal static class ReadmeExample
     private const string Fence = "```";
 
     /// <summary>The code between the fences between the markers of a name.</summary>
-    internal static string Read(string name)
+    internal static string Read(string name, string? page = null)
     {
         string opening = $"<!-- {name}:begin -->";
         string closing = $"<!-- {name}:end -->";
-        string page = name switch
+        page ??= name switch
         {
-            First => "README.md",
             Document => "docs/documents.md",
             Simulation => "docs/simulation.md",
-            _ => "docs/getting-started.md",
+            _ => "docs/without-a-host.md",
         };
         string readme = File.ReadAllText(Path.Combine(Feed.Root, page));
         int begin = readme.IndexOf(opening, StringComparison.Ordinal);

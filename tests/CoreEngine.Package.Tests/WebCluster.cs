@@ -1,0 +1,91 @@
+using System;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Diagnostics;
+using System.Net;
+using System.Net.Http;
+using System.Text;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Package.Tests;
+
+/// <summary>Processes of a web application on free loopback ports. Disposal kills them.</summary>
+internal sealed class WebCluster(Feed feed, string directory, int size) : IDisposable
+{
+    private readonly int _ports = FreePorts.Below(2 * size);
+    private readonly List<Process> _processes = [];
+    private readonly ConcurrentQueue<string?> _output = new();
+    private readonly HttpClient _client = new(new SocketsHttpHandler { UseProxy = false });
+
+    public void Dispose()
+    {
+        _client.Dispose();
+        foreach (Process process in _processes)
+        {
+            process.Kill(entireProcessTree: true);
+            process.WaitForExit();
+            process.Dispose();
+        }
+    }
+
+    internal string UrlOf(int replica) => $"http://127.0.0.1:{_ports + replica}";
+
+    internal void Start(string program, params string[] arguments)
+    {
+        var start = new ProcessStartInfo(program, arguments)
+        {
+            WorkingDirectory = directory,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+            Environment = { ["PORT"] = $"{_ports}" },
+        };
+        foreach ((string name, string value) in feed.SdkEnvironment)
+        {
+            start.Environment[name] = value;
+        }
+
+        for (int replica = 1; replica <= size; replica++)
+        {
+            start.Environment[$"CoreEngine__Peers__{replica}"] = $"localhost:{_ports + size + replica}";
+        }
+
+        Process process = Process.Start(start)!;
+        _processes.Add(process);
+        process.OutputDataReceived += (_, line) => _output.Enqueue(line.Data);
+        process.ErrorDataReceived += (_, line) => _output.Enqueue(line.Data);
+        process.BeginOutputReadLine();
+        process.BeginErrorReadLine();
+    }
+
+    /// <summary>Repeats a request until the replica is available and its response contains a text.</summary>
+    /// <returns>The status code and the body.</returns>
+    internal async Task<string> SendAsync(int replica, string request, string? json = null, string until = "")
+    {
+        string[] parts = request.Split(' ');
+        string last = "";
+        var clock = Stopwatch.StartNew();
+        while (clock.Elapsed < TimeSpan.FromMinutes(8) && !_processes.Exists(static process => process.HasExited))
+        {
+            using var message = new HttpRequestMessage(new HttpMethod(parts[0]), UrlOf(replica) + parts[1]);
+            message.Content = json is null ? null : new StringContent(json, Encoding.UTF8, "application/json");
+            try
+            {
+                using HttpResponseMessage response = await _client.SendAsync(message);
+                last = $"{(int)response.StatusCode} {await response.Content.ReadAsStringAsync()}";
+                if (response.StatusCode != HttpStatusCode.ServiceUnavailable
+                    && last.Contains(until, StringComparison.Ordinal))
+                {
+                    return last;
+                }
+            }
+            catch (HttpRequestException error)
+            {
+                last = error.Message;
+            }
+
+            await Task.Delay(200);
+        }
+
+        throw new TimeoutException($"{request}: {last}\n{string.Join('\n', _output)}");
+    }
+}

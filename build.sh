@@ -11,6 +11,7 @@
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
+#   ./build.sh acceptance       takes the Orders sample through crashes, new addresses and a restore; needs root
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
 #   ./build.sh platforms [aot] [arm64] [musl] [windows]
 #                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64
@@ -417,6 +418,11 @@ main() {
             want_nemesis_tools
             run_nemesis soak "$@"
             ;;
+        acceptance)
+            want_nemesis_tools
+            build_project src/samples/Orders
+            run_nemesis acceptance "$root/src/samples/Orders/bin/$configuration/$framework/Orders"
+            ;;
         upgrade) upgrade "${1:-$released}" ;;
         twins)
             build_project tests/CoreEngine.HotStuff.Tests
@@ -437,7 +443,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long pack platforms bench types mutants twins nemesis soak upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long pack platforms bench types mutants twins nemesis soak acceptance upgrade fuzz lint check" ;;
     esac
 }
 

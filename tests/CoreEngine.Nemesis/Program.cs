@@ -5,6 +5,7 @@ using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
+using CoreEngine.Nemesis.Acceptance;
 using CoreEngine.Nemesis.Machine;
 using CoreEngine.Nemesis.Mixed;
 using CoreEngine.Nemesis.Soak;
@@ -12,7 +13,7 @@ using CoreEngine.Nemesis.Upgrade;
 
 namespace CoreEngine.Nemesis;
 
-/// <summary>The <c>nemesis</c>, <c>soak</c> and <c>upgrade</c> commands of build.sh.</summary>
+/// <summary>The <c>nemesis</c>, <c>soak</c>, <c>acceptance</c> and <c>upgrade</c> commands of build.sh.</summary>
 /// <remarks>
 /// A nemesis run is a row of episodes, each with its own cluster and disks, so that no length of run lets a log or a
 /// history grow without end. The exit code is 0 when every episode passed, 1 on a find, 2 for senseless arguments.
@@ -28,6 +29,11 @@ internal static class Program
 
     internal static async Task<int> Main(string[] arguments)
     {
+        if (arguments is ["acceptance", string sample])
+        {
+            return await ReportAsync(AcceptanceRun.RunAsync(sample, Say));
+        }
+
         if (arguments is ["upgrade", string releasedTool])
         {
             return await ReportAsync(UpgradeRun.RunAsync(releasedTool, Say));

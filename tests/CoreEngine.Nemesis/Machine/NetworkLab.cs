@@ -25,6 +25,7 @@ internal sealed class NetworkLab : IDisposable
 
     private readonly string _name;
     private readonly int _replicas;
+    private readonly uint[] _offsets = new uint[HubAddress + 1];
 
     /// <param name="scratch">Names the namespaces.</param>
     /// <param name="replicas">How many.</param>
@@ -112,6 +113,13 @@ internal sealed class NetworkLab : IDisposable
     internal void SetCable(uint replica, bool isPlugged) =>
         Shell.Run("ip", "-n", Hub, "link", "set", Cable(replica), isPlugged ? "up" : "down");
 
+    /// <summary>Gives a replica an unused address. Its old address becomes unreachable.</summary>
+    internal void Move(uint replica)
+    {
+        _offsets[replica] += (uint)_replicas;
+        Inside(NameOf(replica), $"ip addr flush dev eth0 && ip addr add {Address(replica)}/24 dev eth0");
+    }
+
     /// <summary>No more drops; cables that were pulled stay pulled.</summary>
     internal void Heal()
     {
@@ -171,6 +179,6 @@ internal sealed class NetworkLab : IDisposable
 
     private static string Cable(uint replica) => string.Create(CultureInfo.InvariantCulture, $"cable{replica}");
 
-    private string Address(uint number) =>
-        string.Create(CultureInfo.InvariantCulture, $"{(IsPlain ? PlainSubnet : LoopbackSubnet)}{number}");
+    private string Address(uint number) => string.Create(
+        CultureInfo.InvariantCulture, $"{(IsPlain ? PlainSubnet : LoopbackSubnet)}{number + _offsets[number]}");
 }

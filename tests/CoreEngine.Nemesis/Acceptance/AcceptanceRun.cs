@@ -1,0 +1,151 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics;
+using System.IO;
+using System.Linq;
+using System.Net.Http;
+using System.Text.Json.Nodes;
+using System.Threading.Tasks;
+using CoreEngine.Nemesis.Machine;
+
+namespace CoreEngine.Nemesis.Acceptance;
+
+/// <summary>Takes the Orders sample through crashes, new addresses and a restore, all under HTTP load.</summary>
+internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Action<string> say)
+{
+    private const int OrdersPerStep = 300;
+    private const int RepeatsPerCheck = 50;
+
+    internal static async Task<string> RunAsync(string program, Action<string> say)
+    {
+        if (Needs.Missing(Need.Network) is { } reason)
+        {
+            throw new NemesisException(reason);
+        }
+
+        using var scratch = new Scratch();
+        using var network = new NetworkLab(scratch, 3, isPlain: true);
+        using var cluster = new OrdersCluster(scratch, network, program);
+        string backup = scratch.Sub("orders.backup");
+        KeyValuePair<string, long>[] backedUp;
+        await using (var load = new OrdersLoad(cluster, []))
+        {
+            var run = new AcceptanceRun(cluster, load, say);
+            await run.StartAllAsync("first start", "FormatIfEmpty=true");
+            await run.KillLeaderAsync();
+            await run.MoveAllAsync();
+            cluster.Kill(OrdersCluster.Replicas);
+            await run.StartAllAsync("SIGKILL of all replicas");
+            backedUp = load.Acknowledged.ToArray();
+            await File.WriteAllBytesAsync(backup, await run.GetAsync(1, "/admin/backup"));
+            await run.CheckAsync("backup");
+            cluster.Kill(OrdersCluster.Replicas);
+        }
+
+        Array.ForEach(OrdersCluster.Replicas, cluster.Wipe);
+        await using var later = new OrdersLoad(cluster, backedUp);
+        var restored = new AcceptanceRun(cluster, later, say);
+        await restored.StartAllAsync("loss of all disks and restore", $"RestoreFrom={backup}");
+        await restored.KillLeaderAsync();
+        return $"no order was lost or applied twice; {backedUp.Length} were acknowledged before the backup";
+    }
+
+    private Task StartAllAsync(string step, params string[] settings)
+    {
+        Array.ForEach(OrdersCluster.Replicas, replica => cluster.Start(replica, settings));
+        return CheckAsync(step);
+    }
+
+    private async Task KillLeaderAsync()
+    {
+        uint leader = 0;
+        await UntilAsync("a leader", async () =>
+        {
+            leader = (leader % 3) + 1;
+            return (string?)JsonNode.Parse(await GetAsync(leader, "/status"))!["role"] == "Leader";
+        });
+        cluster.Kill(leader);
+        await AwaitOrdersAsync();
+        cluster.Start(leader);
+        await CheckAsync($"SIGKILL of leader {leader}");
+    }
+
+    private async Task MoveAllAsync()
+    {
+        foreach (uint replica in OrdersCluster.Replicas)
+        {
+            await cluster.StopAsync(replica);
+            cluster.Move(replica);
+            await AwaitOrdersAsync();
+            cluster.Start(replica);
+            await CheckAsync($"restart of replica {replica} at {cluster.Url(replica, "/").Host}");
+        }
+    }
+
+    /// <summary>Each replica must repeat earlier replies and have each acknowledged order exactly once.</summary>
+    private async Task CheckAsync(string step)
+    {
+        await AwaitOrdersAsync();
+        foreach (uint replica in OrdersCluster.Replicas)
+        {
+            _ = await GetAsync(replica, "/health/ready");
+            KeyValuePair<string, long>[] expected = load.Acknowledged.ToArray();
+            await Task.WhenAll(Random.Shared.GetItems(expected, RepeatsPerCheck).Select(
+                order => UntilAsync($"a reply from replica {replica}", () => load.TryPlaceAsync(replica, order.Key))));
+            Dictionary<string, long> rows = [];
+            foreach (JsonNode? row in JsonNode.Parse(await GetAsync(replica, "/orders"))!.AsArray())
+            {
+                if (!rows.TryAdd((string)row!["id"]!, (long)row["number"]!))
+                {
+                    throw new NemesisException($"{step}: replica {replica} applied order {row["id"]} twice");
+                }
+            }
+
+            if (expected.FirstOrDefault(order => rows.GetValueOrDefault(order.Key, -1) != order.Value).Key is { } id)
+            {
+                throw new NemesisException($"{step}: replica {replica} lost or renumbered order {id}");
+            }
+        }
+
+        say($"{step}: passed; {load.Acknowledged.Count} orders and {load.Retries} retries so far");
+    }
+
+    private Task AwaitOrdersAsync()
+    {
+        int target = load.Acknowledged.Count + OrdersPerStep;
+        return UntilAsync("new orders", () => Task.FromResult(load.Acknowledged.Count >= target));
+    }
+
+    private async Task<byte[]> GetAsync(uint replica, string path)
+    {
+        byte[] body = [];
+        await UntilAsync($"GET {path} at replica {replica}", async () =>
+        {
+            try
+            {
+                body = await cluster.Http.GetByteArrayAsync(cluster.Url(replica, path));
+                return true;
+            }
+            catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
+            {
+                return false;
+            }
+        });
+        return body;
+    }
+
+    private async Task UntilAsync(string what, Func<Task<bool>> condition)
+    {
+        long start = Stopwatch.GetTimestamp();
+        while (!await condition())
+        {
+            cluster.RequireRunning();
+            if (load.HasFailed || Stopwatch.GetElapsedTime(start) > TimeSpan.FromMinutes(1))
+            {
+                throw new NemesisException($"gave up waiting for {what}{cluster.Logs}");
+            }
+
+            await Task.Delay(50);
+        }
+    }
+}

@@ -1,0 +1,90 @@
+using System;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Linq;
+using System.Net;
+using System.Net.Http;
+using System.Text;
+using System.Text.Json.Nodes;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Nemesis.Machine;
+
+namespace CoreEngine.Nemesis.Acceptance;
+
+/// <summary>HTTP clients that retry each order at random replicas, and record the number that it was given.</summary>
+internal sealed class OrdersLoad : IAsyncDisposable
+{
+    private const int Clients = 16;
+
+    private readonly CancellationTokenSource _stop = new();
+    private readonly OrdersCluster _cluster;
+    private readonly Task[] _clients;
+    private int _retries;
+
+    internal OrdersLoad(OrdersCluster cluster, KeyValuePair<string, long>[] acknowledged)
+    {
+        _cluster = cluster;
+        Acknowledged = new(acknowledged);
+        _clients = [.. Enumerable.Range(0, Clients).Select(_ => Task.Run(RunAsync))];
+    }
+
+    internal ConcurrentDictionary<string, long> Acknowledged { get; }
+
+    internal int Retries => Volatile.Read(ref _retries);
+
+    internal bool HasFailed => _clients.Any(static client => client.IsFaulted);
+
+    /// <summary>Stops the clients and throws the first violation that one of them saw.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _stop.CancelAsync();
+        await Task.WhenAll(_clients);
+        _stop.Dispose();
+    }
+
+    /// <returns>False if the request should be retried.</returns>
+    internal async Task<bool> TryPlaceAsync(uint replica, string id)
+    {
+        try
+        {
+            using var body = new StringContent("""{"item":"tea","quantity":2}""", Encoding.UTF8, "application/json");
+            using HttpResponseMessage response =
+                await _cluster.Http.PutAsync(_cluster.Url(replica, $"/orders/{id}"), body, _stop.Token);
+            if (response.StatusCode == HttpStatusCode.ServiceUnavailable)
+            {
+                return false;
+            }
+
+            string text = await response.Content.ReadAsStringAsync();
+            long number = response.StatusCode == HttpStatusCode.OK
+                ? (long)JsonNode.Parse(text)!["number"]!
+                : throw new NemesisException($"replica {replica} replied {response.StatusCode} to order {id}: {text}");
+            return Acknowledged.GetOrAdd(id, number) == number
+                ? true
+                : throw new NemesisException($"order {id} was number {Acknowledged[id]}, and on retry {number}");
+        }
+        catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        string id = Guid.NewGuid().ToString("N");
+        while (!_stop.IsCancellationRequested)
+        {
+            if (!await TryPlaceAsync((uint)Random.Shared.Next(1, 4), id))
+            {
+                _ = Interlocked.Increment(ref _retries);
+                await Task.Delay(50);
+            }
+            else if (Random.Shared.Next(4) != 0)
+            {
+                // Otherwise the client acts as if the reply was lost.
+                id = Guid.NewGuid().ToString("N");
+            }
+        }
+    }
+}

@@ -47,7 +47,7 @@ internal sealed class TrialCluster : IDisposable
     }
 
     internal CredentialStore Open(uint replica, TimeSpan? every = null) =>
-        new(FilesOf(replica), Cluster, replica, every ?? Timeout.InfiniteTimeSpan, Lines.Enqueue);
+        new(FilesOf(replica), Cluster, replica, every ?? Timeout.InfiniteTimeSpan, (_, line) => Lines.Enqueue(line));
 
     internal CredentialStore OpenGood(uint replica)
     {

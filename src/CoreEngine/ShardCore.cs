@@ -45,6 +45,11 @@ internal static class ShardCore
 
     private static IOException? TryEnter(int shard, int core)
     {
+        if (!System.OperatingSystem.IsLinux())
+        {
+            return new IOException($"threads can be pinned only on Linux; omit {nameof(EngineOptions.ShardCores)}");
+        }
+
         int errno = NativeMethods.PinThisThread([core]);
         return errno == 0
             ? null

@@ -132,6 +132,8 @@ case $platform in
         ;;
     windows)
         export WINEPREFIX=$out/wine WINEDEBUG=-all
+        # With W^X, the .NET runtime crashes under Wine 8 when it frees generated code.
+        export DOTNET_EnableWriteXorExecute=0
         # The overrides keep Wine from offering to download Mono and Gecko.
         [ -d "$WINEPREFIX" ] || WINEDLLOVERRIDES='mscoree,mshtml=' wine winecfg -v win10 2>"$out/wine.log"
         replica=(wine "$out/windows/Replica.exe")

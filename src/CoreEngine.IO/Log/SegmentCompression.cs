@@ -151,7 +151,10 @@ internal sealed class SegmentCompression(SegmentedLog log)
 
         // A medium that fails to write is not to be trusted with the log either.
         bool isWrite = _step is Step.Write or Step.Sync or Step.Rename or Step.SyncDirectory;
-        return isWrite && result < 0 && !Errno.IsOutOfSpace(-result) ? -result : 0;
+
+        // Windows can refuse to replace a segment that is open. It then stays uncompressed.
+        bool isInUse = _step == Step.Rename && result == -Errno.Busy;
+        return isWrite && !isInUse && result < 0 && !Errno.IsOutOfSpace(-result) ? -result : 0;
     }
 
     /// <summary>Frees the memory, when nothing can be under way any more.</summary>
@@ -222,6 +225,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
                 _step = Step.SyncDirectory;
                 break;
             case Step.Rename:
+                _passed = result == -Errno.Busy ? _segment.Sequence : _passed;
                 _step = Step.Delete;
                 break;
             default:

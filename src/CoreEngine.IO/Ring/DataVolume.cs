@@ -22,7 +22,13 @@ internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWr
     /// <exception cref="IOException">The directory cannot be opened.</exception>
     internal static DataVolume Prepare(string directory)
     {
-        RingDirectory.RequireLinux();
+        RingDirectory.RequirePlatform();
+        if (!OperatingSystem.IsLinux())
+        {
+            // APFS and ReFS copy on write, and NTFS does for compressed files.
+            return new DataVolume(null, IsCopyOnWrite: true);
+        }
+
         int file = Check(OpenDirectory(directory), "open", directory);
         try
         {
@@ -47,18 +53,17 @@ internal readonly record struct DataVolume(string? VolatileKind, bool IsCopyOnWr
     /// <exception cref="IOException">A directory cannot be created or synced.</exception>
     internal static void CreateDirectory(string directory)
     {
-        RingDirectory.RequireLinux();
+        RingDirectory.RequirePlatform();
         string path = Directory.CreateDirectory(directory).FullName;
 
         // Ancestors that already exist are included: the caller may have created them a moment ago.
         for (string? parent = Path.GetDirectoryName(path); parent is not null; parent = Path.GetDirectoryName(parent))
         {
-            int file = OpenDirectory(parent);
-            int errno = file < 0 || NativeMethods.FSync(file) < 0 ? Marshal.GetLastPInvokeError() : 0;
-            _ = file >= 0 ? NativeMethods.Close(file) : 0;
+            int errno = CheckedFlush.FlushDirectory(parent);
 
-            // An ancestor that is unreadable, read-only or without fsync was not created for this directory.
-            if (errno is not (0 or Errno.AccessDenied or Errno.ReadOnly or Errno.Invalid or Errno.NotSupported))
+            // An ancestor that is unreadable, read-only, in use or without fsync was not created for this directory.
+            if (errno is not (0 or Errno.AccessDenied or Errno.ReadOnly or Errno.Invalid or Errno.NotSupported
+                or Errno.WouldBlock))
             {
                 throw new IOException($"Cannot fsync the directory {parent} ({Errno.Text(errno)}).");
             }

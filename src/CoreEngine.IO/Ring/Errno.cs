@@ -34,6 +34,10 @@ internal static class Errno
     internal static bool IsOutOfDescriptors(int errno) => errno is SystemFileLimit or ProcessFileLimit;
 
     /// <summary>Number and the system's words for it.</summary>
-    internal static string Text(int errno) =>
-        string.Create(CultureInfo.InvariantCulture, $"errno {errno}, {Marshal.GetPInvokeErrorMessage(errno)}");
+    internal static string Text(int errno)
+    {
+        int code = SystemErrors.ToNative(errno);
+        string kind = System.OperatingSystem.IsWindows() ? "Windows error" : "errno";
+        return string.Create(CultureInfo.InvariantCulture, $"{kind} {code}, {Marshal.GetPInvokeErrorMessage(code)}");
+    }
 }

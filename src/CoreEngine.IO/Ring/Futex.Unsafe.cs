@@ -1,5 +1,6 @@
 using System;
 using System.Runtime.CompilerServices;
+using System.Threading;
 
 namespace CoreEngine.IO.Ring;
 
@@ -16,6 +17,9 @@ internal sealed class Futex
     // Twice two lines, the word in the middle: no neighbour shares its line wherever the array starts.
     private readonly int[] _line = GC.AllocateArray<int>(4 * LineInts, pinned: true);
 
+    /// <summary>Replaces the system call on Windows and macOS.</summary>
+    private readonly object _monitor = new();
+
     /// <summary>The word. Use Volatile and Interlocked.</summary>
     internal ref int Word => ref _line[2 * LineInts];
 
@@ -27,7 +31,16 @@ internal sealed class Futex
     /// <param name="timeoutNs">Longest sleep; negative: without an end.</param>
     internal void Wait(int expected, long timeoutNs)
     {
-        if (timeoutNs < 0)
+        if (!OperatingSystem.IsLinux())
+        {
+            // Rounded up: a wait of zero milliseconds would make the caller spin.
+            int timeoutMs = timeoutNs < 0 ? Timeout.Infinite : int.CreateSaturating(((timeoutNs - 1) / 1_000_000) + 1);
+            lock (_monitor)
+            {
+                _ = Volatile.Read(ref Word) == expected && Monitor.Wait(_monitor, timeoutMs);
+            }
+        }
+        else if (timeoutNs < 0)
         {
             NativeMethods.FutexWait(Address, expected);
         }
@@ -43,6 +56,19 @@ internal sealed class Futex
     /// <summary>Wakes at most <paramref name="count"/> sleepers.</summary>
     internal void Wake(int count)
     {
+        if (!OperatingSystem.IsLinux())
+        {
+            lock (_monitor)
+            {
+                for (int i = 0; i < count; i++)
+                {
+                    Monitor.Pulse(_monitor);
+                }
+            }
+
+            return;
+        }
+
         NativeMethods.FutexWake(Address, count);
         GC.KeepAlive(this);
     }

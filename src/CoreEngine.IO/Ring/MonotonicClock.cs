@@ -12,18 +12,24 @@ internal static class MonotonicClock
 {
     private const int BootTime = 7;
 
+    /// <summary>CLOCK_MONOTONIC_RAW, which on macOS keeps running during sleep.</summary>
+    private const int MacMonotonicRaw = 4;
+
     /// <summary>True when suspension counts; where it does not, no lease may be used.</summary>
-    internal static bool CountsSuspension => OperatingSystem.IsLinux();
+    internal static bool CountsSuspension =>
+        OperatingSystem.IsLinux() || OperatingSystem.IsWindows() || OperatingSystem.IsMacOS();
 
     /// <summary>Nanoseconds since some fixed moment, never falling. Any thread.</summary>
     internal static long Now()
     {
-        if (!OperatingSystem.IsLinux())
+        if (!OperatingSystem.IsLinux() && !OperatingSystem.IsMacOS())
         {
+            // On Windows this is QueryPerformanceCounter, which includes standby and hibernation.
             return (long)((Int128)Stopwatch.GetTimestamp() * 1_000_000_000 / Stopwatch.Frequency);
         }
 
-        if (NativeMethods.ClockGetTime(BootTime, out NativeMethods.TimeSpec now) != 0)
+        int clock = OperatingSystem.IsMacOS() ? MacMonotonicRaw : BootTime;
+        if (NativeMethods.ClockGetTime(clock, out NativeMethods.TimeSpec now) != 0)
         {
             throw new Win32Exception("the clock that counts suspended time cannot be read");
         }

@@ -14,6 +14,11 @@ internal static partial class NativeMethods
     /// <returns>Zero, or the errno: there is none of these cores, or this process may not use them.</returns>
     internal static int PinThisThread(ReadOnlySpan<int> cores)
     {
+        if (!OperatingSystem.IsLinux())
+        {
+            return Errno.NotSupported;
+        }
+
         Span<byte> mask = stackalloc byte[CoresMax / 8];
         mask.Clear();
         foreach (int core in cores)

@@ -34,7 +34,16 @@ internal static partial class NativeMethods
 
     private static NativeLibraryCalls Load()
     {
-        string architecture = IsArm64 ? "linux-arm64" : "linux-x64";
+        if (!OperatingSystem.IsLinux())
+        {
+            return new NativeLibraryCalls("available only on Linux");
+        }
+
+        // Alpine's own build of .NET reports an identifier such as alpine.3.22-x64.
+        string runtime = RuntimeInformation.RuntimeIdentifier;
+        bool isMusl = runtime.Contains("musl", StringComparison.Ordinal)
+            || runtime.StartsWith("alpine", StringComparison.Ordinal);
+        string architecture = (isMusl ? "linux-musl-" : "linux-") + (IsArm64 ? "arm64" : "x64");
         string portable = Path.Combine(AppContext.BaseDirectory, "runtimes", architecture, "native", LibraryFile);
 
         // Publishing for one runtime (self-contained, single file, NativeAOT) puts the library next to the program.

@@ -7,7 +7,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>The ring that needs nothing but Linux: a few disk threads, each blocked in its own system call.</summary>
+/// <summary>The ring for every platform: a few disk threads, each blocked in its own system call.</summary>
 /// <remarks>
 /// Reads and durable writes go to the foreground threads, operations marked <see cref="IoFlags.Background"/> to one
 /// thread of their own. Nothing is allocated per operation on any thread. Parking: store the flag, full fence, recheck,
@@ -26,7 +26,7 @@ internal sealed class PortableIoRing : IIoRing
     private const int Parked = 1;
     private const int Signalled = 2;
 
-    private readonly RingDirectory _directory;
+    private readonly IBlockingDirectory _directory;
     private readonly IoOp[] _ops = new IoOp[SlotsMax];
     private readonly ulong[] _tokens = new ulong[SlotsMax];
     private readonly int[] _results = new int[SlotsMax];
@@ -54,10 +54,12 @@ internal sealed class PortableIoRing : IIoRing
     private int _pendingCount;
     private bool _isDisposed;
 
-    private PortableIoRing(RingDirectory directory, string description)
+    /// <summary>Takes ownership of the directory.</summary>
+    internal PortableIoRing(IBlockingDirectory directory, bool isReadOnly)
     {
         _directory = directory;
-        Description = description;
+        Description = $"portable ring on {directory.Path}: {directory.Method}; "
+            + (isReadOnly ? "no writes" : "durability class power");
         for (int i = 0; i < SlotsMax; i++)
         {
             _free[i] = i;
@@ -76,7 +78,7 @@ internal sealed class PortableIoRing : IIoRing
 
     /// <summary>Opens the ring of a directory and finds out how to write durably there.</summary>
     /// <exception cref="IOException">The directory is missing, or nothing durable can be written to it.</exception>
-    /// <exception cref="PlatformNotSupportedException">Not Linux on x64 or arm64.</exception>
+    /// <exception cref="PlatformNotSupportedException">The platform is not supported.</exception>
     internal static PortableIoRing Open(string directory) => Open(directory, isReadOnly: false);
 
     /// <summary>Opens a ring that can only look: for inspection of a directory, also of one that is in use.</summary>
@@ -84,7 +86,7 @@ internal sealed class PortableIoRing : IIoRing
     internal static PortableIoRing OpenReadOnly(string directory) => Open(directory, isReadOnly: true);
 
     /// <inheritdoc/>
-    public IReadOnlyList<string> ListFiles() => _directory.ListFiles();
+    public IReadOnlyList<string> ListFiles() => RingDirectory.ListFiles(_directory.Path);
 
     /// <inheritdoc/>
     public bool TryEnqueue(in IoOp op, ulong token)
@@ -164,7 +166,7 @@ internal sealed class PortableIoRing : IIoRing
 
         foreach (int file in _files)
         {
-            _ = NativeMethods.Close(file);
+            _ = _directory.Execute(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
         }
 
         _directory.Dispose();
@@ -172,11 +174,10 @@ internal sealed class PortableIoRing : IIoRing
 
     private static PortableIoRing Open(string directory, bool isReadOnly)
     {
-        RingDirectory opened = RingDirectory.Open(directory, isReadOnly);
-        return new PortableIoRing(
-            opened,
-            $"portable ring on {directory}: {opened.Executor.Method}; "
-            + (isReadOnly ? "no writes" : "durability class power"));
+        RingDirectory.RequirePlatform();
+        return OperatingSystem.IsLinux()
+            ? new PortableIoRing(RingDirectory.Open(directory, isReadOnly), isReadOnly)
+            : new PortableIoRing(new ManagedDirectory(directory, isReadOnly), isReadOnly);
     }
 
     /// <inheritdoc/>
@@ -275,7 +276,7 @@ internal sealed class PortableIoRing : IIoRing
     {
         try
         {
-            return _directory.Executor.Execute(in _ops[slot]);
+            return _directory.Execute(in _ops[slot]);
         }
         catch (Exception exception)
         {

@@ -6,7 +6,7 @@ using System.Runtime.InteropServices;
 namespace CoreEngine.IO.Ring;
 
 /// <summary>The directory of a ring: open, and asked how it can be written to durably.</summary>
-internal sealed class RingDirectory : IDisposable
+internal sealed class RingDirectory : IBlockingDirectory
 {
     private RingDirectory(string path, int file, IoExecutor executor)
     {
@@ -15,7 +15,9 @@ internal sealed class RingDirectory : IDisposable
         Executor = executor;
     }
 
-    internal string Path { get; }
+    public string Path { get; }
+
+    public string Method => Executor.Method;
 
     /// <summary>Number of the open directory: paths of operations are relative to it.</summary>
     internal int File { get; }
@@ -24,10 +26,10 @@ internal sealed class RingDirectory : IDisposable
     internal IoExecutor Executor { get; }
 
     /// <exception cref="IOException">The directory is missing, or nothing durable can be written to it.</exception>
-    /// <exception cref="PlatformNotSupportedException">Not Linux on x64 or arm64.</exception>
+    /// <exception cref="PlatformNotSupportedException">The platform is not supported.</exception>
     internal static RingDirectory Open(string path, bool isReadOnly)
     {
-        RequireLinux();
+        RequirePlatform();
         int flags = NativeMethods.OpenDirectory | NativeMethods.OpenCloseOnExec;
         int file = NativeMethods.Open(path, flags, 0);
         if (file < 0)
@@ -51,23 +53,23 @@ internal sealed class RingDirectory : IDisposable
         return new RingDirectory(path, file, executor);
     }
 
-    /// <exception cref="PlatformNotSupportedException">Not Linux on x64 or arm64.</exception>
-    internal static void RequireLinux()
+    /// <exception cref="PlatformNotSupportedException">The platform is not supported.</exception>
+    internal static void RequirePlatform()
     {
-        if (!OperatingSystem.IsLinux()
+        if (!(OperatingSystem.IsLinux() || OperatingSystem.IsWindows() || OperatingSystem.IsMacOS())
             || RuntimeInformation.ProcessArchitecture is not (Architecture.X64 or Architecture.Arm64))
         {
             throw new PlatformNotSupportedException(
-                "CoreEngine requires Linux on x64 or arm64; this system is "
+                "CoreEngine requires Linux, Windows or macOS on x64 or arm64; this system is "
                 + $"{RuntimeInformation.OSDescription} on {RuntimeInformation.ProcessArchitecture}.");
         }
     }
 
-    /// <summary>Names of the files in it, sorted (ordinal).</summary>
-    internal List<string> ListFiles()
+    /// <summary>Names of the files in a directory, sorted (ordinal).</summary>
+    internal static List<string> ListFiles(string directory)
     {
         var names = new List<string>();
-        foreach (string path in Directory.EnumerateFiles(Path))
+        foreach (string path in Directory.EnumerateFiles(directory))
         {
             names.Add(System.IO.Path.GetFileName(path));
         }
@@ -75,6 +77,8 @@ internal sealed class RingDirectory : IDisposable
         names.Sort(StringComparer.Ordinal);
         return names;
     }
+
+    public int Execute(in IoOp op) => Executor.Execute(op);
 
     public void Dispose()
     {

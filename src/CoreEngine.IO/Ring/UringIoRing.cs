@@ -61,10 +61,10 @@ internal sealed class UringIoRing : IIoRing
 
     /// <summary>Opens the ring of a directory; null with the reason where io_uring cannot be used.</summary>
     /// <exception cref="IOException">The directory is missing, or nothing durable can be written to it.</exception>
-    /// <exception cref="PlatformNotSupportedException">Not Linux on x64 or arm64.</exception>
+    /// <exception cref="PlatformNotSupportedException">The platform is not supported.</exception>
     internal static UringIoRing? TryOpen(string directory, out string reason)
     {
-        RingDirectory.RequireLinux();
+        RingDirectory.RequirePlatform();
         reason = NativeMethods.RingReason;
         string? method = reason.Length > 0 ? null : Probe(out reason);
         if (method is null)
@@ -122,7 +122,7 @@ internal sealed class UringIoRing : IIoRing
     internal void DrainNetwork() => Drain(Own(), static ring => ring._network!.Attached);
 
     /// <inheritdoc/>
-    public IReadOnlyList<string> ListFiles() => _directory.ListFiles();
+    public IReadOnlyList<string> ListFiles() => RingDirectory.ListFiles(_directory.Path);
 
     /// <inheritdoc/>
     public bool TryEnqueue(in IoOp op, ulong token)

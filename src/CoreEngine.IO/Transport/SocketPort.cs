@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
@@ -81,6 +82,14 @@ internal sealed class SocketPort : IDisposable
     internal void Tune()
     {
         _socket.NoDelay = true;
+        if (OperatingSystem.IsWindows())
+        {
+            // Wine lacks the options below. This is struct tcp_keepalive: on, idle, interval.
+            int[] settings = [1, KeepAliveSeconds * 1000, 1000];
+            _ = _socket.IOControl(IOControlCode.KeepAliveValues, [.. settings.SelectMany(BitConverter.GetBytes)], null);
+            return;
+        }
+
         _socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
         _socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveSeconds);
         _socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 1);
@@ -137,8 +146,16 @@ internal sealed class SocketPort : IDisposable
     {
         if (!OperatingSystem.IsLinux())
         {
-            int count = _socket.Receive(target, SocketFlags.None, out SocketError error);
-            return error == SocketError.Success ? count : 0;
+            try
+            {
+                int count = _socket.Receive(target, SocketFlags.None, out SocketError error);
+                return error == SocketError.Success ? count : 0;
+            }
+            catch (ObjectDisposedException)
+            {
+                // Shutdown has closed the socket.
+                return 0;
+            }
         }
 
         while (true)
@@ -186,7 +203,7 @@ internal sealed class SocketPort : IDisposable
     internal int SendRawBy(ReadOnlySpan<byte> source, TimeSpan timeout)
     {
         int count = OperatingSystem.IsLinux() ? SendRawNow(source) : 0;
-        if (count != 0 || !_socket.Poll(timeout, SelectMode.SelectWrite))
+        if (count != 0 || !Poll(timeout, SelectMode.SelectWrite))
         {
             return count;
         }
@@ -199,8 +216,16 @@ internal sealed class SocketPort : IDisposable
     {
         if (!OperatingSystem.IsLinux())
         {
-            int count = _socket.Send(source, SocketFlags.None, out SocketError error);
-            return error == SocketError.Success ? count : -1;
+            try
+            {
+                int count = _socket.Send(source, SocketFlags.None, out SocketError error);
+                return error == SocketError.Success ? count : -1;
+            }
+            catch (ObjectDisposedException)
+            {
+                // Shutdown has closed the socket.
+                return -1;
+            }
         }
 
         while (true)
@@ -220,7 +245,7 @@ internal sealed class SocketPort : IDisposable
 
     /// <summary>Waits until <see cref="ReceiveRaw"/> would return at once.</summary>
     /// <returns>False when the time is over.</returns>
-    internal bool WaitRawReadable(TimeSpan timeout) => _socket.Poll(timeout, SelectMode.SelectRead);
+    internal bool WaitRawReadable(TimeSpan timeout) => Poll(timeout, SelectMode.SelectRead);
 
     /// <summary>Nothing more is sent; what was, still arrives.</summary>
     internal void EndSending()
@@ -229,7 +254,7 @@ internal sealed class SocketPort : IDisposable
         {
             _socket.Shutdown(SocketShutdown.Send);
         }
-        catch (SocketException)
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
             // The other side was quicker, which is as good.
         }
@@ -266,6 +291,19 @@ internal sealed class SocketPort : IDisposable
     {
         _tls?.Dispose();
         _socket.Dispose();
+    }
+
+    /// <summary>A socket that <see cref="Shutdown"/> has closed counts as ready: the next call reports it.</summary>
+    private bool Poll(TimeSpan timeout, SelectMode mode)
+    {
+        try
+        {
+            return _socket.Poll(timeout, mode);
+        }
+        catch (ObjectDisposedException) when (!OperatingSystem.IsLinux())
+        {
+            return true;
+        }
     }
 
     private void SetUserTimeout(int seconds)

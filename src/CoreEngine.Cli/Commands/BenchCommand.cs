@@ -78,6 +78,11 @@ internal static class BenchCommand
         {
             Peers, Seconds, Repetitions, Payloads, Outstanding, Cores, Bind, Page, Json,
         };
+        if (!OperatingSystem.IsLinux())
+        {
+            command.Validators.Add(static result => result.AddError("bench reads /proc; run it from a Linux client"));
+        }
+
         command.SetAction((parsed, _) => RunAsync(parsed));
         return command;
     }

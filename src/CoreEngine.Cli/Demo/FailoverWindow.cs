@@ -1,5 +1,5 @@
 using System;
-using System.Diagnostics;
+using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Cli.Demo;
 
@@ -15,5 +15,5 @@ internal sealed record FailoverWindow(string Name, long Start, long End)
     internal bool Touches(long invoked, long returned) => invoked <= End && returned >= Start;
 
     /// <summary>The clock that windows and histories share.</summary>
-    internal static long Now() => Stopwatch.GetTimestamp();
+    internal static long Now() => HistoryWriter.MonotonicNanoseconds();
 }

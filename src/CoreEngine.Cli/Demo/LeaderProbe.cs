@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Net;
@@ -23,7 +22,7 @@ internal static class LeaderProbe
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
     /// <summary>Waits until a write is acknowledged.</summary>
-    /// <returns>When that was, as a timestamp of <see cref="Stopwatch"/>.</returns>
+    /// <returns>When that was, as a timestamp of <see cref="FailoverWindow.Now"/>.</returns>
     /// <exception cref="DemoException">None was within the time.</exception>
     internal static async Task<long> WaitForWriteAsync(
         IReadOnlyList<IPEndPoint> endpoints, TimeSpan patience, CancellationToken stop)
@@ -73,7 +72,7 @@ internal static class LeaderProbe
             RespReply reply = await connection.CallAsync("SET", "probe", "1");
             if (reply.Type == RespReplyType.Simple)
             {
-                written.TrySetResult(Stopwatch.GetTimestamp());
+                written.TrySetResult(FailoverWindow.Now());
             }
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or ObjectDisposedException)

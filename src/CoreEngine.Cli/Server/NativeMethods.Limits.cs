@@ -1,3 +1,4 @@
+using System;
 using System.Runtime.InteropServices;
 
 namespace CoreEngine.Cli.Server;
@@ -5,10 +6,10 @@ namespace CoreEngine.Cli.Server;
 /// <summary>Resource limits, which the base library does not expose.</summary>
 internal static partial class ProcessLimits
 {
-    private const int OpenFilesResource = 7;
+    private static int OpenFilesResource => OperatingSystem.IsMacOS() ? 8 : 7;
 
     /// <summary>The current soft limit on file descriptors. It can change while the process runs.</summary>
-    internal static int OpenFiles => GetLimit(OpenFilesResource, out Limit limit) == 0
+    internal static int OpenFiles => !OperatingSystem.IsWindows() && GetLimit(OpenFilesResource, out Limit limit) == 0
         ? int.CreateSaturating(limit.Soft)
         : int.MaxValue;
 

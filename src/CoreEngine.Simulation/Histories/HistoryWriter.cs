@@ -5,7 +5,6 @@ using System.IO;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Threading;
-using CoreEngine.Model;
 
 namespace CoreEngine.Simulation.Histories;
 
@@ -55,11 +54,8 @@ public sealed class HistoryWriter : IDisposable
     }
 
     /// <summary>CLOCK_MONOTONIC in nanoseconds: on Linux the same for every process of the machine.</summary>
-    public static long MonotonicNanoseconds()
-    {
-        Invariant.Holds(Stopwatch.Frequency == 1_000_000_000);
-        return Stopwatch.GetTimestamp();
-    }
+    public static long MonotonicNanoseconds() =>
+        (long)((Int128)Stopwatch.GetTimestamp() * 1_000_000_000 / Stopwatch.Frequency);
 
     /// <summary>Records that a process is about to send an operation.</summary>
     /// <param name="process">The client's logical process.</param>

@@ -4,6 +4,7 @@
 #   ./build.sh demo [args]      builds the tool, then runs the demonstration
 #   ./build.sh test [args]      builds, then runs the tests; args go to "dotnet test" (such as --filter Raft_S1)
 #   ./build.sh test-long        builds, then runs the tests of category Long, which "test" leaves out
+#   ./build.sh test-monitoring  runs only the long tests that use Chromium and Prometheus
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh bench [args]     builds, then runs the load tool
 #   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
@@ -376,6 +377,28 @@ run_tests() {
     [ "$failed" = 0 ] && [ "$passed" != 0 ]
 }
 
+# Unpacks Debian's Prometheus under out/, because installing the package would start a service.
+want_prometheus() {
+    local tools=$root/out/prometheus
+    PATH=$PATH:$tools/usr/bin
+    has prometheus && return 0
+    mkdir -p "$tools"
+    (cd "$tools" && { apt-get -qq download prometheus || { apt update && apt-get -qq download prometheus; }; } \
+        && dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb) \
+        || say "build.sh: put prometheus on the PATH; otherwise: its tests are skipped"
+}
+
+# Runs in a network namespace that has only loopback, so the browser cannot reach other hosts.
+test_monitoring() {
+    local isolate=(unshare --net) tests=CoreEngine.Hosting.Tests
+    want "the dashboard is not tested in a browser" chromium:chromium ip:iproute2
+    want_prometheus
+    [ "$(id -u)" = 0 ] || isolate+=(--map-root-user)
+    "${isolate[@]}" sh -c 'ip link set lo up && exec "$@"' - \
+        dotnet test "$root/tests/$tests/bin/$configuration/$framework/$tests.dll" --nologo \
+        --filter "Category=Long&FullyQualifiedName~$tests.Monitoring"
+}
+
 main() {
     local command=${1:-build}
     [ $# = 0 ] || shift
@@ -400,7 +423,12 @@ main() {
             # A simulator seed must give the same run in a Debug build.
             configuration=Debug build_project src/CoreEngine.Cli
             export COREENGINE_DEBUG_TOOL=$root/src/CoreEngine.Cli/bin/Debug/$framework/CoreEngine.Cli.dll
-            run_tests --filter Category=Long "$@"
+            run_tests --filter 'Category=Long&FullyQualifiedName!~Hosting.Tests.Monitoring' "$@"
+            test_monitoring
+            ;;
+        test-monitoring)
+            build_project tests/CoreEngine.Hosting.Tests
+            test_monitoring
             ;;
         bench)
             build
@@ -443,7 +471,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long pack platforms bench types mutants twins nemesis soak acceptance upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring pack platforms bench types mutants twins nemesis soak acceptance upgrade fuzz lint check" ;;
     esac
 }
 

@@ -57,12 +57,7 @@ internal static class FeatureCommands
             1_024,
             OverheadRows.RunAsync),
         Of("levels", "the cluster at every level of durability, 16 B", null, 0, LevelRows.RunAsync),
-        Of(
-            "sessions",
-            "session and forwarded proposals compared with direct proposals, 16 B",
-            null,
-            0,
-            SessionRows.RunAsync),
+        Of("sessions", "session and forwarded proposals against direct ones, 16 B", null, 0, SessionRows.RunAsync),
         Of(
             "groups",
             "many groups against one at equal total load",

@@ -72,6 +72,6 @@ public sealed class CoreEngineBuilder
         Services.Replace(ServiceDescriptor.Singleton(provider => isOnly
             ? provider.GetRequiredKeyedService<T>(name)
             : throw new InvalidOperationException(
-                $"There are several services of type {typeof(T)}. Choose one, as in [FromKeyedServices(\"{name}\")].")));
+                $"Several services have the type {typeof(T)}. Choose one with [FromKeyedServices(\"{name}\")].")));
     }
 }

@@ -44,10 +44,10 @@ internal sealed class SettingsBinder(string? contentRoot)
     }
 
     /// <summary>Runs the engine's own validation, which names options without their subsection.</summary>
-    internal void Validate(IConfigurationSection section, Action check) => OptionsCheck.Collect(check, (option, error) =>
+    internal void Validate(IConfigurationSection section, Action check) => OptionsCheck.Collect(check, (key, error) =>
     {
-        IConfigurationSection? parent = section.GetChildren().FirstOrDefault(child => child[option] is not null);
-        Fail((section[option] is null ? parent ?? section : section).GetSection(option), error);
+        IConfigurationSection? parent = section.GetChildren().FirstOrDefault(child => child[key] is not null);
+        Fail((section[key] is null ? parent ?? section : section).GetSection(key), error);
     });
 
     internal string FullPath(string path) => string.IsNullOrWhiteSpace(path) || path.AsSpan().Contains('\0')

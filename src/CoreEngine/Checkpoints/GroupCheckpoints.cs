@@ -94,6 +94,39 @@ internal sealed class GroupCheckpoints
             return;
         }
 
+        try
+        {
+            Advance();
+        }
+        catch (Exception error)
+        {
+            _group.Control.Fail(new EngineFault(
+                $"signing or proving a checkpoint failed: {error.Message}; check the group's ISigner and restart",
+                error));
+        }
+    }
+
+    internal void Stop(Refusal refusal)
+    {
+        Proofs.Stop(refusal);
+        Handover.Stop(refusal);
+    }
+
+    /// <summary>A snapshot from a backup has no certificate, so a new HotStuff member could not download it.</summary>
+    private void CertifyRestoredState()
+    {
+        if (_isStarting && _group.Frontiers.Applied > _lastAtOpen)
+        {
+            _isStarting = false;
+            if (_ledger.IsByzantine && _group.Shard.Snapshots.Newest(_group.Number) is { Certificate.IsEmpty: true })
+            {
+                _snapshots.Ask(null);
+            }
+        }
+    }
+
+    private void Advance()
+    {
         if (_lackedHistory && _ledger.History is not null)
         {
             // A member that received the snapshot without a ledger would restart the history again.
@@ -125,25 +158,6 @@ internal sealed class GroupCheckpoints
                 + "earlier commands cannot be proven");
             _outbox.Propose(
                 OutboxSlot.Reset, CheckpointEntries.Encode(CheckpointAction.Reset, _group.Shard.Replica, 0));
-        }
-    }
-
-    internal void Stop(Refusal refusal)
-    {
-        Proofs.Stop(refusal);
-        Handover.Stop(refusal);
-    }
-
-    /// <summary>A snapshot from a backup has no certificate, so a new HotStuff member could not download it.</summary>
-    private void CertifyRestoredState()
-    {
-        if (_isStarting && _group.Frontiers.Applied > _lastAtOpen)
-        {
-            _isStarting = false;
-            if (_ledger.IsByzantine && _group.Shard.Snapshots.Newest(_group.Number) is { Certificate.IsEmpty: true })
-            {
-                _snapshots.Ask(null);
-            }
         }
     }
 }

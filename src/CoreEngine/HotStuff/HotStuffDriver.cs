@@ -234,7 +234,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         }
         catch (Exception error)
         {
-            Fail("while voting or committing", error);
+            Fail("while signing, voting or committing", error);
         }
     }
 

@@ -48,7 +48,7 @@ internal static class Exports
         {
             throw new BadInputException("the replica's reply is malformed; ask another replica", error);
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
         {
             throw new BadInputException($"--out: {error.Message} Choose another path.", error);
         }

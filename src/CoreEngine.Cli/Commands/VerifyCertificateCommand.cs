@@ -69,7 +69,14 @@ internal static class VerifyCertificateCommand
         Print(commit);
         if (export is not null)
         {
-            Export(commit, export);
+            try
+            {
+                Export(commit, export);
+            }
+            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or ArgumentException)
+            {
+                throw new BadInputException($"--export: {failure.Message} Choose another directory.", failure);
+            }
         }
 
         return ExitCode.Ok;
@@ -77,6 +84,11 @@ internal static class VerifyCertificateCommand
 
     private static byte[] Read(string file)
     {
+        if (file.Length == 0 || Directory.Exists(file))
+        {
+            throw new BadInputException("FILE must name one file, written by 'admin proof' or 'admin evidence'");
+        }
+
         using FileStream stream = File.OpenRead(file);
         byte[] bytes = new byte[FileBytesMax];
         return bytes[..stream.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false)];

@@ -91,6 +91,53 @@ public sealed class SignedServerTests : IDisposable
         await AdminAsync(replica, "proof", "--out", _directory.File("proof"));
         Verify(await File.ReadAllBytesAsync(_directory.File("proof")), "theirs");
         Assert.Matches("^ERR .*positive", await CallAsync(replica, "CE.ADMIN", "PROOF", "-1"));
+
+        // A new connection reuses the state of a closed one, but not its last write.
+        Assert.Equal("OK", (await client.CallAsync("SET", "key", "latest")).String);
+        JsonNode latest = JsonNode.Parse(await CallAsync(replica, "CE.ADMIN", "PROOF"))!;
+        Verify(Convert.FromBase64String((string)latest["base64"]!), "latest");
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task The_Byzantine_demo_leaves_a_history_evidence_and_a_proof_that_verify()
+    {
+        (string kept, string history) = (_directory.File("demo"), _directory.File("history.jsonl"));
+
+        (int code, string text) =
+            await ToolAsync("demo", "--byzantine", "--seconds", "5", "--history", history, "--keep", kept);
+
+        Assert.True(code == ExitCode.Ok, text);
+        Assert.Matches(@"(?s)verdict +linearizable.*evidence +Double\w+ by replica 1.*proof +the last write", text);
+        Assert.Equal(ExitCode.Ok, (await ToolAsync("check", history)).Code);
+        await Assert.AllAsync(Directory.GetFiles(kept, "*.bin"), async file => Assert.Matches(
+            "^valid", (await ToolAsync("verify-certificate", file, "--keys", Path.Combine(kept, "keys"))).Text));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task An_operator_withdraws_an_approval_then_removes_and_adds_a_member()
+    {
+        using DemoCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
+        await cluster.StartAsync();
+        (ReplicaProcess first, ReplicaProcess last) = (cluster.Replicas[0], cluster.Replicas[3]);
+        async Task<bool> RepliesAsync(string start, ReplicaProcess replica, params string[] words) =>
+            (await CallAsync(replica, words)).StartsWith(start, StringComparison.Ordinal);
+        Task RunAsync(params string[] words) => UntilAsync(
+            async () => (await ToolAsync(["admin", .. words, "--connect", $"{first.Client}"])).Code == ExitCode.Ok);
+
+        await UntilAsync(() => RepliesAsync("UNKNOWN", first, "CE.ADMIN", "REMOVE", "4"));
+        await RunAsync("withdraw");
+        await UntilAsync(() => RepliesAsync("UNKNOWN", cluster.Replicas[1], "CE.ADMIN", "REMOVE", "4"));
+        await VotersAsync(first, 1, 2, 3, 4);
+        await UntilAsync(async () => !await RepliesAsync("REFUSED", first, "CE.ADMIN", "REMOVE", "4"));
+        await VotersAsync(first, 1, 2, 3);
+        await UntilAsync(() => RepliesAsync("OK", first, "SET", "key", "while removed"));
+        string address = $"{ReplicaConfigReader.Load(last.ConfigFile).Listen}";
+        Assert.Matches("needs a key", await CallAsync(first, "CE.ADMIN", "ADD", "4", address));
+        await RunAsync("add", "4", address, "--key", Path.Combine(KeyPath, "replica-4.pub"));
+
+        await UntilAsync(() => RepliesAsync("while removed", last, "GET", "key"));
     }
 
     private static async Task<string> CallAsync(ReplicaProcess replica, params string[] words)

@@ -35,6 +35,7 @@ public sealed class VerifyCertificateTests
         Assert.Equal(0, await VerifyAsync(Directory.GetFiles(keys, "replica-*.pub")));
         Assert.Equal(1, await VerifyAsync(Path.Combine(keys, "replica-1.pub")));
         Assert.Equal(2, await VerifyAsync(Path.Combine(keys, "missing")));
+        Assert.Equal(2, await VerifyAsync(keys, "--export", file));
         await File.WriteAllBytesAsync(file, proof[..^1]);
         Assert.Equal(1, await VerifyAsync(keys));
         await File.WriteAllBytesAsync(file, (byte[])[.. Evidence.Magic, .. proof]);

@@ -113,13 +113,18 @@ public sealed class Feed : IDisposable
             Path.Combine(Packages, $"{name}.{version}.nupkg"));
     }
 
-    private async Task PackAllAsync()
+    private Task PackAllAsync()
     {
         Directory.CreateDirectory(Packages);
         Array.ForEach(Dependencies, CopyDependency);
+        return PackProjectsAsync(Projects);
+    }
+
+    internal async Task PackProjectsAsync(params string[] projects)
+    {
         string configuration = typeof(Feed).Assembly
             .GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        foreach (string project in Projects)
+        foreach (string project in projects)
         {
             string file = Path.Combine(Root, "src", project, $"{project}.csproj");
             ShellResult packed = await Shell.RunAsync(

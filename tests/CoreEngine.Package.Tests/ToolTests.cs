@@ -1,0 +1,45 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Threading.Tasks;
+using Xunit;
+
+namespace CoreEngine.Package.Tests;
+
+[Collection(nameof(Feed))]
+public class ToolTests(Feed feed)
+{
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task The_tool_installs_from_its_package_alone_and_runs_a_replica()
+    {
+        string home = feed.NewDirectory("tool");
+        await feed.PackProjectsAsync("CoreEngine.Cli");
+        ShellResult installed = await feed.DotnetAsync(home, "tool", "install", "CoreEngine.Cli", "--tool-path", "bin");
+        Assert.True(installed.ExitCode == 0, $"{installed}");
+        int port = FreePorts.Below(2);
+        await File.WriteAllTextAsync(Path.Combine(home, "replica.json"), $$"""
+            { "replica": 1, "directory": "data", "keys": "keys", "peers": [],
+              "listen": "127.0.0.1:{{port + 1}}", "client": "127.0.0.1:{{port + 2}}" }
+            """);
+
+        // Keys need the packaged libsodium.
+        await RunAsync(home, "keys --replicas 1 --dir keys");
+        await RunAsync(home, "format data --replica 1");
+        ShellResult served = await RunAsync(home, "run --config replica.json --stop-with-parent");
+        Assert.StartsWith("ready:", served.Output, StringComparison.Ordinal);
+        Assert.Equal(HasNativeLibrary(Path.Combine(Feed.Root, "src", "CoreEngine.Cli", "bin")), HasNativeLibrary(home));
+    }
+
+    private static bool HasNativeLibrary(string directory) =>
+        Directory.GetFiles(directory, "libcoreengine_native.so", SearchOption.AllDirectories).Length > 0;
+
+    private static async Task<ShellResult> RunAsync(string home, string command)
+    {
+        string tool = Path.Combine(home, "bin", "coreengine");
+        ShellResult result =
+            await Shell.RunAsync(tool, command.Split(' '), home, new Dictionary<string, string>(), new Meeting(1));
+        Assert.True(result.ExitCode == 0, $"{command}: {result}");
+        return result;
+    }
+}

@@ -185,7 +185,7 @@ public sealed class Engine : IAsyncDisposable
     /// <param name="allowStale">Saves what this replica has applied, without a quorum. HotStuff ignores it.</param>
     /// <param name="cancellationToken">Stops the backup.</param>
     /// <exception cref="BackupException">A group or document is not open, or refused the read or snapshot.</exception>
-    public ValueTask<BackupInfo> BackupAsync(
+    public ValueTask<BackupSummary> BackupAsync(
         Stream destination,
         IReadOnlyCollection<string>? names = null,
         bool allowStale = false,
@@ -199,7 +199,8 @@ public sealed class Engine : IAsyncDisposable
 
     /// <summary>Reads a backup to its end, validates its structure and checksums, and describes it.</summary>
     /// <exception cref="BackupException">It is truncated, corrupt, of a newer format or not a backup.</exception>
-    public static ValueTask<BackupInfo> VerifyBackupAsync(Stream backup, CancellationToken cancellationToken = default)
+    public static ValueTask<BackupSummary> VerifyBackupAsync(
+        Stream backup, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(backup);
         return new BackupReader(backup, null, cancellationToken).ReadAsync();
@@ -217,7 +218,7 @@ public sealed class Engine : IAsyncDisposable
     /// a replica. Nothing was written.</exception>
     /// <exception cref="IOException">The backup cannot be read or the directory cannot be written.</exception>
     /// <exception cref="EngineOpenException">The log cannot be created.</exception>
-    public static ValueTask<BackupInfo> RestoreAsync(
+    public static ValueTask<BackupSummary> RestoreAsync(
         Stream backup,
         EngineOptions options,
         ClusterId? sourceCluster = null,

@@ -204,7 +204,7 @@ public sealed class BackupTests
             using var stream = new MemoryStream();
             try
             {
-                BackupInfo info = await engine.BackupAsync(stream);
+                BackupSummary info = await engine.BackupAsync(stream);
                 stream.Position = 0;
                 Assert.Equivalent(info, await Engine.VerifyBackupAsync(stream));
                 return stream.ToArray();

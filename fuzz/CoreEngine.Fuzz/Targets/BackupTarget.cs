@@ -21,7 +21,7 @@ internal static class BackupTarget
         using var stream = new MemoryStream(bytes.ToArray());
         try
         {
-            BackupInfo info = Engine.VerifyBackupAsync(stream).AsTask().GetAwaiter().GetResult();
+            BackupSummary info = Engine.VerifyBackupAsync(stream).AsTask().GetAwaiter().GetResult();
             Invariant.Holds(info.Bytes == bytes.Length);
             return true;
         }
@@ -35,7 +35,7 @@ internal static class BackupTarget
     {
         using var stream = new MemoryStream();
         using var state = new MemoryStream(new byte[300]);
-        var info = new BackupInfo { Replica = 1, Shards = 2, CreatedAt = DateTimeOffset.UnixEpoch };
+        var info = new BackupSummary { Replica = 1, Shards = 2, CreatedAt = DateTimeOffset.UnixEpoch };
         using var writer = new BackupWriter(stream, info, default);
         await writer.BeginAsync();
         await writer.AddItemAsync(new ItemHeader(ItemKind.Raft, 1, 1, "orders", 7));

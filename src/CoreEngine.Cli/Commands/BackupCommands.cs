@@ -68,7 +68,7 @@ internal static class BackupCommands
         string temporary = $"{path}.{Guid.NewGuid():N}.tmp";
         try
         {
-            BackupInfo info = await DownloadAsync(connection, temporary, allowStale, stop.Token);
+            BackupSummary info = await DownloadAsync(connection, temporary, allowStale, stop.Token);
             DurableFile.Publish(folder, Path.GetFileName(temporary), Path.GetFileName(path));
             return Print($"saved {path}", info);
         }
@@ -82,7 +82,7 @@ internal static class BackupCommands
         }
     }
 
-    private static async Task<BackupInfo> DownloadAsync(
+    private static async Task<BackupSummary> DownloadAsync(
         RespConnection connection, string path, bool allowStale, CancellationToken stop)
     {
         var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite };
@@ -151,7 +151,7 @@ internal static class BackupCommands
         }
     }
 
-    private static int Print(string outcome, BackupInfo info)
+    private static int Print(string outcome, BackupSummary info)
     {
         Console.WriteLine(outcome);
         Console.WriteLine($"backup {info.Id}, {info.Bytes} bytes");

@@ -40,7 +40,7 @@ internal static class BackupFormat
     internal static bool Includes(SnapshotSection section) =>
         section is SnapshotSection.Sessions or SnapshotSection.Machine;
 
-    internal static void Complete(BackupInfo info, byte[] checksum, IEnumerable<ItemHeader> items)
+    internal static void Complete(BackupSummary info, byte[] checksum, IEnumerable<ItemHeader> items)
     {
         info.Id = Convert.ToHexStringLower(checksum);
         info.Items =

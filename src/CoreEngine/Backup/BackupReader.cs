@@ -30,13 +30,13 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
     private ReadOnlySpan<byte> Payload => _frame.AsSpan(HeadBytes, _length);
 
     /// <exception cref="BackupException">The stream is not exactly one intact backup.</exception>
-    internal async ValueTask<BackupInfo> ReadAsync()
+    internal async ValueTask<BackupSummary> ReadAsync()
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         int read = await FillAsync(0, BackupFormat.Magic.Length + 1).ConfigureAwait(false);
         VerifyStart(_frame.AsSpan(0, read));
         hash.AppendData(_frame, 0, read);
-        BackupInfo? info = null;
+        BackupSummary? info = null;
         while (await ReadFrameAsync().ConfigureAwait(false) is var kind and not BackupFrame.End)
         {
             hash.AppendData(_frame, 0, HeadBytes + _length + sizeof(uint));
@@ -106,11 +106,11 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
         return read;
     }
 
-    private BackupInfo? ReadHeader()
+    private BackupSummary? ReadHeader()
     {
         var reader = new FieldReader(Payload);
         ulong latest = (ulong)DateTimeOffset.MaxValue.ToUnixTimeMilliseconds();
-        var info = new BackupInfo
+        var info = new BackupSummary
         {
             Cluster = ClusterId.Read(reader.Fixed(ClusterId.Bytes)),
             Replica = (uint)reader.Number(uint.MaxValue),

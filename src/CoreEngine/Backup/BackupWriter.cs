@@ -12,7 +12,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Backup;
 
 /// <summary>Encodes a backup into a stream, one frame at a time.</summary>
-internal sealed class BackupWriter(Stream target, BackupInfo info, CancellationToken cancellationToken) : IDisposable
+internal sealed class BackupWriter(Stream target, BackupSummary info, CancellationToken cancellationToken) : IDisposable
 {
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly ByteBuffer _frame = new();

@@ -16,7 +16,7 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
     /// <summary>Throws if the application cannot use these items.</summary>
     internal Action<IReadOnlyList<ItemHeader>>? Validate { get; init; }
 
-    internal async Task<BackupInfo> RunAsync(Stream backup)
+    internal async Task<BackupSummary> RunAsync(Stream backup)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(options.Directory);
         ArgumentOutOfRangeException.ThrowIfZero(options.Replica);
@@ -36,11 +36,11 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
         return await RestoreAsync(copy).ConfigureAwait(false);
     }
 
-    private async Task<BackupInfo> RestoreAsync(Stream backup)
+    private async Task<BackupSummary> RestoreAsync(Stream backup)
     {
         long start = backup.Position;
         var reader = new BackupReader(backup, null, cancellationToken);
-        BackupInfo info = await reader.ReadAsync().ConfigureAwait(false);
+        BackupSummary info = await reader.ReadAsync().ConfigureAwait(false);
         Validate?.Invoke(reader.Items);
         RequireMatch(info, reader.Items.Exists(static item => item.IsSigned));
         backup.Position = start;
@@ -70,7 +70,7 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
         }
     }
 
-    private void RequireMatch(BackupInfo info, bool isSigned)
+    private void RequireMatch(BackupSummary info, bool isSigned)
     {
         string? problem = (source ?? options.Cluster) is { } expected && expected != info.Cluster
             ? $"The backup is from cluster {info.Cluster}, not {expected}. If it is the right backup, name its cluster "

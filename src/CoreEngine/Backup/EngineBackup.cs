@@ -16,10 +16,10 @@ internal static class EngineBackup
 {
     private const int ConcurrentSnapshotsMax = 4;
 
-    internal static async Task<BackupInfo> RunAsync(
+    internal static async Task<BackupSummary> RunAsync(
         EngineHost host, Stream target, HashSet<string>? names, bool allowStale, CancellationToken cancellationToken)
     {
-        var info = new BackupInfo
+        var info = new BackupSummary
         {
             Cluster = host.Cluster,
             Replica = host.Options.Replica,

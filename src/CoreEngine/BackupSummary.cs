@@ -5,9 +5,9 @@ using CoreEngine.Model;
 namespace CoreEngine;
 
 /// <summary>Describes a complete backup.</summary>
-public sealed class BackupInfo
+public sealed class BackupSummary
 {
-    internal BackupInfo()
+    internal BackupSummary()
     {
     }
 

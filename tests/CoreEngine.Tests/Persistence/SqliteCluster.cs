@@ -50,6 +50,8 @@ internal sealed class SqliteCluster(int size) : IAsyncDisposable
 
     internal string Database(uint replica = 1) => _scratch.Sub($"r{replica}.db");
 
+    internal Engine EngineOf(uint replica = 1) => _running[replica].Engine;
+
     internal SqliteAccount Machine(uint replica = 1) => _running[replica].Machine;
 
     [SuppressMessage("Reliability", "CA2000", Justification = "the cluster owns the engine and the database")]

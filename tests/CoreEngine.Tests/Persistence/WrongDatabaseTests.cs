@@ -1,6 +1,7 @@
 using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Tests.Support;
 using Xunit;
 
 namespace CoreEngine.Tests.Persistence;
@@ -67,6 +68,27 @@ public class WrongDatabaseTests
         cluster.Machine().Run(change);
         await cluster.StopAsync();
         await AssertRejectedAsync(cluster, expected);
+
+        File.Delete(cluster.Database());
+        await cluster.StartAsync();
+        await cluster.PayAsync(1, 3);
+        await cluster.AssertRowsAsync(3);
+    }
+
+    [Fact]
+    public async Task Database_newer_than_a_restored_backup_is_rejected()
+    {
+        await using var cluster = new SqliteCluster(1);
+        using var backup = new MemoryStream();
+        await cluster.StartAsync();
+        await cluster.PayAsync(1, 2);
+        _ = await cluster.EngineOf().BackupAsync(backup);
+        await cluster.PayAsync(3, 9);
+        await cluster.StopAsync();
+        Directory.Delete(cluster.Data(), recursive: true);
+        backup.Position = 0;
+        _ = await Engine.RestoreAsync(backup, HostProcess.Options(cluster.Data()) with { Cluster = cluster.Id });
+        await AssertRejectedAsync(cluster, "not in this log");
 
         File.Delete(cluster.Database());
         await cluster.StartAsync();

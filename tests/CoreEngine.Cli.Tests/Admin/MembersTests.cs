@@ -37,7 +37,7 @@ public sealed class MembersTests : IDisposable
         Assert.True(added.GetProperty("epoch").GetUInt64() > before.GetProperty("epoch").GetUInt64());
         await AdminCalls.VotersAsync(joiner, 1, 2, 3, 4);
         using RespConnection other = await RespConnection.ConnectAsync(joiner.Client, Patience, default);
-        Assert.Equal("hello", (await other.CallAsync("GET", "greeting")).String);
+        Assert.Equal("hello", (await FinalReads.GetAsync(other, "greeting")).String);
 
         JsonElement taken = await AdminCalls.AdminAsync(joiner, "snapshot");
         ulong index = taken.GetProperty("index").GetUInt64();
@@ -52,7 +52,7 @@ public sealed class MembersTests : IDisposable
         await RefusedAsync(asked, "error", "remove", "0");
         (int code, _) = await AdminCalls.ToolAsync("admin", "force-recover", "--connect", asked.Client.ToString());
         Assert.Equal(ExitCode.BadInput, code);
-        Assert.Equal("hello", (await client.CallAsync("GET", "greeting")).String);
+        Assert.Equal("hello", (await FinalReads.GetAsync(client, "greeting")).String);
     }
 
     [Fact]

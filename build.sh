@@ -304,22 +304,28 @@ count() {
 }
 
 test_projects() {
-    sed -n 's/^Project(.*"\(tests[^"]*\.csproj\)".*$/\1/p' "$root/CoreEngine.sln" | tr '\134' '/' | sort
+    sed -n 's/^Project(.*"\(tests[^"]*\.csproj\)".*$/\1/p' "$root/CoreEngine.sln" | tr '\134' '/' | sort \
+        | (cd "$root" && xargs grep -L '<IsTest>false')
 }
 
 # One project; its output goes to the screen and to the log. Its exit code is the runner's.
 run_project() {
-    local project=$1 log=$2 settings totals
+    local project=$1 log=$2 settings totals name built
     shift 2
-    totals=$root/$(dirname "$project")/bin/$configuration/$framework/commit-run.txt
+    name=$(basename "$project" .csproj)
+    built=$root/$(dirname "$project")/bin/$configuration/$framework
+    totals=$built/commit-run.txt
     rm -f "$totals"
     mapfile -t settings < <(environment_of "$root/$(dirname "$project")")
-    printf '%s\n' "== $(basename "$project" .csproj)${settings[*]:+ (${settings[*]})}"
+    printf '%s\n' "== $name${settings[*]:+ (${settings[*]})}"
     set +e
-    (cd "$root" && env "${settings[@]}" dotnet test "$project" -c "$configuration" --no-build --nologo \
+    # Test processes end before the JIT's profiling pays off.
+    (cd "$root" && env DOTNET_TieredPGO=0 "${settings[@]}" dotnet test "$built/$name.dll" --nologo \
+        --logger "trx;LogFileName=$name.trx" \
         --blame-hang-timeout 12m --blame-hang-dump-type none --results-directory "$root/out/test-results" "$@") 2>&1 \
         | tee "$log" \
-        | grep -v -e '^Test run for' -e '^A total of' -e '^$' -e '^Additionally, path' -e "^Data collector 'Blame'"
+        | grep -v -e '^Test run for' -e '^A total of' -e '^$' -e '^Additionally, path' -e 'Results File' \
+            -e '^WARNING: Overwriting' -e "^Data collector 'Blame'"
     local status=${PIPESTATUS[0]}
     set -e
     [ ! -f "$totals" ] || printf '  %s\n' "simulation: $(cat "$totals")"
@@ -329,7 +335,7 @@ run_project() {
 # Tests that know no clock but a simulated one: they take what time the others leave.
 is_patient() {
     case $(basename "$1" .csproj) in
-        CoreEngine.HotStuff.Tests) true ;;
+        CoreEngine.Crypto.Tests | CoreEngine.HotStuff.Tests) true ;;
         CoreEngine.Model.Tests | CoreEngine.Mutants* | CoreEngine.Protocol.Tests | CoreEngine.Simulation.Tests | CoreEngine.Tidy) true ;;
         *) false ;;
     esac

@@ -53,6 +53,7 @@ public sealed class PowerCutTests(ITestOutputHelper notes)
     }
 
     [NeedsFact(Need.PowerCut)]
+    [Trait("Category", "Long")]
     public async Task Nemesis_many_power_cuts_keep_every_acknowledged_write()
     {
         int[] written = await Task.WhenAll(

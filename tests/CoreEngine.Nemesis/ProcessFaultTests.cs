@@ -41,6 +41,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Nemesis_traces_of_killed_processes_obey_the_specification()
     {
         using var stage = new Stage();
@@ -84,6 +85,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     }
 
     [NeedsFact(Need.Freezer)]
+    [Trait("Category", "Long")]
     public async Task Nemesis_freezer_on_the_leader_beyond_the_election_timeout()
     {
         using var stage = new Stage();
@@ -98,6 +100,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Nemesis_rolling_restart_of_all_under_load()
     {
         using var stage = new Stage();

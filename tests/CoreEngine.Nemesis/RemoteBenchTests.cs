@@ -17,6 +17,7 @@ public sealed class RemoteBenchTests
     private const int Replicas = 3;
 
     [NeedsFact(Need.Network)]
+    [Trait("Category", "Long")]
     public async Task Nemesis_bench_measures_replicas_on_other_machines()
     {
         using var stage = new Stage();

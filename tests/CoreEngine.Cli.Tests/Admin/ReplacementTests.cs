@@ -31,6 +31,7 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     [ToolFact("redis-benchmark")]
+    [Trait("Category", "Long")]
     public async Task Cli_GrowToFiveShrinkToThree_ReplacesEveryFounderUnderLoad()
     {
         var directory = DemoDirectory.Create(_path);

@@ -39,6 +39,7 @@ public sealed class OldCopyTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
+    [Trait("Category", "Long")]
     public void Crdt_S12_OldCopies_LoseNothingThatAnyoneElseHas(ulong block)
     {
         int forks = 0;

@@ -89,6 +89,7 @@ public sealed class RandomHistoryTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void OneHotKeyWithManyClients_IsDecided()
     {
         for (ulong seed = 0; seed < 20; seed++)

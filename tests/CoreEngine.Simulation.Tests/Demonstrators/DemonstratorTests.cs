@@ -26,6 +26,7 @@ public sealed class DemonstratorTests
 
     [Theory]
     [MemberData(nameof(Words))]
+    [Trait("Category", "Long")]
     public void Page_IsTheSameForTheSameSeed_AndTheVerdictForAnother(string word)
     {
         Demonstrator demonstrator = Demonstrator.Find(word)!;

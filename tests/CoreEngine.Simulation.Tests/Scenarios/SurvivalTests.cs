@@ -20,6 +20,7 @@ public sealed class SurvivalTests(ITestOutputHelper output)
     private const ulong Seeds = 12;
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Raft_S14_S15_TheTableOfWhatSurvivesIsWhatHappens()
     {
         var rows = new List<string>();

@@ -196,6 +196,40 @@ public class LivenessTests
         }
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void Bft_L09_Slow_links_carry_large_batches_about_once(int origins)
+    {
+        long sent = 0;
+        var cluster = new Cluster { Latency = (_, _) => Timeout / 5 };
+        cluster.Filter = (_, _, _, message) => (sent += message.Length) >= 0;
+        byte[] body = new byte[BatchHeader.MaxBodyBytes];
+
+        (uint, ulong)[] batches = [.. Enumerable.Range(0, 7 * origins).Select(i => cluster[1 + (i / 7)].Submit(body))];
+        Array.ForEach(batches, batch => cluster.Commit(batch));
+
+        // The minimum is one copy to the leader and one to each follower.
+        Assert.InRange((double)sent / body.Length / batches.Length, 4, 6);
+    }
+
+    [Fact]
+    public void Bft_L09_Lost_large_batches_and_proposals_are_sent_again_before_the_timeout()
+    {
+        foreach (MessageType lost in (MessageType[])[MessageType.HotStuffBatch, MessageType.HotStuffProposal])
+        {
+            var cluster = new Cluster();
+            cluster.Filter = (_, _, type, _) => type != lost || cluster.Now > 10 * Hop;
+            cluster[3].IsUp = false;
+            (uint, ulong)[] batches = [.. Enumerable.Range(0, 3).Select(_ => cluster[2].Submit(new byte[100_000]))];
+
+            Array.ForEach(batches, batch => cluster.Commit(batch, Timeout));
+
+            Assert.InRange(cluster.Now, Timeout / 2, 3 * Timeout);
+            Assert.Equal(1UL, cluster[2].Core.Term);
+        }
+    }
+
     [Fact]
     public void Bft_L10_Rotating_leaders_commit_in_every_rotation_with_one_dead()
     {

@@ -13,6 +13,8 @@ internal sealed class BatchQueue
 
     private readonly ByteList _batches = new();
 
+    internal int Bytes => _batches.Length;
+
     internal int Count { get; private set; }
 
     /// <summary>The time and the committed height at which the next batch began to wait.</summary>

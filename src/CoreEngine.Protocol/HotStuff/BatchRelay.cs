@@ -9,10 +9,11 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
 {
     private ulong _term;
     private ulong _sent;
+    private ulong _height;
 
     private bool IsRotating => state.Options.RoundsPerLeader > 0;
 
-    internal void Tick()
+    internal void Tick(long timeoutNs)
     {
         bool isNewTerm = _term != state.Term;
         _term = state.Term;
@@ -27,9 +28,10 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
                 continue;
             }
 
-            if (IsRetryDue(queue, isNewTerm))
+            bool isPatient = isOwn && next.Length > CoreOptions.SmallBytes;
+            if (IsRetryDue(queue, isNewTerm, isPatient, state.Options.RetryNsFor(next.Length, timeoutNs)))
             {
-                Retransmit(next, isOwn);
+                Retransmit(queue, next, isOwn);
             }
 
             if (isOwn)
@@ -37,6 +39,8 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
                 SendNew(queue);
             }
         }
+
+        _height = state.Root.Height;
     }
 
     /// <summary>Whether a batch has waited for a given time while every origin could have had a full block.</summary>
@@ -55,27 +59,34 @@ internal sealed class BatchRelay(ReplicaState state, BatchPool pool)
         return false;
     }
 
-    private bool IsRetryDue(BatchQueue queue, bool isNewTerm)
+    /// <param name="isPatient">Whether to wait while other origins have their turn. A relay must not, because the
+    /// origin may have hidden the batch from the leader.</param>
+    private bool IsRetryDue(BatchQueue queue, bool isNewTerm, bool isPatient, long intervalNs)
     {
         if (queue.RetryAt == 0 || isNewTerm)
         {
             queue.WaitingSince = (state.Now, state.Root.Height);
         }
 
-        if (queue.RetryAt == 0)
+        bool isAdvancing = _height != state.Root.Height
+            && state.Root.Height <= queue.WaitingSince.Height + (ulong)state.Committee.Count;
+        if (queue.RetryAt == 0 || (isPatient && isAdvancing))
         {
-            queue.RetryAt = state.Now + state.Options.RetryNs;
+            queue.RetryAt = state.Now + (isPatient ? intervalNs : state.Options.RetryNs);
         }
 
-        return state.IsDue(ref queue.RetryAt, state.Options.RetryNs);
+        return state.IsDue(ref queue.RetryAt, intervalNs);
     }
 
-    private void Retransmit(ReadOnlySpan<byte> next, bool isOwn)
+    private void Retransmit(BatchQueue queue, ReadOnlySpan<byte> next, bool isOwn)
     {
         if (isOwn)
         {
             state.Outbox.Broadcast(MessageType.HotStuffBatch, next);
-            _sent = new BatchHeader(next).Sequence;
+
+            // Later batches are sent again now if that is cheap, and otherwise when each is overdue.
+            ulong sequence = new BatchHeader(next).Sequence;
+            _sent = queue.Bytes <= CoreOptions.SmallBytes ? sequence : ulong.Max(_sent, sequence);
         }
         else
         {

@@ -11,6 +11,7 @@ internal sealed class BlockSync(ReplicaState state, Committer committer)
 {
     private (ulong Height, Digest Id) _requested;
     private long _retryAt;
+    private long _intervalNs;
     private int _peer;
 
     internal void Tick()
@@ -21,11 +22,14 @@ internal sealed class BlockSync(ReplicaState state, Committer committer)
         }
 
         bool isNew = _requested != (state.Root.Height + 1, id);
-        _retryAt = isNew ? 0 : _retryAt;
-        if (!state.IsDue(ref _retryAt, (state.Options.RetryNs / 2) + 1))
+        (_retryAt, _intervalNs) = isNew ? (0, (state.Options.RetryNs / 2) + 1) : (_retryAt, _intervalNs);
+        if (!state.IsDue(ref _retryAt, _intervalNs))
         {
             return;
         }
+
+        // Each request may bring another copy of a large block.
+        _intervalNs = long.Min(2 * _intervalNs, state.Options.BaseTimeoutNs);
 
         // Stay with a peer for as long as it replies.
         _peer = isNew ? _peer : (_peer + 1) % state.Committee.Count;

@@ -5,6 +5,9 @@ namespace CoreEngine.Protocol.HotStuff;
 /// <summary>Settings of a <see cref="HotStuffCore"/>.</summary>
 internal sealed record CoreOptions
 {
+    /// <summary>Up to this size, a needless retransmission costs little.</summary>
+    internal const int SmallBytes = 32 * 1024;
+
     /// <summary>How long pending work may go without a new QC before the replica times out.</summary>
     public required long BaseTimeoutNs { get; init; }
 
@@ -20,4 +23,9 @@ internal sealed record CoreOptions
 
     /// <summary>The retransmission interval.</summary>
     internal long RetryNs => long.Max(BaseTimeoutNs / 3, 1);
+
+    /// <summary>A large message is more often slow than lost, and copies would slow it further. It is sent again only
+    /// in time to prevent a timeout.</summary>
+    internal long RetryNsFor(int bytes, long timeoutNs) =>
+        bytes <= SmallBytes ? RetryNs : long.Max(timeoutNs / 3 * 2, 1);
 }

@@ -87,8 +87,8 @@ internal sealed class HotStuffCore
         _committer.DeliverReady();
         if (IsActive)
         {
-            _relay.Tick();
-            _proposer.Tick(wallNs);
+            _relay.Tick(_pacemaker.TimeoutNs);
+            _proposer.Tick(wallNs, _pacemaker.TimeoutNs);
             _ = Count(_voter.Vote(wallNs, _pacemaker.TimeoutNs));
             _pacemaker.Tick();
         }

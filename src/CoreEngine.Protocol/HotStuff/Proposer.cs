@@ -16,14 +16,14 @@ internal sealed class Proposer(ReplicaState state, BatchPool pool)
 
     private bool IsCollecting => _votes.View.Term == state.Term && _votes.View > state.HighQC.View;
 
-    internal void Tick(long wallNs)
+    internal void Tick(long wallNs, long timeoutNs)
     {
         if (!IsCollecting && state.Leader == state.Committee.Self)
         {
             ProposeIfNeeded(wallNs);
         }
 
-        if (IsCollecting && state.IsDue(ref _retryAt, state.Options.RetryNs))
+        if (IsCollecting && state.IsDue(ref _retryAt, state.Options.RetryNsFor(_message.Length, timeoutNs)))
         {
             state.Outbox.Broadcast(MessageType.HotStuffProposal, _message.Span, except: _votes.Signers);
         }

@@ -26,10 +26,15 @@ internal static class OverheadRows
         await using var typed = new LocalCluster();
         await spans.OpenAsync(static () => new SpanSum());
         await typed.OpenAsync(static () => new TypedSum());
+        (long metrics, long traced) = (0, 0);
         Variant[] variants =
         [
             new("span API", stop => CallAsync(spans.Leader, stop)),
             new("typed, binary", stop => CallAsync(typed.Leader.As<TypedSum>(), stop)),
+            new(
+                "metrics, 1% tracing",
+                stop => CallAsync(spans.Leader, stop),
+                () => new OpenTelemetryScope(count => metrics += count, count => traced += count)),
         ];
         int rounds = int.Max(1, (int)(run.Seconds / RoundSeconds));
         double[][] rates = [.. variants.Select(_ => new double[rounds])];
@@ -49,6 +54,8 @@ internal static class OverheadRows
             run.Print($"  {variant.Name,-24} {own.Order().ElementAt(rounds / 2),12:N0}/s  "
                 + $"ratio {ratios[rounds / 2]:F3} (quartiles {ratios[rounds / 4]:F3} to {ratios[3 * rounds / 4]:F3})");
         }
+
+        run.Print($"  OpenTelemetry exported {metrics:N0} metrics and {traced:N0} spans");
     }
 
     private static async Task<double> MeasureAsync(Variant variant, int callers)

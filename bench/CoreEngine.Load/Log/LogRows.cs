@@ -5,7 +5,6 @@ using System.IO;
 using System.Threading;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
-using CoreEngine.Load.Raw;
 using CoreEngine.Model;
 
 namespace CoreEngine.Load.Log;
@@ -54,7 +53,7 @@ internal sealed class LogRows : IDisposable
     {
         Directory.CreateDirectory(directory);
         IIoRing disk = DiskRingChoice.Open(kind, directory, note: null);
-        IIoRing ring = isInMemory ? new MemoryRing(disk) : disk;
+        IIoRing ring = isInMemory ? new Raw.MemoryRing(disk) : disk;
         LogOptions options = wanted ?? new LogOptions();
         var identity = new LogIdentity(new ClusterId(1, 1), Replica: 1, Incarnation: 1);
         LogOpenResult result = SegmentedLog.Format(ring, identity, options);
@@ -102,7 +101,7 @@ internal sealed class LogRows : IDisposable
             Collections = usage.Collections,
             CpuUsPerOp = usage.CpuUs / count,
             WritesPerSecond = (_log.BatchesDurable - written) / usage.Seconds,
-            Durability = _isInMemory ? MemoryRing.Durability : "local/power",
+            Durability = _isInMemory ? Raw.MemoryRing.Durability : "local/power",
         };
     }
 

@@ -114,6 +114,21 @@ public class ManualTests
         .LoadFrom(Path.Combine(AppContext.BaseDirectory, "System.Text.Json.SourceGeneration.dll"))
         .CreateInstance("System.Text.Json.SourceGeneration.JsonSourceGenerator")!;
 
+    [Fact]
+    public void Every_log_line_has_an_event_that_the_manual_lists()
+    {
+        string[] levels = ["Debug", "Information", "Warning", "Error", "Critical"];
+        using ModuleDefinition module = ModuleDefinition.ReadModule(Repository.AssemblyOf("CoreEngine.IO"));
+        AssertNone(module.GetType("CoreEngine.IO.LogEvent").Fields.Where(field => field.HasConstant)
+            .Select(field => $"| {levels[(int)field.Constant / 1000]} | {field.Constant} | `{field.Name}` |")
+            .Except(Captures(Repository.Read("docs/operations/logging.md"), @"(\| \w+ \| \d+ \| `\w+` \|)")));
+        AssertNone(
+            from file in Repository.CSharp
+            where file.Path.Split('/') is ["src", "CoreEngine", not "EngineLog.cs", ..]
+            where file.Lines.Any(line => line.Contains("Log?.Invoke", StringComparison.Ordinal))
+            select $"{file.Path}: log through EngineLog.Report");
+    }
+
     /// <summary>Moves top-level statements into a class, so that all examples fit in one compilation.</summary>
     private static SyntaxTree Wrap(string page, string code)
     {

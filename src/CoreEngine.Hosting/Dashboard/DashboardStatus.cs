@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Net;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Threading;
@@ -25,6 +26,7 @@ internal sealed record DashboardStatus(
         GroupRow[] all =
         [
             .. engine.Host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
+                .Where(static runtime => runtime.Fault is not { IsOrderly: true })
                 .Select(static runtime => new GroupRow(new Group(runtime)))
                 .OrderBy(static row => row.Health).ThenBy(static row => row.Name, StringComparer.OrdinalIgnoreCase),
         ];
@@ -71,12 +73,13 @@ internal sealed record DashboardStatus(
         [
             .. from member in @group.Members.Members
                let peer = peers.FirstOrDefault(peer => peer.Replica == member.Replica)
-               select new MemberRow(member.Replica, member.Kind, AddressOf(member), peer),
+               let address = member.EndPoint ?? @group.Runtime.Context.Shard.AddressOf(member.Replica)
+               select new MemberRow(member.Replica, member.Kind, Format(address), peer),
         ];
     }
 
-    private static string? AddressOf(Member member) =>
-        member.EndPoint is System.Net.DnsEndPoint name ? $"{name.Host}:{name.Port}" : member.EndPoint?.ToString();
+    private static string? Format(EndPoint? address) =>
+        address is DnsEndPoint name ? $"{name.Host}:{name.Port}" : address?.ToString();
 }
 
 internal sealed record EngineSummary(

@@ -11,27 +11,30 @@ internal enum GroupHealth
 }
 
 /// <summary>A group's or document's status at one moment. Reading it does not involve the shard's thread.</summary>
-internal sealed class GroupRow(Group group)
+internal sealed class GroupRow
 {
-    private readonly GroupStatus _status = group.Status;
-    private readonly ProgressReport _progress = group.ExplainProgress();
+    private readonly GroupStatus _status;
+    private readonly ProgressReport _progress;
 
-    internal Group Group => group;
+    /// <summary>Not public, or the JSON generator would include every type that a group refers to.</summary>
+    internal GroupRow(Group source) => (Group, _status, _progress) = (source, source.Status, source.ExplainProgress());
 
-    public uint Id => group.Number;
+    internal Group Group { get; }
 
-    public string Name => group.Name;
+    public uint Id => Group.Number;
+
+    public string Name => Group.Name;
 
     /// <summary>A document's group is its local log, which has no other members.</summary>
-    public bool IsDocument => group.Runtime.Options.IsLocal;
+    public bool IsDocument => Group.Runtime.Options.IsLocal;
 
-    public string Protocol => IsDocument ? "Document" : group.HotStuffStatus is null ? "Raft" : "HotStuff";
+    public string Protocol => IsDocument ? "Document" : Group.HotStuffStatus is null ? "Raft" : "HotStuff";
 
-    public string Durability => group.Durability;
+    public string Durability => Group.Durability;
 
     public string Role => IsDocument ? "Document" : _status.Role;
 
-    public ulong Term => group.HotStuffStatus?.Term ?? _status.Term;
+    public ulong Term => Group.HotStuffStatus?.Term ?? _status.Term;
 
     public uint Leader => IsDocument ? 0 : _status.Leader;
 
@@ -40,7 +43,7 @@ internal sealed class GroupRow(Group group)
     public int Pending => _status.PendingProposals;
 
     /// <summary>Entries that the slowest voter lacks. Only a Raft leader knows.</summary>
-    public ulong? Lag => Role == "Leader" && Protocol == "Raft" ? group.Runtime.View.ReplicationLag : null;
+    public ulong? Lag => Role == "Leader" && Protocol == "Raft" ? Group.Runtime.View.ReplicationLag : null;
 
     public GroupHealth Health => _progress.Failing switch
     {
@@ -49,7 +52,7 @@ internal sealed class GroupRow(Group group)
         _ => GroupHealth.Stalled,
     };
 
-    public string Problem => group.Fault?.Reason ?? _progress.Statement;
+    public string Problem => Group.Fault?.Reason ?? _progress.Statement;
 
     public long ProblemSeconds => (long)_progress.For.TotalSeconds;
 }

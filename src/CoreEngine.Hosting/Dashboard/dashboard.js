@@ -101,7 +101,7 @@ function drawChart(svg, series, emptyText) {
         element.textContent = text;
     };
     const now = points.at(-1)?.time ?? 0;
-    const span = [30, 60, 120].find(seconds => now <= seconds + 1.5) ?? 300;
+    const span = Math.min(300, Math.max(30, Math.floor(now)));
     const shown = points.filter(point => now - point.time <= span);
     const values = shown.flatMap(point => series.map(name => point[name])).filter(value => value !== null);
     const highest = Math.max(0, ...values) || 2;
@@ -115,7 +115,7 @@ function drawChart(svg, series, emptyText) {
         add("line", { x1: left, x2: right, y1: y(value), y2: y(value) });
         add("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, short(value));
     }
-    add("text", { x: left, y: bottom + 16 }, `${duration(span)} ago`);
+    add("text", { x: left, y: bottom + 16 }, new Date(updatedAt - span * 1000).toLocaleTimeString());
     add("text", { x: right, y: bottom + 16, "text-anchor": "end" }, updatedAt?.toLocaleTimeString());
     if (!values.length) add("text", { x: (left + right) / 2, y: y(top * 0.7), "text-anchor": "middle" }, emptyText);
     for (const name of series) {

@@ -132,9 +132,7 @@ internal sealed class FabricLink : IDisposable
         int result = _inboxes.Close();
         if (result != 0)
         {
-            _shared.Log(
-                LogEvent.TransportFailed,
-                $"the inbox of replica {Peer} cannot be closed: {FabricEndpoint.TextOf(result)}");
+            _shared.Log(LogEvent.TransportFailed, $"cannot close inbox {Peer}: {FabricEndpoint.TextOf(result)}");
         }
     }
 

@@ -428,7 +428,8 @@ internal sealed class PeerLink
 
         if (wasUp)
         {
-            _state.Log(LogEvent.PeerDisconnected, $"link to replica {Peer.Replica} is down");
+            LogEvent kind = _state.Stopping ? LogEvent.ConnectionClosed : LogEvent.PeerDisconnected;
+            _state.Log(kind, $"link to replica {Peer.Replica} is down");
         }
     }
 }

@@ -56,6 +56,7 @@ public sealed class BrowserTests : IAsyncLifetime
         await OpenAsync(cluster);
         await ShowsAsync("#problem", cluster.Error);
         await _page.ClickAsync("a[href='#1']");
+        await _page.Mouse.MoveAsync(0, 0);
         await ShowsAsync("#name", "orders");
         await LoadAsync(groups[..4], 18);
 
@@ -68,7 +69,7 @@ public sealed class BrowserTests : IAsyncLifetime
         });
         Task load = LoadAsync(groups[..4], 5);
         await ShowsAsync("#members tbody tr:nth-child(1)", "Leader");
-        await ShowsAsync("#members tbody tr:nth-child(3)", "Disconnected[1-9]");
+        await ShowsAsync("#members tbody tr:nth-child(3)", @"127.0.0.1:\d+Disconnected[1-9]");
         await ShowsAsync("#p99", "[1-9]");
         await ShowsAsync("#applied", "[1-9]");
         Assert.True(await IsAsync("document.querySelector('path.applied').getBBox().height > 10"));

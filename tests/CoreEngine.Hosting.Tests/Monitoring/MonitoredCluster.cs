@@ -21,7 +21,7 @@ namespace CoreEngine.Hosting.Tests.Monitoring;
 /// <summary>Real engines on loopback, and a web server for the first of them.</summary>
 internal sealed class MonitoredCluster : IAsyncDisposable
 {
-    /// <summary>The command that makes the state machine throw.</summary>
+    /// <summary>The command that makes the first replica's state machine throw.</summary>
     internal const byte Throw = 1;
 
     /// <summary>The command that blocks the shard's thread until disposal.</summary>
@@ -76,7 +76,7 @@ internal sealed class MonitoredCluster : IAsyncDisposable
     {
         var options = new GroupOptions { Group = ++_groups };
         return (await Task.WhenAll(Engines
-            .Select(engine => engine.OpenGroupAsync(name, new Machine(this), options).AsTask())))[0];
+            .Select(engine => engine.OpenGroupAsync(name, new Machine(this, engine.Replica), options).AsTask())))[0];
     }
 
     internal async Task ServeAsync(Action<WebApplication> map, Action<IServiceCollection>? configure = null)
@@ -120,7 +120,7 @@ internal sealed class MonitoredCluster : IAsyncDisposable
         Directory.Delete(Root, recursive: true);
     }
 
-    private sealed class Machine(MonitoredCluster cluster) : IStateMachine
+    private sealed class Machine(MonitoredCluster cluster, uint replica) : IStateMachine
     {
         public bool InlineSafe => true;
 
@@ -130,7 +130,7 @@ internal sealed class MonitoredCluster : IAsyncDisposable
         {
             foreach (CommittedEntry entry in batch)
             {
-                if (entry.Command is [Throw])
+                if (entry.Command is [Throw] && replica == 1)
                 {
                     throw new FormatException(cluster.Error);
                 }

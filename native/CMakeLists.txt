@@ -13,7 +13,8 @@ target_compile_options(coreengine_native PRIVATE -Wall -Wextra -Werror -fvisibil
 
 # Only ce_* is exported.
 set(exports ${CMAKE_CURRENT_SOURCE_DIR}/exports.map)
-set_target_properties(coreengine_native PROPERTIES LINK_FLAGS "-Wl,--version-script=${exports}" LINK_DEPENDS ${exports})
+target_link_options(coreengine_native PRIVATE "-Wl,--version-script=${exports}")
+set_target_properties(coreengine_native PROPERTIES LINK_DEPENDS "${exports}")
 
 # libfabric's headers are needed here only: the library itself is loaded at run time, where it is asked for.
 find_path(FABRIC_INCLUDE rdma/fi_rma.h)

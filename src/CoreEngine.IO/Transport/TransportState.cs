@@ -151,6 +151,12 @@ internal sealed class TransportState : IDisposable
     /// <summary>Logs an unexpected exception. Never throws, so a thread's last handler may call it.</summary>
     internal void LogFailure(string what, Exception error)
     {
+        if (Stopping && error is ObjectDisposedException)
+        {
+            // On Windows and macOS, Stop closes the sockets of handshakes in flight.
+            return;
+        }
+
         try
         {
             Throttled.Write(

@@ -226,7 +226,7 @@ platforms() {
     for platform in "$@"; do
         case $platform in
             aot) want "NativeAOT cannot link" objcopy:binutils /usr/include/zlib.h:zlib1g-dev ;;
-            arm64) want "arm64 cannot run" qemu-aarch64-static:qemu-user-static ;;
+            arm64) want "arm64 cannot run" qemu-aarch64-static:qemu-user-static clang:clang ;;
             musl) ;;
             windows) want "Windows programs cannot run" wine:wine /usr/lib/wine/wine64:wine64 strace:strace ;;
             *) stop "unknown platform \"$platform\"; one of: aot arm64 musl windows" ;;

@@ -38,7 +38,8 @@ case $platform in
     aot) publish linux-x64 -p:PublishAot=true ;;
     arm64)
         [ -d "$out/arm64-root" ] || fetch_arm64_libraries
-        publish linux-arm64
+        # The JIT is too slow under emulation.
+        publish linux-arm64 -p:PublishAot=true -p:ObjCopyName=aarch64-linux-gnu-objcopy
         ;;
     musl)
         publish linux-musl-x64

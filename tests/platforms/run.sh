@@ -45,7 +45,7 @@ count() { grep -c "^$2" "$1.log" || true; }
 
 # Arguments: replica ID, the start of a line, and how many such lines its log must reach.
 await() {
-    local deadline=$((SECONDS + 120))
+    local deadline=$((SECONDS + 300))
     until [ "$(count "$1" "$2")" -ge "${3:-1}" ]; do
         kill -0 "${pids[$1]}" 2>/dev/null || [ "$(count "$1" "$2")" -ge "${3:-1}" ] || fail "replica $1 exited"
         [ "$SECONDS" -lt "$deadline" ] || fail "timeout waiting for '$2' from replica $1"
@@ -63,13 +63,13 @@ cluster() {
     for id in 1 2 3; do start write $id; done
     for id in 1 2 3; do await_writes $id 10; done
     grep -q "^backends .*$2" 1.log || fail "the backends do not include '$2'"
-    timeout 120 "${replica[@]}" write 1 3 "$port" >second.log 2>&1 || true
+    timeout 300 "${replica[@]}" write 1 3 "$port" >second.log 2>&1 || true
     grep -q 'in use by another process' second.log || fail "the directory lock did not stop a second process"
 
     # The others write enough to trim their logs, so that the old leader needs a snapshot.
     leader=$(awk '/^ack / && $4 { leader = $4 } END { print leader }' 1.log)
     crash "$leader"
-    await_writes $((leader % 3 + 1)) 200
+    await_writes $((leader % 3 + 1)) 120
     start write "$leader"
     await_writes "$leader" 20
     await "$leader" restored
@@ -110,7 +110,7 @@ failed_flush() {
 # Arguments go to the tool's demonstration, which checks its own result.
 demo() {
     enter demo
-    timeout 120 wine "$out/windows/tool/CoreEngine.Cli.exe" demo "$@" >demo.log 2>&1 || fail "demo $*"
+    timeout 300 wine "$out/windows/tool/CoreEngine.Cli.exe" demo "$@" >demo.log 2>&1 || fail "demo $*"
     echo "$platform: coreengine demo $* passed"
 }
 

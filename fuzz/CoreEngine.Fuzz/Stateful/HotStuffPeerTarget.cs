@@ -64,6 +64,9 @@ internal sealed class HotStuffPeerTarget(ByzantineWorld world, FrameEdit[] edits
         foreach (int padding in (int[])[0, 70_000])
         {
             world[4].Crash();
+
+            // These leave it too far behind to fetch blocks from the memory of its peers.
+            Array.ForEach(new int[10], Write);
             Write(padding);
             world.RunFor(200 * ByzantineWorld.Millisecond);
             world[4].Start();

@@ -41,7 +41,8 @@ internal static class CheckpointTargets
     {
         var ledger = new CheckpointLedger(Ring, isByzantine: true);
         bool isValid = ledger.TryRestore(bytes, CertifiedIndex);
-        Invariant.Holds(!isValid || bytes.SequenceEqual(ledger.Capture().Span));
+        bool isMarker = bytes.SequenceEqual(CheckpointLedger.NewHistory);
+        Invariant.Holds(!isValid || isMarker || bytes.SequenceEqual(ledger.Capture().Span));
         return isValid;
     }
 

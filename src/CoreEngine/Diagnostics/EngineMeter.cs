@@ -24,10 +24,6 @@ namespace CoreEngine.Diagnostics;
 [SuppressMessage("Design", "CA1001", Justification = "disposed by the work item that Release queues")]
 internal sealed class EngineMeter : IThreadPoolWorkItem
 {
-    /// <summary>Meters with different tags use separate streams, of which OpenTelemetry allows 1,000 by default.
-    /// </summary>
-    private const int TaggedShardsMax = 16;
-
     private readonly Meter _meter;
     private readonly EngineLoop _loop;
     private readonly SampleQueue _samples;
@@ -39,13 +35,14 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
     private GroupRuntime[] _groups = [];
     private int _owners = 2;
 
+    [SuppressMessage("Reliability", "CA2000", Justification = "the publisher is disposed with the meter")]
     internal EngineMeter(EngineLoop loop, int shard, ShardStorage storage)
     {
         _loop = loop;
         string replica = loop.Replica.ToString(CultureInfo.InvariantCulture);
         KeyValuePair<string, object?>[] tags = [new("replica", replica), new("shard", shard)];
         _tags = [new("replica.id", replica), new("shard.id", shard)];
-        _meter = new Meter(Engine.MeterName, null, loop.Options.Shards <= TaggedShardsMax ? tags : tags[..1]);
+        _meter = new Meter(Engine.MeterName, null, tags);
         var publisher = new SamplePublisher(loop.Options, _meter, _tags);
         _samples = new SampleQueue(publisher.Publish);
         loop.Shard.Monitor = _monitor = new CallMonitor(publisher, _samples, loop.Options.TraceSampleRatio);

@@ -54,7 +54,9 @@ public class TypedMachineTests
         List<ValueTask<CommandResult<Total>>> late = [];
         for (int i = 0; i < 14; i++)
         {
+#pragma warning disable CA2012 // Awaiting late is what this tests.
             late.Add(tally.ProposeAsync(new Add("a", ReplyPadding: i * 5000)));
+#pragma warning restore CA2012
             await HostCluster.UntilAsync(() => Task.FromResult(late[^1].IsCompleted));
         }
 

@@ -4,7 +4,6 @@ using System.Linq;
 using CoreEngine.HotStuff;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
-using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;

@@ -219,20 +219,28 @@ internal sealed class SegmentCompression(SegmentedLog log)
                 _source = NoFile;
                 _step = _isGivenUp ? Step.Delete : Step.Rename;
                 break;
-            case Step.Rename when result >= 0:
-                Segments++;
-                BytesSaved += log.SegmentBytes - _total;
-                _step = Step.SyncDirectory;
-                break;
             case Step.Rename:
-                _passed = result == -Errno.Busy ? _segment.Sequence : _passed;
-                _step = Step.Delete;
+                OnRenamed(result);
                 break;
             default:
                 Invariant.Holds(_step is Step.SyncDirectory or Step.Delete);
                 _step = Step.Idle;
                 break;
         }
+    }
+
+    private void OnRenamed(int result)
+    {
+        if (result < 0)
+        {
+            _passed = result == -Errno.Busy ? _segment.Sequence : _passed;
+            _step = Step.Delete;
+            return;
+        }
+
+        Segments++;
+        BytesSaved += log.SegmentBytes - _total;
+        _step = Step.SyncDirectory;
     }
 
     private void ContinueAt(Step next, int result)

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
 using System.Text.Json.Serialization;
 using System.Threading;
@@ -10,6 +11,7 @@ namespace CoreEngine;
 
 /// <summary>An <see cref="IPersistentStateMachine"/> with typed commands and replies.</summary>
 /// <remarks>Call <see cref="ApplyCommandsAsync"/> inside each batch's transaction.</remarks>
+[SuppressMessage("ApiDesign", "RS0022", Justification = "the base class has no protected members")]
 public abstract class PersistentStateMachine<TCommand, TReply>
     : TypedStateMachine<TCommand, TReply>, IPersistentStateMachine
 {

@@ -12,6 +12,7 @@ namespace CoreEngine;
 /// <remarks>The rules of <see cref="IStateMachine"/> apply. Commands wait while the state is serialized for a
 /// snapshot, which must be smaller than 2 GiB.</remarks>
 [SuppressMessage("Design", "CA1033", Justification = "only the engine calls the span API")]
+[SuppressMessage("ApiDesign", "RS0022", Justification = "the base class has no protected members")]
 public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine<TCommand, TReply>, IStateMachine
 {
     private readonly ISerializer<TState> _states;

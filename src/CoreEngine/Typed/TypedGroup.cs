@@ -10,6 +10,7 @@ namespace CoreEngine;
 
 /// <summary>Typed proposals and queries. Awaiting and cancellation work as for <see cref="Group"/>.</summary>
 [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
+[SuppressMessage("Reliability", "CA2000", Justification = "a proposal returns itself to its pool when awaited")]
 public static class TypedGroup
 {
     [ThreadStatic]

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Linq;
 using System.Net.Http;
@@ -16,6 +17,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
     private const int OrdersPerStep = 300;
     private const int RepeatsPerCheck = 50;
 
+    [SuppressMessage("Reliability", "CA2000", Justification = "the analyzer misses the using declarations")]
     internal static async Task<string> RunAsync(string program, Action<string> say)
     {
         if (Needs.Missing(Need.Network) is { } reason)

@@ -1,4 +1,5 @@
 using System;
+using System.Runtime.CompilerServices;
 using System.Threading;
 using CoreEngine.Model;
 using CoreEngine.Threading;
@@ -11,8 +12,8 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
 {
     private PaddedLong _inUse;
 
-    /// <summary>Tickets that hosts wait for.</summary>
-    private PaddedLong _awaited;
+    /// <summary>Tickets that hosts wait for. Created by the first wait, to keep idle groups small.</summary>
+    private StrongBox<PaddedLong>? _awaited;
 
     /// <summary>Null until a caller has had to wait for space.</summary>
     internal CapacityWaiters? Waiters;
@@ -31,7 +32,9 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     internal int InUse => (int)Volatile.Read(ref _inUse.Value) - (ThreadSlotCache.IsOf(this) ? 1 : 0);
 
     /// <summary>Some host waits for a ticket.</summary>
-    internal bool HasAwaited => Volatile.Read(ref _awaited.Value) != 0;
+    internal bool HasAwaited => Volatile.Read(ref _awaited) is { } count && Volatile.Read(ref count.Value.Value) != 0;
+
+    private ref long Awaited => ref LazyInitializer.EnsureInitialized(ref _awaited, static () => new()).Value.Value;
 
     /// <summary>The place with this number, if it is this group's now.</summary>
     internal ProposalSource? At(int slot) => Has(slot) ? places.At(slot) : null;
@@ -51,10 +54,10 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     internal ProposalSource PlaceOf(ulong correlation) => places.At(unchecked((int)correlation))!;
 
     /// <summary>A host begins to wait for a ticket. A full barrier.</summary>
-    internal void AwaitBegins() => Interlocked.Increment(ref _awaited.Value);
+    internal void AwaitBegins() => Interlocked.Increment(ref Awaited);
 
     /// <summary>Whoever has the receipt calls it once.</summary>
-    internal void AwaitEnded() => Interlocked.Decrement(ref _awaited.Value);
+    internal void AwaitEnded() => Interlocked.Decrement(ref Awaited);
 
     /// <summary>A place for a proposal that is awaited; null when all are in use.</summary>
     internal ProposalSource? Rent() => RentSlot() is var slot and >= 0 ? places.At(slot) : null;

@@ -296,7 +296,7 @@ internal static class DamageScenarios
         {
             (8, (int)LogFormat.Version, 2, "version is 2"),
             (8, (int)LogFormat.Version, 0, "version is 0"),
-            (12, (int)LogFormat.IncompatibleKnown, 0x100, "incompatible features 0x100"),
+            (12, (int)LogFormat.IncompatibleKnown, 0x40000000, "incompatible features 0x40000000"),
             (20, LogFormat.PageBytes, 16384, "16384 B"),
             (24, LogFormat.SectorBytes, 4096, "sectors of 4096 B"),
         })

@@ -77,7 +77,7 @@ public class LogIdentityTests
 
     [Theory]
     [InlineData(8, 2, "version is 2")]
-    [InlineData(12, 0x100, "incompatible features 0x100")]
+    [InlineData(12, 0x40000000, "incompatible features 0x40000000")]
     [InlineData(20, 16384, "16384 B")]
     [InlineData(24, 4096, "sectors of 4096 B")]
     public void Raft_S22_OtherVersionOrGeometry_IsRefusedWithItsReason(int field, int value, string reason)

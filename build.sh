@@ -199,6 +199,7 @@ build_project() {
 cross_compile() {
     local build=$root/out/cross/build/$1 target=$COREENGINE_CROSS_NATIVE/$1/native
     has "$2" && has cmake || return 0
+    rm -rf "$build"
     cmake -S "$root/native" -B "$build" -DCMAKE_C_COMPILER="$2" -DCMAKE_C_FLAGS="${3:-}" -DFABRIC_INCLUDE=OFF >/dev/null
     cmake --build "$build" >/dev/null
     mkdir -p "$target"

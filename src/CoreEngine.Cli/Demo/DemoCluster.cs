@@ -39,24 +39,24 @@ internal sealed class DemoCluster : IDisposable
 
     private readonly ViewSource _views;
 
-    private DemoCluster(ReplicaProcess[] replicas, LinkDoor? door)
+    private DemoCluster(ReplicaProcess[] replicas, LinkDoor[] proxies)
     {
         Replicas = replicas;
-        Door = door;
+        Proxies = proxies;
         _views = new ViewSource(Endpoints);
     }
 
     internal IReadOnlyList<ReplicaProcess> Replicas { get; }
 
-    /// <summary>What the last replica's links go through; null where they go straight.</summary>
-    internal LinkDoor? Door { get; }
+    /// <summary>One per replica, or none. They carry all connections to and from the last replica.</summary>
+    internal LinkDoor[] Proxies { get; }
 
     internal IReadOnlyList<IPEndPoint> Endpoints => [.. Replicas.Select(static replica => replica.Client)];
 
     /// <summary>Formats the data directories and writes the configurations.</summary>
     /// <param name="directory">Where.</param>
     /// <param name="withTls">Links by TLS, with certificates of a new authority.</param>
-    /// <param name="withDoor">The others reach the last replica through a door that can be shut.</param>
+    /// <param name="withDoor">Routes the last replica's connections through proxies, to partition it.</param>
     /// <param name="hotStuff">Four HotStuff replicas with new keys, instead of three Raft replicas.</param>
     internal static DemoCluster Format(
         DemoDirectory directory, bool withTls = false, bool withDoor = false, bool hotStuff = false)
@@ -64,7 +64,9 @@ internal sealed class DemoCluster : IDisposable
         int count = hotStuff ? 4 : ReplicaCount;
         string protocol = hotStuff ? $"  \"protocol\": \"hotstuff\",\n  \"keys\": \"{KeyFolder}\",\n" : string.Empty;
         int[] ports = FreePorts.Find(2 * count);
-        LinkDoor? door = withDoor ? LinkDoor.Build(new IPEndPoint(IPAddress.Loopback, ports[count - 1])) : null;
+        LinkDoor[] proxies = withDoor
+            ? [.. ports[..count].Select(static port => LinkDoor.Build(new IPEndPoint(IPAddress.Loopback, port)))]
+            : [];
         ClusterId cluster = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
         var replicas = new ReplicaProcess[count];
         for (int i = 0; i < count; i++)
@@ -73,7 +75,7 @@ internal sealed class DemoCluster : IDisposable
             replicas[i] = new ReplicaProcess(directory, (uint)(i + 1), client);
             Engine.Format(replicas[i].DataDirectory, cluster, replicas[i].Replica, SegmentBytes);
             string tls = withTls ? Certify(replicas[i], directory, cluster) : string.Empty;
-            File.WriteAllText(replicas[i].ConfigFile, Config(replicas[i], cluster, ports, door, tls + protocol));
+            File.WriteAllText(replicas[i].ConfigFile, Config(replicas[i], cluster, ports, proxies, tls + protocol));
         }
 
         if (hotStuff)
@@ -81,7 +83,7 @@ internal sealed class DemoCluster : IDisposable
             _ = KeysCommand.CreateAll(directory.File(KeyFolder), count);
         }
 
-        return new DemoCluster(replicas, door);
+        return new DemoCluster(replicas, proxies);
     }
 
     /// <summary>Starts the replicas that do not run.</summary>
@@ -149,7 +151,7 @@ internal sealed class DemoCluster : IDisposable
             replica.Dispose();
         }
 
-        Door?.Dispose();
+        Array.ForEach(Proxies, static proxy => proxy.Dispose());
     }
 
     /// <summary>Certificates of a demonstration are looked at every second.</summary>
@@ -163,7 +165,8 @@ internal sealed class DemoCluster : IDisposable
             + $"  \"tlsTrust\": \"{own.Trust}\",\n  \"tlsReloadSeconds\": 1,\n";
     }
 
-    private static string Config(ReplicaProcess replica, ClusterId cluster, int[] ports, LinkDoor? door, string extra)
+    private static string Config(
+        ReplicaProcess replica, ClusterId cluster, int[] ports, LinkDoor[] proxies, string extra)
     {
         var text = new StringBuilder();
         IFormatProvider invariant = CultureInfo.InvariantCulture;
@@ -178,7 +181,8 @@ internal sealed class DemoCluster : IDisposable
         {
             if (other != replica.Replica)
             {
-                int port = other == ports.Length / 2 && door is not null ? door.Port : ports[other - 1];
+                bool isProxied = other == proxies.Length || replica.Replica == proxies.Length;
+                int port = isProxied ? proxies[other - 1].Port : ports[other - 1];
                 text.Append(invariant, $"    {{ \"replica\": {other}, \"address\": \"127.0.0.1:{port}\" }},\n");
             }
         }

@@ -9,7 +9,7 @@ namespace CoreEngine.Cli.Demo;
 
 /// <summary>Stands before a replica's port and carries what others send there, until it is shut: a partition for which
 /// nobody needs to be root.</summary>
-/// <remarks>Between two replicas the lower one dials, so all links of the last replica come through here.</remarks>
+/// <remarks>Either replica can open a link, so a partition needs one in each direction.</remarks>
 internal sealed class LinkDoor : IDisposable
 {
     private const int CarriedBytes = 64 * 1024;

@@ -5,6 +5,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Demo.Documents;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Demo;
@@ -26,5 +27,25 @@ public sealed class MergeDemoTests
         Assert.True(code == ExitCode.Ok, $"{said}\n{demo.Tail()}");
         Assert.Contains("demo: all is well", said, StringComparison.Ordinal);
         Directory.Delete(directory, recursive: true);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task The_partition_holds_when_the_isolated_replica_connects_outwards()
+    {
+        string path = Path.Combine(AppContext.BaseDirectory, $"partition-{Environment.ProcessId}");
+        using (DemoCluster cluster = DemoCluster.Format(DemoDirectory.Create(path), withDoor: true))
+        {
+            await cluster.StartAsync();
+            _ = await cluster.FindLeaderAsync(TimeSpan.FromSeconds(30), default);
+            Array.ForEach(cluster.Proxies, static proxy => proxy.Shut());
+
+            // A replica that no peer reaches opens its own connections within about five seconds.
+            await Task.Delay(TimeSpan.FromSeconds(10));
+            using DocumentCaller isolated = await DocumentCaller.ConnectAsync(cluster.Replicas[^1], default);
+            Assert.StartsWith("NOLEADER", await isolated.TryAsync("SET", "key", "1"), StringComparison.Ordinal);
+        }
+
+        Directory.Delete(path, recursive: true);
     }
 }

@@ -102,7 +102,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
 
     private async Task CutAsync(CancellationToken stop)
     {
-        Cluster.Door!.Shut();
+        Array.ForEach(Cluster.Proxies, static proxy => proxy.Shut());
         await WaitAsync(static views => views[^1].Links == 0, "the partition was not detected", stop);
         screen.Note("replica 3 is partitioned from the others in both directions");
     }
@@ -165,7 +165,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     {
         string token = await _editors[^1].TextAsync("C.TOKEN");
         long start = Stopwatch.GetTimestamp();
-        Cluster.Door!.Open();
+        Array.ForEach(Cluster.Proxies, static proxy => proxy.Open());
         screen.Note("the partition has healed");
         _results.Merged = await WaitAsync(AreEqual, "the replicas did not converge again", stop);
         _results.MergeTime = Stopwatch.GetElapsedTime(start);

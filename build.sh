@@ -7,6 +7,8 @@
 #   ./build.sh test-monitoring  runs only the long tests that use Chromium and Prometheus
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh bench [args]     builds, then runs the load tool
+#   ./build.sh bench crdt-peers [sections]
+#                               measures documents beside other CRDT libraries, and at ten times the size
 #   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
 #   ./build.sh nemesis [--hotstuff] [--minutes M] [--seed S]
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
@@ -406,6 +408,11 @@ test_monitoring() {
         --filter "Category=Long&FullyQualifiedName~$tests.Monitoring"
 }
 
+crdt_peers() {
+    build_project bench/CoreEngine.CrdtBench
+    exec "$root/bench/CoreEngine.CrdtBench/bin/$configuration/$framework/CoreEngine.CrdtBench" "$@"
+}
+
 main() {
     local command=${1:-build}
     [ $# = 0 ] || shift
@@ -438,6 +445,7 @@ main() {
             test_monitoring
             ;;
         bench)
+            [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
             build
             exec "$root/bench/CoreEngine.Load/bin/$configuration/$framework/CoreEngine.Load" "$@"
             ;;

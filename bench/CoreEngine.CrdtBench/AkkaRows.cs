@@ -1,0 +1,130 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading.Tasks;
+using Akka.DistributedData;
+
+namespace CoreEngine.CrdtBench;
+
+/// <summary>The same calls on one of three replicas of a document, and then on one of three Akka.NET nodes.</summary>
+internal static class AkkaRows
+{
+    private const int SetSize = 10_000;
+    private const int InFlight = 1024;
+
+    private enum Row
+    {
+        CounterRead,
+        RegisterRead,
+        Contains,
+        Count,
+        Increment,
+        Assign,
+        Add,
+        SerialIncrement,
+        DurableIncrement,
+        DurableSerialIncrement,
+    }
+
+    internal static async Task RunAsync(Report report, string directory)
+    {
+        string[] elements = Replicas.Elements(SetSize);
+        Dictionary<Row, Cost> ours = await MeasureDocumentAsync(directory, elements);
+        Dictionary<Row, Cost> theirs = await MeasureAkkaAsync(directory, elements);
+
+        report.Heading("Local reads, one at a time", "CoreEngine", "Akka.NET");
+        Print("Counter", Row.CounterRead, Row.CounterRead, atLeast: 1);
+        Print("Register", Row.RegisterRead, Row.RegisterRead, atLeast: 1);
+        Print($"Contains, set of {SetSize:N0}", Row.Contains, Row.Contains, atLeast: 1);
+        Print($"Count, set of {SetSize:N0}", Row.Count, Row.Count, atLeast: 1);
+
+        report.Heading($"Writes, {InFlight:N0} in flight: ours on disk, Akka's in memory", "CoreEngine", "Akka.NET");
+        Print("Increment", Row.Increment, Row.Increment, atLeast: 1);
+        Print("Register", Row.Assign, Row.Assign, atLeast: 1);
+        Print($"Add, set of {SetSize:N0}", Row.Add, Row.Add, atLeast: 1);
+
+        report.Heading("Writes, one at a time: ours on disk, Akka's in memory", "CoreEngine", "Akka.NET");
+        Print("Increment", Row.SerialIncrement, Row.SerialIncrement, atLeast: null);
+
+        report.Heading("Durable writes: both on disk, Akka's in LMDB", "CoreEngine", "Akka.NET");
+        Print("Increment, one at a time", Row.SerialIncrement, Row.DurableSerialIncrement, atLeast: null);
+        Print($"Increment, {InFlight:N0} in flight", Row.Increment, Row.DurableIncrement, atLeast: null);
+
+        void Print(string name, Row ourRow, Row theirRow, double? atLeast)
+        {
+            (Cost our, Cost their) = (ours[ourRow], theirs[theirRow]);
+            report.Ratio(name, our.PerSecond, their.PerSecond, "per s", our.PerSecond / their.PerSecond, atLeast);
+            report.Ratio("  CPU", our.CpuNs, their.CpuNs, "ns", their.CpuNs / our.CpuNs, atLeast);
+            report.Figures("  allocated", our.Bytes, their.Bytes, "B");
+        }
+    }
+
+    private static async Task<Dictionary<Row, Cost>> MeasureDocumentAsync(string directory, string[] elements)
+    {
+        await using Replicas replicas = await Replicas.OpenAsync(directory, 3);
+        DocumentCounter counter = replicas.Document.Counter("counter");
+        DocumentRegister register = replicas.Document.Register("register");
+        _ = await counter.AddAsync(1);
+        _ = await register.SetAsync("value");
+        DocumentSet set = await replicas.FillAsync("set", elements);
+        return new Dictionary<Row, Cost>
+        {
+            [Row.CounterRead] = await Cost.OfAsync(1, _ => counter.ReadAsync(), static read => read.Value == 1),
+            [Row.RegisterRead] = await Cost.OfAsync(1, _ => register.ReadAsync(), static read => read.Value == "value"),
+            [Row.Contains] = await Cost.OfAsync(
+                1, i => set.ContainsAsync(elements[i % SetSize]), static read => read.Value),
+            [Row.Count] = await Cost.OfAsync(1, _ => set.CountAsync(), static read => read.Value == SetSize),
+            [Row.SerialIncrement] = await WriteAsync(1, _ => counter.AddAsync(1)),
+            [Row.Increment] = await WriteAsync(InFlight, _ => counter.AddAsync(1)),
+            [Row.Assign] = await WriteAsync(InFlight, i => register.SetAsync(elements[i % SetSize])),
+            [Row.Add] = await WriteAsync(InFlight, i => set.AddAsync(elements[i % SetSize])),
+        };
+
+        async Task<Cost> WriteAsync(int inFlight, Func<long, ValueTask<DocumentReceipt>> write)
+        {
+            Cost cost = await Cost.OfAsync(inFlight, write, Replicas.IsDone);
+            await replicas.SettleAsync();
+            return cost;
+        }
+    }
+
+    /// <summary>The set comes last, because its gossip would slow the other rows.</summary>
+    private static async Task<Dictionary<Row, Cost>> MeasureAkkaAsync(string directory, string[] elements)
+    {
+        await using AkkaCluster akka = await AkkaCluster.StartAsync(directory);
+        var counter = new PNCounterKey("counter");
+        var durable = new PNCounterKey("durable");
+        var register = new LWWRegisterKey<string>("register");
+        var set = new ORSetKey<string>("set");
+        var first = new LWWRegister<string>(akka.Self, "value");
+        _ = await Increment(counter);
+        _ = await akka.UpdateAsync(register, first, static value => value);
+        var costs = new Dictionary<Row, Cost>
+        {
+            [Row.CounterRead] = await Cost.OfAsync(1, _ => akka.GetAsync(counter), got => got.Get(counter).Value == 1),
+            [Row.RegisterRead] = await Cost.OfAsync(
+                1, _ => akka.GetAsync(register), got => got.Get(register).Value == "value"),
+            [Row.SerialIncrement] = await WriteAsync(1, _ => Increment(counter)),
+            [Row.Increment] = await WriteAsync(InFlight, _ => Increment(counter)),
+            [Row.Assign] = await WriteAsync(InFlight, i => akka.UpdateAsync(
+                register, first, value => value.WithValue(akka.Self, elements[i % SetSize]))),
+            [Row.DurableSerialIncrement] = await WriteAsync(1, _ => Increment(durable)),
+            [Row.DurableIncrement] = await WriteAsync(InFlight, _ => Increment(durable)),
+        };
+        _ = await akka.UpdateAsync(set, ORSet<string>.Empty, empty =>
+            elements.Aggregate(empty, (filled, element) => filled.Add(akka.Self, element).ResetDelta()));
+        long next = 0;
+        costs[Row.Contains] = await Cost.OfAsync(
+            1, _ => akka.GetAsync(set), got => got.Get(set).Contains(elements[next++ % SetSize]));
+        costs[Row.Count] = await Cost.OfAsync(1, _ => akka.GetAsync(set), got => got.Get(set).Count == SetSize);
+        costs[Row.Add] = await WriteAsync(InFlight, i => akka.UpdateAsync(
+            set, ORSet<string>.Empty, value => value.Add(akka.Self, elements[i % SetSize])));
+        return costs;
+
+        ValueTask<IUpdateResponse> Increment(PNCounterKey key) =>
+            akka.UpdateAsync(key, PNCounter.Empty, value => value.Increment(akka.Self, 1));
+
+        static Task<Cost> WriteAsync(int inFlight, Func<long, ValueTask<IUpdateResponse>> write) =>
+            Cost.OfAsync(inFlight, write, static response => response.IsSuccessful);
+    }
+}

@@ -1,0 +1,58 @@
+using System;
+using System.Diagnostics;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.CrdtBench;
+
+/// <summary>What an operation costs the whole process, including the replicas that receive it.</summary>
+internal readonly record struct Cost(double PerSecond, double CpuNs, double Bytes)
+{
+    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(0.7);
+    private static readonly TimeSpan Duration = TimeSpan.FromSeconds(1);
+
+    /// <summary>Runs callers that each await one operation after another.</summary>
+    /// <param name="start">Starts an operation, given its sequence number.</param>
+    /// <param name="isRight">Checks every result, so that failures cannot pass as speed.</param>
+    internal static async Task<Cost> OfAsync<T>(int inFlight, Func<long, ValueTask<T>> start, Func<T, bool> isRight)
+    {
+        long started = 0;
+        long completed = 0;
+        using var stop = new CancellationTokenSource();
+        CancellationToken token = stop.Token;
+        Task callers = Task.WhenAll(Enumerable.Range(0, inFlight).Select(_ => Task.Run(CallAsync)));
+        await Task.Delay(WarmUp);
+        (long count, long time, TimeSpan cpu, long bytes) = Sample();
+        do
+        {
+            await Task.Delay(Duration);
+        }
+        while (Volatile.Read(ref completed) == count && !callers.IsCompleted);
+        (long endCount, long endTime, TimeSpan endCpu, long endBytes) = Sample();
+        await stop.CancelAsync();
+        await callers;
+        double operations = endCount - count;
+        return new Cost(
+            operations / Stopwatch.GetElapsedTime(time, endTime).TotalSeconds,
+            (endCpu - cpu).TotalNanoseconds / operations,
+            (endBytes - bytes) / operations);
+
+        (long, long, TimeSpan, long) Sample() => (
+            Volatile.Read(ref completed),
+            Stopwatch.GetTimestamp(),
+            Environment.CpuUsage.TotalTime,
+            GC.GetTotalAllocatedBytes(precise: true));
+
+        async Task CallAsync()
+        {
+            while (!token.IsCancellationRequested)
+            {
+                T result = await start(Interlocked.Increment(ref started));
+                _ = isRight(result)
+                    ? Interlocked.Increment(ref completed)
+                    : throw new InvalidOperationException($"An operation failed: {result}");
+            }
+        }
+    }
+}

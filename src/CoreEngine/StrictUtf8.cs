@@ -27,13 +27,29 @@ internal static class StrictUtf8
         }
         catch (EncoderFallbackException error)
         {
-            throw new ArgumentException(
-                $"The text has an unpaired surrogate (U+{(int)error.CharUnknown:X4}) at index {error.Index}, which "
-                + "UTF-8 cannot store. Do not split a string inside a surrogate pair.",
-                parameter,
-                error);
+            throw Unpaired(error.CharUnknown, error.Index, parameter, error);
         }
     }
+
+    /// <inheritdoc cref="GetBytes"/>
+    internal static void Verify(string text, [CallerArgumentExpression(nameof(text))] string? parameter = null)
+    {
+        ArgumentNullException.ThrowIfNull(text, parameter);
+        ReadOnlySpan<char> rest = text;
+        for (int at; (at = rest.IndexOfAnyInRange('\uD800', '\uDFFF')) >= 0; rest = rest[(at + 2)..])
+        {
+            if (at + 1 == rest.Length || !char.IsSurrogatePair(rest[at], rest[at + 1]))
+            {
+                throw Unpaired(rest[at], text.Length - rest.Length + at, parameter, null);
+            }
+        }
+    }
+
+    private static ArgumentException Unpaired(char surrogate, int index, string? parameter, Exception? cause) => new(
+        $"The text has an unpaired surrogate (U+{(int)surrogate:X4}) at index {index}, which UTF-8 cannot store. Do "
+        + "not split a string inside a surrogate pair.",
+        parameter,
+        cause);
 
     private static int Rank(string text, int at) =>
         at == text.Length ? -1 : char.IsSurrogate(text[at]) ? text[at] + 0x10000 : text[at];

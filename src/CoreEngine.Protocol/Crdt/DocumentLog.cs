@@ -43,12 +43,13 @@ internal static class DocumentLog
             BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), wallStamp);
         }
 
+        target.Byte(Operation.AnyResetSize);
         target.Raw(operations);
     }
 
     /// <summary>The operations in a command from <see cref="WriteOperations"/>.</summary>
     internal static ReadOnlySpan<byte> OperationsOf(ReadOnlySpan<byte> command) =>
-        command[(command[0] == (byte)DocumentCommand.Operations ? 1 : 1 + sizeof(ulong))..];
+        Operation.WithoutPrefix(command[(command[0] == (byte)DocumentCommand.Operations ? 1 : 1 + sizeof(ulong))..]);
 
     /// <summary>Carries out one command.</summary>
     /// <param name="stamp">The hybrid clock with which the log has recorded it.</param>
@@ -58,6 +59,7 @@ internal static class DocumentLog
     /// </param>
     internal static void Apply(DocumentState state, ReadOnlySpan<byte> command, ulong stamp, ByteBuffer reply)
     {
+        state.Store.FreeRetired();
         ReadOnlySpan<byte> body = command.IsEmpty ? default : command[1..];
         switch (command.IsEmpty ? default : (DocumentCommand)command[0])
         {
@@ -66,7 +68,7 @@ internal static class DocumentLog
                 break;
             case DocumentCommand.TimedOperations when body.Length >= sizeof(ulong):
                 ulong wallStamp = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(body), EntryRules.StampMax / 2);
-                Execute(state, OperationsOf(command), stamp, wallStamp, reply);
+                Execute(state, body[sizeof(ulong)..], stamp, wallStamp, reply);
                 break;
             case DocumentCommand.Interval:
                 ApplyResult result = state.Apply(body);

@@ -105,7 +105,11 @@ internal sealed partial class DocumentState
 
     /// <summary>Gives memory back that nothing needs any more. Between two commands, and when a view was closed.
     /// </summary>
-    internal void GiveBack() => Store = Store.IsSparse ? Store.ToDense() : Store;
+    internal void GiveBack()
+    {
+        Store.FreeRetired();
+        Store = Store.IsSparse ? Store.ToDense() : Store;
+    }
 
     /// <summary>
     /// Folds what an earlier order has told to be closed, once that order is closed itself.

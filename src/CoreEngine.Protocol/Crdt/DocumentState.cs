@@ -18,6 +18,10 @@ namespace CoreEngine.Protocol.Crdt;
 /// </remarks>
 internal sealed partial class DocumentState
 {
+    /// <summary>Scanning this many entries, or copying this many bytes, takes a few milliseconds.</summary>
+    private const int SmallEntriesMax = 16 * 1024;
+    private const int SmallBytesMax = 8 * 1024 * 1024;
+
     private readonly VersionVector _told = new();
     private readonly Mutation _mutation;
     private readonly ByteBuffer _events = new(1024);
@@ -65,6 +69,10 @@ internal sealed partial class DocumentState
     /// causally follows the whole state.</summary>
     internal bool HasNewerRemoteEvents => _hasTakenIn;
 
+    /// <summary>Whether one command or read could take long enough to delay a shard's other groups.</summary>
+    internal bool IsLarge => Store.PeakSize + Staged.Store.PeakSize > SmallEntriesMax
+        || Store.BytesInUse + Staged.Store.BytesInUse > SmallBytesMax;
+
     /// <summary>The greatest hybrid clock seen.</summary>
     internal ulong LatestStamp { get; private set; }
 
@@ -104,10 +112,11 @@ internal sealed partial class DocumentState
 
         LatestStamp = ulong.Max(LatestStamp + 1, ulong.Max(stamp, wallStamp));
         _mutation.Begin(Actor, Vector[Actor] + 1, LatestStamp, wallStamp);
+        _mutation.AllowsAnyReset = operations is [Operation.AnyResetSize, ..];
         OperationRefusal refusal = OperationRefusal.RefusedByType;
         try
         {
-            refusal = ExecuteAll(operations, results);
+            refusal = ExecuteAll(Operation.WithoutPrefix(operations), results);
         }
         finally
         {
@@ -325,7 +334,16 @@ internal sealed partial class DocumentState
         }
 
         ulong first = Vector[Actor] + 1;
-        Events.Append(Actor, first, _mutation.Count, _mutation.Events, _mutation.UsedStamp);
+        if (_mutation.HasDiscardedEvents)
+        {
+            // Peers find that the events are not kept, and fetch the state, which is just as atomic and causal.
+            Events.Forget(Actor);
+        }
+        else
+        {
+            Events.Append(Actor, first, _mutation.Count, _mutation.Events, _mutation.UsedStamp);
+        }
+
         Vector[Actor] = first + (ulong)_mutation.Count - 1;
         if (_hasTakenIn)
         {

@@ -1,5 +1,6 @@
 using System;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine.Protocol.Crdt;
 
@@ -29,9 +30,12 @@ internal sealed partial class DotStore
             return false;
         }
 
+        // A field's new timestamp can outrank a concurrent removal.
+        Objects[row].Visible -= VisibleAt(slot);
         value.CopyTo(Open(ref entry)[element.Length..]);
         UInt128 before = entry.Weight;
         entry.Dot = next;
+        Objects[row].Visible += VisibleAt(slot);
         entry.Weight = WeightOf(entry);
         Digest = unchecked(Digest - before + entry.Weight);
         _columns[(int)(next >> Dot.SequenceBits)]!.Succeed(dot, next);
@@ -94,8 +98,10 @@ internal sealed partial class DotStore
     }
 
     /// <summary>The entries belong to the same object, are ordinary ones, and have their bytes in themselves.</summary>
+    /// <remarks>Elements of sets and fields are excluded, because their counts and indexes must follow.</remarks>
     private bool IsSameObject(in DotEntry entry, DotStore other, in DotEntry next) =>
-        entry.IsInline && entry.Mark == 0 && Objects.IsSame(entry.Object, other.Objects, next.Object);
+        entry.IsInline && entry.Mark == 0 && !ObjectItems.IsCounted(Objects[entry.Object].Kind)
+        && Objects.IsSame(entry.Object, other.Objects, next.Object);
 
     /// <summary>An event is among the first ones of its actor; no event is not.</summary>
     private static bool Covers(ulong last, ulong dot) => unchecked((dot & Dot.SequenceMax) - 1) < last;

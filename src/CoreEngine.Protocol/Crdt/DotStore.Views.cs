@@ -72,11 +72,16 @@ internal sealed partial class DotStore
         return view;
     }
 
-    /// <summary>Nobody reads the view any more.</summary>
+    /// <summary>Nobody reads the view any more. This takes constant time and changes no entry or object.</summary>
     internal void Close(StateView view)
     {
         bool removed = _views.Remove(view);
         Invariant.Holds(removed);
+    }
+
+    /// <summary>Frees the removed entries that no open view needs.</summary>
+    internal void FreeRetired()
+    {
         uint oldest = uint.MaxValue;
         foreach (StateView open in _views)
         {

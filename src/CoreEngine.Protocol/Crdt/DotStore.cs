@@ -41,6 +41,9 @@ internal sealed partial class DotStore
     /// <summary>Live entries.</summary>
     internal int Count { get; private set; }
 
+    /// <summary>The most entries and objects that it has held at once, which bounds the cost of any scan.</summary>
+    internal long PeakSize => (long)_used + Objects.RowsUsed;
+
     /// <summary>Bytes of all names, and of live and kept entries' elements and values.</summary>
     internal long BytesInUse => Arena.BytesInUse + _inlineBytes;
 
@@ -260,9 +263,12 @@ internal sealed partial class DotStore
     {
         ref DotEntry entry = ref _entries[slot];
         ref int bucket = ref _buckets[entry.Hash & (uint)(_buckets.Length - 1)];
+        ref ObjectRow row = ref Objects[entry.Object];
+        row.Visible -= VisibleAt(slot);
         entry.Next = bucket;
         bucket = slot;
-        ref ObjectRow row = ref Objects[entry.Object];
+        row.Visible += VisibleAt(slot);
+        IndexOf(slot)?.Add(slot);
         entry.PreviousInObject = -1;
         entry.NextInObject = row.FirstEntry;
         if (row.FirstEntry >= 0)
@@ -287,8 +293,11 @@ internal sealed partial class DotStore
             link = ref _entries[link].Next;
         }
 
-        link = entry.Next;
         ref ObjectRow row = ref Objects[entry.Object];
+        row.Visible -= VisibleAt(slot);
+        link = entry.Next;
+        row.Visible += VisibleAt(slot);
+        IndexOf(slot)?.Remove(slot);
         if (entry.PreviousInObject < 0)
         {
             row.FirstEntry = entry.NextInObject;
@@ -310,6 +319,29 @@ internal sealed partial class DotStore
         Digest = unchecked(Digest - entry.Weight);
         Count--;
     }
+
+    /// <summary>1 if an entry's element is counted and is visible, judging by the entries that are linked.</summary>
+    private int VisibleAt(int slot)
+    {
+        ref DotEntry entry = ref _entries[slot];
+        if (!ObjectItems.IsCounted(Objects[entry.Object].Kind))
+        {
+            return 0;
+        }
+
+        ReadOnlySpan<byte> element = ElementOf(slot);
+        int first = Match(_buckets[entry.Hash & (uint)(_buckets.Length - 1)], entry.Object, entry.Hash, element);
+        bool isVisible = first >= 0
+            && (Next(first) < 0 ? _entries[first].Mark == 0 : ObjectItems.Contains(this, entry.Object, element));
+        return isVisible ? 1 : 0;
+    }
+
+    /// <summary>The index that lists an entry. That of a map lists its children, not its tombstones.</summary>
+    private SortedIds? IndexOf(int slot) =>
+        Objects.IndexOf(_entries[slot].Object) is { } index
+        && !ObjectPath.HoldsObjects(Objects[_entries[slot].Object].Kind)
+            ? index
+            : null;
 
     private DotColumn ColumnOf(int actor)
     {

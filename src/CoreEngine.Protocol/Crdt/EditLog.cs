@@ -16,7 +16,7 @@ namespace CoreEngine.Protocol.Crdt;
 internal sealed class EditLog(long bytesMax)
 {
     /// <summary>Bytes of a piece, but for one that a longer transaction has to itself.</summary>
-    private readonly int _pieceBytes = (int)long.Clamp(bytesMax / 64, 256, 16 * 1024);
+    private readonly int _pieceBytes = (int)long.Clamp(bytesMax / 64, 256, LogBuffers.PooledBytes);
 
     private readonly Queue<Piece> _pieces = new();
     private readonly Stack<Piece> _spare = new();
@@ -146,11 +146,15 @@ internal sealed class EditLog(long bytesMax)
             piece.End = 0;
             _spare.Push(piece);
         }
+        else if (!piece.IsCaptured)
+        {
+            LogBuffers.Return(piece.Bytes);
+        }
     }
 
     private sealed class Piece(int capacity)
     {
-        internal byte[] Bytes { get; } = new byte[capacity];
+        internal byte[] Bytes { get; } = LogBuffers.Rent(capacity);
 
         /// <summary>Where the oldest transaction begins.</summary>
         internal int Begin { get; set; }

@@ -14,7 +14,7 @@ namespace CoreEngine.Protocol.Crdt;
 internal sealed class EventLog(long bytesMax)
 {
     /// <summary>Bytes of a piece, but for one that a longer transaction has to itself.</summary>
-    private readonly int _pieceBytes = (int)long.Clamp(bytesMax / 64, 256, 16 * 1024);
+    private readonly int _pieceBytes = (int)long.Clamp(bytesMax / 64, 256, LogBuffers.PooledBytes);
 
     private readonly Stack<Piece> _spare = new();
     private Queue<Piece>?[] _actors = [];
@@ -224,11 +224,15 @@ internal sealed class EventLog(long bytesMax)
         {
             _spare.Push(dropped);
         }
+        else if (!dropped.IsCaptured)
+        {
+            LogBuffers.Return(dropped.Bytes);
+        }
     }
 
     private sealed class Piece(int capacity)
     {
-        internal byte[] Bytes { get; } = new byte[capacity];
+        internal byte[] Bytes { get; } = LogBuffers.Rent(capacity);
 
         /// <summary>Somebody may read it after it was dropped.</summary>
         internal bool IsCaptured { get; set; }

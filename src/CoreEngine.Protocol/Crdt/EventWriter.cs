@@ -26,6 +26,11 @@ internal sealed class EventWriter
     /// <summary>The transaction would not fit into one interval.</summary>
     internal bool IsTooLong => _events.Length > CrdtLimits.TransactionBytesMax;
 
+    /// <summary>Events that make the transaction too long are counted and discarded.</summary>
+    internal bool MayDiscard { get; set; }
+
+    internal bool HasDiscarded { get; private set; }
+
     /// <summary>A new transaction begins.</summary>
     internal void Clear()
     {
@@ -33,6 +38,8 @@ internal sealed class EventWriter
         _removedCount = 0;
         _lastFlags = -1;
         Count = 0;
+        MayDiscard = false;
+        HasDiscarded = false;
     }
 
     /// <summary>The event at hand removes an entry.</summary>
@@ -133,5 +140,11 @@ internal sealed class EventWriter
         _lastFlags = _events.Length;
         _events.Raw(_event.Written);
         Count++;
+        if (MayDiscard && IsTooLong)
+        {
+            _events.Clear();
+            _lastFlags = -1;
+            HasDiscarded = true;
+        }
     }
 }

@@ -68,6 +68,15 @@ internal sealed class Mutation(DocumentState state)
     /// <summary>It would not fit into one interval.</summary>
     internal bool IsTooLarge => _events.IsTooLong;
 
+    /// <summary>A reset may make the transaction longer than an interval.</summary>
+    internal bool AllowsAnyReset { get; set; }
+
+    /// <summary>It has: <see cref="Events"/> is incomplete, though <see cref="Count"/> is right.</summary>
+    internal bool HasDiscardedEvents => _events.HasDiscarded;
+
+    /// <summary>A reset is about to remove entries, however many there are.</summary>
+    internal void BeginReset() => _events.MayDiscard = AllowsAnyReset;
+
     /// <summary>A transaction begins.</summary>
     internal void Begin(int actor, ulong first, ulong stamp, ulong wallStamp = 0)
     {
@@ -76,6 +85,7 @@ internal sealed class Mutation(DocumentState state)
         WriteStamp = wallStamp == 0 ? stamp : wallStamp;
         UsedStamp = 0;
         IsOverLimit = false;
+        AllowsAnyReset = false;
         _next = first;
         _events.Clear();
         _needs.Clear();

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
@@ -37,6 +38,12 @@ internal struct ObjectRow
 
     public ObjectKind Kind;
 
+    /// <summary>Whether <see cref="ObjectTable.IndexOf"/> has an index for it.</summary>
+    public bool IsIndexed;
+
+    /// <summary>The number of visible elements of a set, or of visible fields.</summary>
+    public int Visible;
+
     /// <summary>Live entries here and below, those with a mark not counted: none means that the object does not
     /// show.</summary>
     public int Weight;
@@ -52,6 +59,7 @@ internal sealed class ObjectTable(ByteArena arena)
     private int[] _buckets = new int[8];
     private int _used = 1;
     private int _free;
+    private Dictionary<int, SortedIds>? _indexes;
 
     /// <summary>Objects that are there, the keyspace not counted.</summary>
     internal int Count { get; private set; }
@@ -64,6 +72,24 @@ internal sealed class ObjectTable(ByteArena arena)
 
     /// <summary>The name of an object.</summary>
     internal ReadOnlySpan<byte> NameOf(int row) => arena.Read(_rows[row].Name, _rows[row].NameLength);
+
+    /// <summary>The sorted children of a map or entries of another object, if it has been read in pages.</summary>
+    internal SortedIds? IndexOf(int row) => _rows[row].IsIndexed ? _indexes![row] : null;
+
+    internal void KeepIndex(int row, SortedIds index)
+    {
+        (_indexes ??= [])[row] = index;
+        _rows[row].IsIndexed = true;
+    }
+
+    internal void DropIndex(int row)
+    {
+        if (_rows[row].IsIndexed)
+        {
+            _ = _indexes!.Remove(row);
+            _rows[row].IsIndexed = false;
+        }
+    }
 
     /// <summary>An object by parent, kind and name; -1 when it is not there.</summary>
     internal int Find(int parent, ObjectKind kind, ReadOnlySpan<byte> name) =>
@@ -258,6 +284,7 @@ internal sealed class ObjectTable(ByteArena arena)
 
         holder.FirstChild = row;
         holder.References++;
+        IndexOf(parent)?.Add(row);
         Count++;
         return row;
     }
@@ -267,6 +294,8 @@ internal sealed class ObjectTable(ByteArena arena)
         ref ObjectRow removed = ref _rows[row];
         Invariant.Holds(removed.Entries == 0);
         Invariant.Holds(removed.FirstChild == 0);
+        DropIndex(row);
+        IndexOf(removed.Parent)?.Remove(row);
         ref int link = ref _buckets[removed.Path & (ulong)(_buckets.Length - 1)];
         while (link != row)
         {

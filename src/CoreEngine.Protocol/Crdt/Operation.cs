@@ -42,6 +42,10 @@ internal enum OperationCode : byte
 /// <summary>One operation, read in place: <c>u8 code | path | element | value</c>.</summary>
 internal readonly ref struct Operation
 {
+    /// <summary>Precedes the operations of a transaction whose resets may exceed the size of an interval. Without it,
+    /// as in older logs, such a transaction is refused.</summary>
+    internal const byte AnyResetSize = 0;
+
     public OperationCode Code { get; private init; }
 
     /// <summary>The object.</summary>
@@ -54,6 +58,10 @@ internal readonly ref struct Operation
     /// <summary>The value of a removal that must win over concurrent additions even if the element is absent here.
     /// A removal without it, as in older logs, does nothing then.</summary>
     internal static ReadOnlySpan<byte> EvenIfAbsent => [1];
+
+    /// <summary>The operations of a transaction, without <see cref="AnyResetSize"/>.</summary>
+    internal static ReadOnlySpan<byte> WithoutPrefix(ReadOnlySpan<byte> transaction) =>
+        transaction is [AnyResetSize, ..] ? transaction[1..] : transaction;
 
     /// <summary>Takes the next operation of a transaction.</summary>
     internal static bool TryRead(scoped ref ByteReader source, out Operation operation)

@@ -37,6 +37,7 @@ internal sealed class Applier(
 
     private readonly BatchProgress _progress = new();
     private readonly List<ReadyRead> _queries = [];
+    private readonly IOffloadingMachine? _offloading = group.Machine as IOffloadingMachine;
     private ApplyMemory? _memory;
     private int _copyLength;
     private ulong _first;
@@ -107,7 +108,7 @@ internal sealed class Applier(
             return Volatile.Read(ref _state) == Done && FinishJob();
         }
 
-        return IsInline ? StepInline() : StepOnWorker();
+        return IsInline && IsIdle && _offloading?.NeedsWorker != true ? StepInline() : StepOnWorker();
     }
 
     /// <summary>A worker is in the machine.</summary>
@@ -290,7 +291,7 @@ internal sealed class Applier(
     private bool ApplyInline()
     {
         bool any = false;
-        for (int i = 0; i < BatchesPerTurnMax && group.Fault is null; i++)
+        for (int i = 0; i < BatchesPerTurnMax && group.Fault is null && _offloading?.NeedsWorker != true; i++)
         {
             ReadOnlySpan<byte> records = NextPiece();
             if (records.IsEmpty)
@@ -330,7 +331,7 @@ internal sealed class Applier(
             return any;
         }
 
-        if (any && Snapshots.IsBusy)
+        if (any && (Snapshots.IsBusy || _offloading is not null))
         {
             // A slow state machine always has a next batch. Leave it idle for one turn, or no snapshot could begin.
             group.Control.Signal();
@@ -350,6 +351,7 @@ internal sealed class Applier(
         _copyLength = records.Length;
         _repliesWanted = proposals.Pending.Count + proposals.Forwarded > 0;
         _state = Running;
+        _offloading?.WorkerStarting();
         shard.Calls.Begin(this, "Apply or a query", group);
         shard.Workers.Run(this);
         return true;
@@ -358,6 +360,7 @@ internal sealed class Applier(
     private bool FinishJob()
     {
         _state = Idle;
+        _offloading?.WorkerReturned();
         MarkFree();
         ResumeQueries();
         if (_error is not null)

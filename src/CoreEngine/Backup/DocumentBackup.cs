@@ -42,7 +42,7 @@ internal sealed class DocumentBackup(BackupWriter writer, CancellationToken canc
         {
             // Not cancellable, because a captured view must be disposed.
             (ItemHeader item, ISnapshot view) =
-                await EngineBackup.OnShardAsync(document.Loop, () => Capture(document)).ConfigureAwait(false);
+                await EngineBackup.OnShardAsync(document.Post, () => Capture(document)).ConfigureAwait(false);
             using var owned = (IDisposable)view;
             await writer.AddItemAsync(item).ConfigureAwait(false);
             await CopyAsync(view).ConfigureAwait(false);

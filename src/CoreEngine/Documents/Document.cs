@@ -1,16 +1,12 @@
 using System;
 using System.Buffers;
 using System.Collections.Generic;
-using System.Runtime.CompilerServices;
-using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
 using CoreEngine.Model;
-using CoreEngine.Model.Guarantees;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
-using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine;
 
@@ -50,7 +46,7 @@ public sealed class Document
 
     internal DocumentIdentity Identity => _replication.Identity;
 
-    /// <summary>The number under which this replica writes. Shard's thread only.</summary>
+    /// <summary>The number under which this replica writes. Only within a read.</summary>
     internal int Actor => _replication.Machine.State.Actor;
 
     /// <summary>Gets the document's status at this replica, or its last status if it has stopped.</summary>
@@ -99,7 +95,12 @@ public sealed class Document
     /// <summary>Reads the names of all top-level objects that hold data, sorted by their UTF-8 bytes.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> KeysAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        ReadAsync([], KeysOf, read, cancellationToken);
+        ObjectScans.AllAsync(this, [], ObjectScans.Text, read, cancellationToken);
+
+    /// <inheritdoc cref="DocumentMap.KeysPageAsync"/>
+    public ValueTask<Reading<DocumentPage<string>>> KeysPageAsync(
+        int limit, string? cursor = null, DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        ObjectScans.PageAsync(this, [], ObjectScans.Text, (limit, cursor), read, cancellationToken);
 
     /// <summary>Reports every local or replicated change that becomes visible after this call returns, even if
     /// enumeration starts later.</summary>
@@ -139,11 +140,8 @@ public sealed class Document
         Check(change);
         ArgumentOutOfRangeException.ThrowIfNegative(copies);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, _replication.Members);
-        DocumentCall call = DocumentCall.Rent();
-        DocumentLog.WriteOperations(call.Command, change.Operations, _replication.WallStamp());
-        return _replication.Rights.Allows(change.Operations)
-            ? PendingReceipt.Wrap(FinishAsync(call, Propose(call, cancellationToken), copies, cancellationToken))
-            : ProveAsync(call, copies, cancellationToken);
+        return new DocumentWrite(_replication, _log, DocumentCall.Rent(), copies, cancellationToken)
+            .StartAsync(change.Operations);
     }
 
     /// <summary>Applies a change in a total order with the document's other ordered changes. Use it for unique names,
@@ -175,40 +173,20 @@ public sealed class Document
     /// <summary>Reads an object between two changes.</summary>
     /// <param name="path">Empty for the keyspace.</param>
     /// <param name="look">Given the entries and the object's row, -1 when there is nothing in it.</param>
-    internal async ValueTask<Reading<T>> ReadAsync<T>(
-        byte[] path, Func<DotStore, int, T> look, DocumentRead read, CancellationToken cancellationToken)
-    {
-        bool isSession = read.Token.IsValid || read.Replicas > 1;
-        Refusal refusal = isSession
-            ? await _replication.ReachAsync(read, cancellationToken).ConfigureAwait(false)
-            : default;
-        if (refusal.Code != RefusalCode.None)
-        {
-            return new Reading<T>(default, default, Guarantee.Floor, refusal);
-        }
+    internal ValueTask<Reading<T>> ReadAsync<T>(
+        byte[] path, Func<DotStore, int, T> look, DocumentRead read, CancellationToken cancellationToken) =>
+        new ObjectRead<Func<DotStore, int, T>, T>(
+            _replication, _log, path, look, static (store, row, inner) => inner(store, row), read, cancellationToken)
+            .QueryAsync();
 
-        QueryResult<(T Value, VersionVector Vector)> result = await _log.QueryAsync(
-            static (DocumentMachine machine, (byte[] Path, Func<DotStore, int, T> Look) ask) =>
-                Evaluate(machine.State, ask.Path, ask.Look),
-            (path, look),
-            Read.Local,
-            cancellationToken).ConfigureAwait(false);
-        if (result.Point.Refusal.Code == RefusalCode.GroupFaulted && _replication.IsReadOnly)
-        {
-            return await ReadStoppedAsync(path, look, cancellationToken).ConfigureAwait(false);
-        }
-
-        if (!result.Point.IsGranted)
-        {
-            return new Reading<T>(default, default, Guarantee.Floor, result.Point.Refusal);
-        }
-
-        return new Reading<T>(
-            result.Value.Value,
-            new DocumentToken(Number, result.Value.Vector),
-            isSession ? Guarantee.DocumentSession : Guarantee.DocumentWrite,
-            default);
-    }
+    /// <inheritdoc cref="ObjectRead{TArgument, T}.PeekAsync"/>
+    internal ValueTask<Reading<T>> PeekAsync<TArgument, T>(
+        byte[] path,
+        TArgument argument,
+        Func<DotStore, int, TArgument, T> look,
+        DocumentRead read,
+        CancellationToken cancellationToken) =>
+        new ObjectRead<TArgument, T>(_replication, _log, path, argument, look, read, cancellationToken).PeekAsync();
 
     /// <summary>The host's types that it was opened with.</summary>
     internal IReadOnlyList<IObjectType> Types => _replication.Machine.Types;
@@ -245,106 +223,12 @@ public sealed class Document
         }
     }
 
-    /// <summary>What a host's type reads in an object. Shard's thread.</summary>
+    /// <summary>What a host's type reads in an object. Runs as a query.</summary>
     internal byte[] ValueOf(DotStore store, int row, ReadOnlySpan<byte> path)
     {
         var value = new ArrayBufferWriter<byte>();
         bool read = _replication.Machine.State.Types.TryRead(store, row, ObjectPath.KindOf(path), value);
         Invariant.Holds(read);
         return value.WrittenSpan.ToArray();
-    }
-
-    /// <summary>The names of the objects in a map, or in the keyspace.</summary>
-    internal static IReadOnlyList<string> KeysOf(DotStore store, int row)
-    {
-        var names = new SortedSet<string>(StrictUtf8.ByteOrder);
-        int child = row < 0 ? 0 : store.Objects[row].FirstChild;
-        for (; child != 0; child = store.Objects[child].NextSibling)
-        {
-            if (!UpdateWinsRule.IsHidden(store, child) && MapRule.Shows(store, child))
-            {
-                _ = names.Add(Encoding.UTF8.GetString(store.Objects.NameOf(child)));
-            }
-        }
-
-        return [.. names];
-    }
-
-    private static (T Value, VersionVector Vector) Evaluate<T>(
-        DocumentState state, byte[] path, Func<DotStore, int, T> look) =>
-        (look(state.Store, path.Length == 0 ? 0 : DocumentView.RowOf(state.Store, path)), new(state.Vector));
-
-    /// <summary>Gives no token: no other replica will ever have this state.</summary>
-    private async Task<Reading<T>> ReadStoppedAsync<T>(
-        byte[] path, Func<DotStore, int, T> look, CancellationToken cancellationToken)
-    {
-        T value = await _replication.InspectAsync(
-            () => Evaluate(_replication.Machine.State, path, look).Value, cancellationToken).ConfigureAwait(false);
-        return new Reading<T>(value, default, Guarantee.Floor, default);
-    }
-
-    /// <summary>Always waits for the local disk: only then is the change applied and its outcome known.</summary>
-    private ValueTask<Receipt> Propose(DocumentCall call, CancellationToken cancellationToken) =>
-        _log.ProposeAsync(call.Command.Written, Durability.QuorumDurable, call.Reply, cancellationToken);
-
-    /// <summary>The change takes from a bounded counter, and this replica has not heard of a majority for long: it asks
-    /// first.</summary>
-    private async ValueTask<DocumentReceipt> ProveAsync(
-        DocumentCall call, int copies, CancellationToken cancellationToken)
-    {
-        if (await _replication.Rights.RenewAsync().WaitAsync(cancellationToken).ConfigureAwait(false))
-        {
-            ValueTask<Receipt> pending = Propose(call, cancellationToken);
-            return await FinishAsync(call, pending, copies, cancellationToken).ConfigureAwait(false);
-        }
-
-        call.Return();
-        return new DocumentReceipt
-        {
-            Outcome = Outcome.Refused,
-            Refusal = new Refusal(_log.Runtime.IsClosing ? RefusalCode.Closing : RefusalCode.RightsExpired),
-        };
-    }
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<DocumentReceipt> FinishAsync(
-        DocumentCall call, ValueTask<Receipt> pending, int copies, CancellationToken cancellationToken)
-    {
-        Receipt receipt = await pending.ConfigureAwait(false);
-        DocumentReceipt made = call.ToReceipt(Number, receipt, _replication.Machine);
-        bool threw = receipt.Outcome == Outcome.Committed && call.Effect == ChangeEffect.TypeThrew;
-
-        // Also a process that stood still in between, or its disk, promises nothing by a lease that is over.
-        bool isPromised = _replication.Rights.AllowedUntilNow(DocumentLog.OperationsOf(call.Command.Written));
-        call.Return();
-        if (!isPromised && made.Outcome == Outcome.Acknowledged)
-        {
-            return made with { Outcome = Outcome.Unknown, Refusal = new Refusal(RefusalCode.RightsExpired) };
-        }
-
-        if (threw)
-        {
-            // The type might not throw again on replay, and the refused change would then take effect.
-            SnapshotResult snapshot = await _log.SnapshotAsync(cancellationToken).ConfigureAwait(false);
-            if (snapshot.IsTaken && snapshot.Index < receipt.Coordinate.Index)
-            {
-                snapshot = await _log.SnapshotAsync(cancellationToken).ConfigureAwait(false);
-            }
-
-            return snapshot.IsTaken ? made : made with { Outcome = Outcome.Unknown };
-        }
-
-        if (copies < 2 || made.Outcome != Outcome.Acknowledged)
-        {
-            return made;
-        }
-
-        int held = await _replication.HeldByAsync(made.Token, copies, cancellationToken).ConfigureAwait(false);
-        return held >= copies ? made with { Copies = held } : made with
-        {
-            Outcome = Outcome.Unknown,
-            Copies = held,
-            Refusal = new Refusal(RefusalCode.TooFewCopies, (ulong)held, (ulong)copies),
-        };
     }
 }

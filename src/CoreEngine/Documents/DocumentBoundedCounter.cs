@@ -48,15 +48,13 @@ public readonly record struct DocumentBoundedCounter : IDocumentObject, IHasHand
 
     /// <summary>Reads the remaining amount and this replica's rights.</summary>
     public ValueTask<Reading<BoundedValue>> ReadAsync(
-        DocumentRead read = default, CancellationToken cancellationToken = default)
-    {
-        Document document = Handle.Document;
-        return document.ReadAsync(
+        DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        Handle.Document.PeekAsync(
             Handle.Path,
-            (store, row) => new BoundedValue(
+            Handle.Document,
+            static (store, row, document) => new BoundedValue(
                 BoundedCounterRule.Value(store, row),
                 (long)ulong.Min(long.MaxValue, BoundedCounterRule.RightsOf(store, row, document.Actor))),
             read,
             cancellationToken);
-    }
 }

@@ -26,9 +26,13 @@ internal enum ChangeEffect : byte
 /// <summary>One change on its way: its command, and the room for the answer. Pooled.</summary>
 internal sealed class DocumentCall
 {
-    private const int PooledMax = 1024;
+    private const int PooledMax = 4096;
     private const int ReplyBytes = 64;
-    private const int KeptBytesMax = 64 * 1024;
+
+    /// <summary>So many pooled calls may keep a large buffer.</summary>
+    private const int LargeMax = 256;
+    private const int LargeBytesMax = 64 * 1024;
+    private const int SmallBytesMax = 2 * 1024;
     private static readonly ConcurrentQueue<DocumentCall> Pool = new();
     private readonly byte[] _reply = new byte[ReplyBytes];
 
@@ -45,13 +49,14 @@ internal sealed class DocumentCall
 
     internal void Return()
     {
-        if (Command.Length > KeptBytesMax)
+        int pooled = Pool.Count;
+        if (Command.Length > (pooled < LargeMax ? LargeBytesMax : SmallBytesMax))
         {
             Command = new ByteBuffer(256);
         }
 
         Command.Clear();
-        if (Pool.Count < PooledMax)
+        if (pooled < PooledMax)
         {
             Pool.Enqueue(this);
         }

@@ -42,21 +42,33 @@ public sealed class DocumentChange
         Write(OperationCode.Add, set.Handle, element, default);
 
     /// <inheritdoc cref="Add(DocumentSet, ReadOnlySpan{byte})"/>
-    public DocumentChange Add(DocumentSet set, string element) => Add(set, StrictUtf8.GetBytes(element));
+    public DocumentChange Add(DocumentSet set, string element)
+    {
+        using var utf8 = new PooledUtf8(element);
+        return Add(set, utf8.Bytes);
+    }
 
     /// <inheritdoc cref="Add(DocumentSet, ReadOnlySpan{byte})"/>
     public DocumentChange Add(DocumentGrowingSet set, ReadOnlySpan<byte> element) =>
         Write(OperationCode.Add, set.Handle, element, default);
 
     /// <inheritdoc cref="Add(DocumentSet, ReadOnlySpan{byte})"/>
-    public DocumentChange Add(DocumentGrowingSet set, string element) => Add(set, StrictUtf8.GetBytes(element));
+    public DocumentChange Add(DocumentGrowingSet set, string element)
+    {
+        using var utf8 = new PooledUtf8(element);
+        return Add(set, utf8.Bytes);
+    }
 
     /// <summary>Removes an element from a set.</summary>
     public DocumentChange Remove(DocumentSet set, ReadOnlySpan<byte> element) =>
         Write(OperationCode.Remove, set.Handle, element, default);
 
     /// <inheritdoc cref="Remove(DocumentSet, ReadOnlySpan{byte})"/>
-    public DocumentChange Remove(DocumentSet set, string element) => Remove(set, StrictUtf8.GetBytes(element));
+    public DocumentChange Remove(DocumentSet set, string element)
+    {
+        using var utf8 = new PooledUtf8(element);
+        return Remove(set, utf8.Bytes);
+    }
 
     /// <summary>Adds an amount, which may be negative, to a counter. The change is refused if the value would leave the
     /// range of 64 bits.</summary>
@@ -103,31 +115,47 @@ public sealed class DocumentChange
     }
 
     /// <summary>Writes a field.</summary>
-    public DocumentChange Set(DocumentFields fields, string field, ReadOnlySpan<byte> value) =>
-        Write(OperationCode.Assign, fields.Handle, StrictUtf8.GetBytes(field), value);
+    public DocumentChange Set(DocumentFields fields, string field, ReadOnlySpan<byte> value)
+    {
+        using var utf8 = new PooledUtf8(field);
+        return Write(OperationCode.Assign, fields.Handle, utf8.Bytes, value);
+    }
 
     /// <inheritdoc cref="Set(DocumentFields, string, ReadOnlySpan{byte})"/>
-    public DocumentChange Set(DocumentFields fields, string field, string value) =>
-        Set(fields, field, StrictUtf8.GetBytes(value));
+    public DocumentChange Set(DocumentFields fields, string field, string value)
+    {
+        using var utf8 = new PooledUtf8(value);
+        return Set(fields, field, utf8.Bytes);
+    }
 
     /// <summary>Removes a field.</summary>
-    public DocumentChange Remove(DocumentFields fields, string field) =>
-        Write(OperationCode.Remove, fields.Handle, StrictUtf8.GetBytes(field), default);
+    public DocumentChange Remove(DocumentFields fields, string field)
+    {
+        using var utf8 = new PooledUtf8(field);
+        return Write(OperationCode.Remove, fields.Handle, utf8.Bytes, default);
+    }
 
     /// <summary>Writes a register.</summary>
     public DocumentChange Set(DocumentRegister register, ReadOnlySpan<byte> value) =>
         Write(OperationCode.Assign, register.Handle, default, value);
 
     /// <inheritdoc cref="Set(DocumentRegister, ReadOnlySpan{byte})"/>
-    public DocumentChange Set(DocumentRegister register, string value) => Set(register, StrictUtf8.GetBytes(value));
+    public DocumentChange Set(DocumentRegister register, string value)
+    {
+        using var utf8 = new PooledUtf8(value);
+        return Set(register, utf8.Bytes);
+    }
 
     /// <summary>Turns a flag on or off.</summary>
     public DocumentChange Set(DocumentFlag flag, bool isOn) =>
         Write(isOn ? OperationCode.Enable : OperationCode.Disable, flag.Handle, default, default);
 
     /// <summary>Removes a key of a map, with everything that this replica has seen under it.</summary>
-    public DocumentChange Remove(DocumentMap map, string key) =>
-        Write(OperationCode.Remove, map.Handle, StrictUtf8.GetBytes(key), default);
+    public DocumentChange Remove(DocumentMap map, string key)
+    {
+        using var utf8 = new PooledUtf8(key);
+        return Write(OperationCode.Remove, map.Handle, utf8.Bytes, default);
+    }
 
     /// <summary>Resets the top-level objects with this name, of all built-in kinds and all
     /// <see cref="DocumentOptions.Types"/>. See <see cref="Reset"/>.</summary>

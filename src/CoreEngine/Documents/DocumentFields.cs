@@ -1,6 +1,6 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
-using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
@@ -31,6 +31,11 @@ public readonly record struct DocumentFields : IDocumentObject, IHasHandle
         string field, string value, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, field, value), copies, cancellationToken);
 
+    /// <inheritdoc cref="SetAsync"/>
+    public ValueTask<DocumentReceipt> SetBytesAsync(
+        string field, ReadOnlySpan<byte> value, int copies = 1, CancellationToken cancellationToken = default) =>
+        Handle.Document.CommitAsync(Document.Rent().Set(this, field, value), copies, cancellationToken);
+
     /// <summary>Removes a field if this replica has it, in which case the receipt's result is 1.</summary>
     /// <param name="field">The field's name.</param>
     /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
@@ -43,32 +48,71 @@ public readonly record struct DocumentFields : IDocumentObject, IHasHandle
     public ValueTask<Reading<byte[]?>> ReadAsync(
         string field, DocumentRead read = default, CancellationToken cancellationToken = default)
     {
-        byte[] wanted = StrictUtf8.GetBytes(field);
-        return Handle.Document.ReadAsync(
+        StrictUtf8.Verify(field);
+        return Handle.Document.PeekAsync(
             Handle.Path,
-            (store, row) => LwwRule.Latest(store, row, wanted) is >= 0 and int slot
-                ? LwwRule.ValueOf(store, slot).ToArray()
-                : null,
+            field,
+            static (store, row, name) =>
+                Find(store, row, name) is >= 0 and int slot ? LwwRule.ValueOf(store, slot).ToArray() : null,
             read,
             cancellationToken);
     }
 
+    /// <summary>Appends a field's value to a buffer, without allocating. The result is false if it has none.</summary>
+    /// <param name="destination">Do not use it until the call completes. A cancelled call does not write to it.</param>
+    public ValueTask<Reading<bool>> CopyToAsync(
+        string field,
+        IBufferWriter<byte> destination,
+        DocumentRead read = default,
+        CancellationToken cancellationToken = default)
+    {
+        StrictUtf8.Verify(field);
+        ArgumentNullException.ThrowIfNull(destination);
+        return new ValueCopy(destination).StartAsync(Handle.Document.PeekAsync(
+            Handle.Path,
+            field,
+            static (store, row, name) =>
+                Find(store, row, name) is >= 0 and int slot ? ValueCopy.Rent(LwwRule.ValueOf(store, slot)) : default,
+            read,
+            cancellationToken));
+    }
+
+    /// <summary>Reads the number of fields, in constant time.</summary>
+    public ValueTask<Reading<int>> CountAsync(
+        DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        Handle.Document.PeekAsync(
+            Handle.Path, 0, static (store, row, _) => ObjectItems.Count(store, row), read, cancellationToken);
+
     /// <summary>Reads all fields, sorted by the UTF-8 bytes of their names.</summary>
     public ValueTask<Reading<IReadOnlyDictionary<string, byte[]>>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(Handle.Path, All, read, cancellationToken);
+        ToDictionaryAsync(
+            ObjectScans.AllAsync(Handle.Document, Handle.Path, ObjectScans.Field, read, cancellationToken));
 
-    private static IReadOnlyDictionary<string, byte[]> All(DotStore store, int row)
+    /// <summary>Reads a page of the fields.</summary>
+    /// <inheritdoc cref="DocumentMap.KeysPageAsync"/>
+    public ValueTask<Reading<DocumentPage<KeyValuePair<string, byte[]>>>> ReadPageAsync(
+        int limit, string? cursor = null, DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        ObjectScans.PageAsync(
+            Handle.Document, Handle.Path, ObjectScans.Field, (limit, cursor), read, cancellationToken);
+
+    private static int Find(DotStore store, int row, string field)
     {
-        var found = new SortedDictionary<string, byte[]>(StrictUtf8.ByteOrder);
-        for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
+        using var utf8 = new PooledUtf8(field);
+        return LwwRule.Latest(store, row, utf8.Bytes);
+    }
+
+    /// <summary>Runs after the read, so that the document's writes do not wait for it.</summary>
+    private static async ValueTask<Reading<IReadOnlyDictionary<string, byte[]>>> ToDictionaryAsync(
+        ValueTask<Reading<IReadOnlyList<KeyValuePair<string, byte[]>>>> pending)
+    {
+        Reading<IReadOnlyList<KeyValuePair<string, byte[]>>> all = await pending.ConfigureAwait(false);
+        var fields = new SortedList<string, byte[]>(all.Value?.Count ?? 0, StrictUtf8.ByteOrder);
+        foreach ((string name, byte[] value) in all.Value ?? [])
         {
-            if (LwwRule.Latest(store, row, store.ElementOf(slot)) == slot)
-            {
-                found.Add(Encoding.UTF8.GetString(store.ElementOf(slot)), LwwRule.ValueOf(store, slot).ToArray());
-            }
+            fields.Add(name, value);
         }
 
-        return found;
+        return new(all.IsGranted ? fields : null, all.Token, all.Guarantee, all.Refusal);
     }
 }

@@ -25,6 +25,11 @@ public readonly record struct DocumentGrowingSet : IDocumentObject, IHasHandle
         string element, int copies = 1, CancellationToken cancellationToken = default) =>
         _set.AddAsync(element, copies, cancellationToken);
 
+    /// <inheritdoc cref="DocumentSet.AddAsync"/>
+    public ValueTask<DocumentReceipt> AddBytesAsync(
+        ReadOnlySpan<byte> element, int copies = 1, CancellationToken cancellationToken = default) =>
+        _set.AddBytesAsync(element, copies, cancellationToken);
+
     /// <inheritdoc cref="DocumentSet.ContainsAsync(string, DocumentRead, CancellationToken)"/>
     public ValueTask<Reading<bool>> ContainsAsync(
         string element, DocumentRead read = default, CancellationToken cancellationToken = default) =>
@@ -49,4 +54,14 @@ public readonly record struct DocumentGrowingSet : IDocumentObject, IHasHandle
     public ValueTask<Reading<IReadOnlyList<byte[]>>> ReadBytesAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         _set.ReadBytesAsync(read, cancellationToken);
+
+    /// <inheritdoc cref="DocumentSet.ReadPageAsync"/>
+    public ValueTask<Reading<DocumentPage<string>>> ReadPageAsync(
+        int limit, string? cursor = null, DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        _set.ReadPageAsync(limit, cursor, read, cancellationToken);
+
+    /// <inheritdoc cref="DocumentSet.ReadBytesPageAsync"/>
+    public ValueTask<Reading<DocumentPage<byte[]>>> ReadBytesPageAsync(
+        int limit, string? cursor = null, DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        _set.ReadBytesPageAsync(limit, cursor, read, cancellationToken);
 }

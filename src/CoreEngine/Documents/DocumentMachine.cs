@@ -6,6 +6,7 @@ using System.Collections.Generic;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
@@ -15,8 +16,9 @@ namespace CoreEngine.Documents;
 
 /// <summary>The machine behind a document's own log: what the log holds is durable here, and what is applied may be
 /// told to others.</summary>
-/// <remarks>Runs on the shard's thread; snapshots are written beside it, from a view.</remarks>
-internal sealed class DocumentMachine : IStateMachine
+/// <remarks>Runs on the shard's thread, or on a worker while the document is large. Snapshots are written beside it,
+/// from a view.</remarks>
+internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 {
     /// <summary>Refusal and dot; the results follow.</summary>
     internal const int ReplyHeadBytes = 1 + sizeof(ulong);
@@ -27,7 +29,11 @@ internal sealed class DocumentMachine : IStateMachine
     private readonly ByteBuffer _reply = new(256);
     private readonly ConcurrentQueue<DocumentSnapshot> _ended = new();
     private readonly long _eventBytesMax;
-    private VersionVector _observed = new();
+    private VersionVector? _frozen;
+
+    /// <summary>Guarded by <see cref="Gate"/> as a monitor.</summary>
+    private FrozenVector _observed;
+    private bool _hasClosedViews;
     private ulong _latestStamp;
 
     /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
@@ -42,13 +48,30 @@ internal sealed class DocumentMachine : IStateMachine
     /// <summary>The host's types.</summary>
     internal IReadOnlyList<IObjectType> Types { get; }
 
-    /// <summary>The shard's thread only.</summary>
+    /// <summary>Belongs to the worker while <see cref="IsOnWorker"/>, and otherwise to the shard's thread.</summary>
     internal DocumentState State { get; private set; }
+
+    /// <summary>Closed while entries, objects or the vector change. Other threads read them through it.</summary>
+    internal StateGate Gate { get; } = new();
+
+    /// <summary>The shard's thread must not touch the state.</summary>
+    internal bool IsOnWorker { get; private set; }
+
+    public bool NeedsWorker => State.IsLarge;
 
     internal TypeReplayGuard ReplayGuard { get; } = new();
 
     /// <summary>Any thread: the state at the last <see cref="ChangeEffect.NoneAfterRemoteEvents"/>.</summary>
-    internal VersionVector Observed => Volatile.Read(ref _observed);
+    internal FrozenVector Observed
+    {
+        get
+        {
+            lock (Gate)
+            {
+                return _observed;
+            }
+        }
+    }
 
     /// <summary>Any thread: the hybrid clock of the next change is later than this.</summary>
     internal ulong LatestStamp => Volatile.Read(ref _latestStamp);
@@ -65,7 +88,15 @@ internal sealed class DocumentMachine : IStateMachine
     /// <inheritdoc/>
     public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
     {
+        // After an exception the state is incomplete, so the gate stays closed.
+        Gate.EnterWrite();
         CloseEnded();
+        if (_hasClosedViews)
+        {
+            _hasClosedViews = false;
+            State.GiveBack();
+        }
+
         foreach (CommittedEntry entry in batch)
         {
             _reply.Clear();
@@ -89,8 +120,23 @@ internal sealed class DocumentMachine : IStateMachine
             }
         }
 
+        Gate.ExitWrite();
+        if (!IsOnWorker)
+        {
+            Moved?.Invoke();
+        }
+    }
+
+    public void WorkerStarting() => IsOnWorker = true;
+
+    public void WorkerReturned()
+    {
+        IsOnWorker = false;
         Moved?.Invoke();
     }
+
+    /// <summary>The state's version vector, for a token. Any thread that may read the state.</summary>
+    internal FrozenVector FreezeVector() => FrozenVector.Of(State.Vector, ref _frozen);
 
     /// <inheritdoc/>
     public ISnapshot Capture()
@@ -185,9 +231,9 @@ internal sealed class DocumentMachine : IStateMachine
             return ChangeEffect.None;
         }
 
-        if (!_observed.Equals(State.Vector))
+        lock (Gate)
         {
-            Volatile.Write(ref _observed, new VersionVector(State.Vector));
+            _observed = FreezeVector();
         }
 
         return ChangeEffect.NoneAfterRemoteEvents;
@@ -214,7 +260,7 @@ internal sealed class DocumentMachine : IStateMachine
         while (_ended.TryDequeue(out DocumentSnapshot? ended))
         {
             ended.Close();
-            State.GiveBack();
+            _hasClosedViews = true;
         }
     }
 

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
@@ -39,8 +38,8 @@ public readonly record struct DocumentCounter : IDocumentObject, IHasHandle
     /// <summary>Reads the value. If concurrent changes together exceed 64 bits, it is the nearest limit.</summary>
     public ValueTask<Reading<long>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(
-            Handle.Path, static (store, row) => CounterRule.Value(store, row), read, cancellationToken);
+        Handle.Document.PeekAsync(
+            Handle.Path, 0, static (store, row, _) => CounterRule.Value(store, row), read, cancellationToken);
 }
 
 /// <summary>A set. Its <see cref="DocumentSetKind"/> resolves concurrent additions and removals.</summary>
@@ -60,74 +59,79 @@ public readonly record struct DocumentSet : IDocumentObject, IHasHandle
         string element, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Add(this, element), copies, cancellationToken);
 
+    /// <inheritdoc cref="AddAsync"/>
+    public ValueTask<DocumentReceipt> AddBytesAsync(
+        ReadOnlySpan<byte> element, int copies = 1, CancellationToken cancellationToken = default) =>
+        Handle.Document.CommitAsync(Document.Rent().Add(this, element), copies, cancellationToken);
+
     /// <summary>Removes an element. The receipt's result is 1 if it was present at this replica.</summary>
     /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>
     public ValueTask<DocumentReceipt> RemoveAsync(
         string element, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Remove(this, element), copies, cancellationToken);
 
+    /// <inheritdoc cref="RemoveAsync"/>
+    public ValueTask<DocumentReceipt> RemoveBytesAsync(
+        ReadOnlySpan<byte> element, int copies = 1, CancellationToken cancellationToken = default) =>
+        Handle.Document.CommitAsync(Document.Rent().Remove(this, element), copies, cancellationToken);
+
     /// <summary>Reads whether the set contains an element.</summary>
     public ValueTask<Reading<bool>> ContainsAsync(
-        string element, DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        ContainsAsync(StrictUtf8.GetBytes(element), read, cancellationToken);
+        string element, DocumentRead read = default, CancellationToken cancellationToken = default)
+    {
+        StrictUtf8.Verify(element);
+        return Handle.Document.PeekAsync(
+            Handle.Path,
+            element,
+            static (store, row, text) =>
+            {
+                using var utf8 = new PooledUtf8(text);
+                return TwoPhaseRule.Contains(store, row, utf8.Bytes);
+            },
+            read,
+            cancellationToken);
+    }
 
     /// <inheritdoc cref="ContainsAsync(string, DocumentRead, CancellationToken)"/>
     /// <param name="element">Must not be modified until the call completes.</param>
     public ValueTask<Reading<bool>> ContainsAsync(
         ReadOnlyMemory<byte> element, DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(
-            Handle.Path, (store, row) => TwoPhaseRule.Contains(store, row, element.Span), read, cancellationToken);
+        Handle.Document.PeekAsync(
+            Handle.Path,
+            element,
+            static (store, row, bytes) => TwoPhaseRule.Contains(store, row, bytes.Span),
+            read,
+            cancellationToken);
 
-    /// <summary>Reads the number of elements.</summary>
+    /// <summary>Reads the number of elements, in constant time.</summary>
     public ValueTask<Reading<int>> CountAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(
-            Handle.Path, static (store, row) => Elements(store, row, static _ => true).Count, read, cancellationToken);
+        Handle.Document.PeekAsync(
+            Handle.Path, 0, static (store, row, _) => ObjectItems.Count(store, row), read, cancellationToken);
 
     /// <summary>Reads the elements as text, sorted by their UTF-8 bytes. Invalid UTF-8 becomes U+FFFD, so read binary
     /// elements with <see cref="ReadBytesAsync"/>.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(
-            Handle.Path,
-            static (store, row) =>
-            {
-                List<string> found = Elements(store, row, Encoding.UTF8.GetString);
-                found.Sort(StrictUtf8.ByteOrder);
-                return (IReadOnlyList<string>)found;
-            },
-            read,
-            cancellationToken);
+        ObjectScans.AllAsync(Handle.Document, Handle.Path, ObjectScans.Text, read, cancellationToken);
 
     /// <summary>Reads the elements as bytes, sorted.</summary>
     public ValueTask<Reading<IReadOnlyList<byte[]>>> ReadBytesAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(
-            Handle.Path,
-            static (store, row) =>
-            {
-                List<byte[]> found = Elements(store, row, static element => element.ToArray());
-                found.Sort(static (one, other) => one.AsSpan().SequenceCompareTo(other));
-                return (IReadOnlyList<byte[]>)found;
-            },
-            read,
-            cancellationToken);
+        ObjectScans.AllAsync(Handle.Document, Handle.Path, ObjectScans.Bytes, read, cancellationToken);
 
-    private static List<T> Elements<T>(DotStore store, int row, Func<ReadOnlySpan<byte>, T> toElement)
-    {
-        var found = new List<T>();
-        for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
-        {
-            // Of an element that was added more than once at the same time, the first entry speaks.
-            if (store.First(row, store.ElementOf(slot)) == slot
-                && TwoPhaseRule.Contains(store, row, store.ElementOf(slot)))
-            {
-                found.Add(toElement(store.ElementOf(slot)));
-            }
-        }
+    /// <summary>Reads a page of the elements as text. Invalid UTF-8 becomes U+FFFD.</summary>
+    /// <inheritdoc cref="DocumentMap.KeysPageAsync"/>
+    public ValueTask<Reading<DocumentPage<string>>> ReadPageAsync(
+        int limit, string? cursor = null, DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        ObjectScans.PageAsync(Handle.Document, Handle.Path, ObjectScans.Text, (limit, cursor), read, cancellationToken);
 
-        return found;
-    }
+    /// <summary>Reads a page of the elements as bytes.</summary>
+    /// <inheritdoc cref="DocumentMap.KeysPageAsync"/>
+    public ValueTask<Reading<DocumentPage<byte[]>>> ReadBytesPageAsync(
+        int limit, string? cursor = null, DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        ObjectScans.PageAsync(
+            Handle.Document, Handle.Path, ObjectScans.Bytes, (limit, cursor), read, cancellationToken);
 }
 
 /// <summary>A Boolean value, initially off. Its <see cref="DocumentFlagKind"/> resolves concurrent changes.</summary>
@@ -150,8 +154,8 @@ public readonly record struct DocumentFlag : IDocumentObject, IHasHandle
     /// <summary>Reads whether the flag is on.</summary>
     public ValueTask<Reading<bool>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(
-            Handle.Path, static (store, row) => FlagRule.IsOn(store, row), read, cancellationToken);
+        Handle.Document.PeekAsync(
+            Handle.Path, 0, static (store, row, _) => FlagRule.IsOn(store, row), read, cancellationToken);
 }
 
 /// <summary>A map from keys to nested objects. Its <see cref="DocumentMapKind"/> resolves concurrent removals and
@@ -207,7 +211,15 @@ public readonly record struct DocumentMap : IDocumentObject, IHasHandle
     /// <summary>Reads the keys that hold data, sorted by their UTF-8 bytes.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> KeysAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(Handle.Path, Document.KeysOf, read, cancellationToken);
+        ObjectScans.AllAsync(Handle.Document, Handle.Path, ObjectScans.Text, read, cancellationToken);
+
+    /// <summary>Reads a page of the keys that hold data.</summary>
+    /// <param name="limit">The most items to return.</param>
+    /// <param name="cursor">The previous page's <see cref="DocumentPage{T}.Next"/>, or null for the first page.</param>
+    /// <exception cref="ArgumentException">The limit is not positive, or the cursor is malformed.</exception>
+    public ValueTask<Reading<DocumentPage<string>>> KeysPageAsync(
+        int limit, string? cursor = null, DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        ObjectScans.PageAsync(Handle.Document, Handle.Path, ObjectScans.Text, (limit, cursor), read, cancellationToken);
 
     /// <summary>Reads the sorted kinds of the objects under a key, named after their accessors, such as <c>Counter</c>
     /// or <c>Set.RemovalWins</c>. If a key was used for several kinds, all are kept until it is removed.</summary>
@@ -236,7 +248,8 @@ public readonly record struct DocumentMap : IDocumentObject, IHasHandle
 
     internal static byte[] PathOf(ReadOnlySpan<byte> parent, ObjectKind kind, string key)
     {
-        byte[] name = StrictUtf8.GetBytes(key);
+        using var utf8 = new PooledUtf8(key);
+        ReadOnlySpan<byte> name = utf8.Bytes;
         int depth = parent.IsEmpty ? 0 : parent[0];
         if (name.Length > CrdtLimits.NameBytesMax || depth >= CrdtLimits.DepthMax)
         {
@@ -246,11 +259,13 @@ public readonly record struct DocumentMap : IDocumentObject, IHasHandle
                 nameof(key));
         }
 
-        var path = new ByteBuffer(parent.Length + name.Length + 8);
-        path.Byte((byte)(depth + 1));
-        path.Raw(parent.IsEmpty ? default : parent[1..]);
-        path.Byte((byte)kind);
-        path.Bytes(name);
-        return path.Written.ToArray();
+        int head = int.Max(parent.Length, 1);
+        int length = head + 1 + Varint.SizeOf((ulong)name.Length) + name.Length;
+        Span<byte> path = length <= PathCache.PathBytesMax ? stackalloc byte[PathCache.PathBytesMax] : new byte[length];
+        parent.CopyTo(path);
+        path[0] = (byte)(depth + 1);
+        path[head] = (byte)kind;
+        name.CopyTo(path[(head + 1 + Varint.Write(path[(head + 1)..], (ulong)name.Length))..]);
+        return PathCache.Intern(path[..length]);
     }
 }

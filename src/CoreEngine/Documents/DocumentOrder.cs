@@ -198,7 +198,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         /// <summary>Of all together.</summary>
         internal long Sum { get; private set; }
 
-        /// <summary>Shard's thread.</summary>
+        /// <summary>Runs as a query.</summary>
         internal Refusal WorkOut(DocumentState state, DocumentReplication document)
         {
             if (condition is not null && !condition(new DocumentView(state, document.Identity)))
@@ -208,6 +208,9 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
             var results = new ByteBuffer(64);
             var clock = new HybridClock(state.LatestStamp);
+
+            // The change is applied and then rolled back, which no reader may see.
+            document.Machine.Gate.EnterWrite();
             OperationRefusal refusal = state.WorkOut(
                 operations,
                 clock.Next(document.Loop.WallNs),
@@ -215,6 +218,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
                 out OrderedChange? change,
                 document.Rights.Locked,
                 document.WallStamp());
+            document.Machine.Gate.ExitWrite();
             Change = change;
             Own = state.Actor == 0 ? default : new Dot(state.Actor, state.Vector[state.Actor]);
             (Result, Sum) = ChangeResults.Summarize(operations, results.Written);

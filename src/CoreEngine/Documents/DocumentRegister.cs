@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Collections.Generic;
 using System.Text;
 using System.Threading;
@@ -26,13 +27,19 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
         string value, int copies = 1, CancellationToken cancellationToken = default) =>
         Handle.Document.CommitAsync(Document.Rent().Set(this, value), copies, cancellationToken);
 
+    /// <inheritdoc cref="SetAsync"/>
+    public ValueTask<DocumentReceipt> SetBytesAsync(
+        ReadOnlySpan<byte> value, int copies = 1, CancellationToken cancellationToken = default) =>
+        Handle.Document.CommitAsync(Document.Rent().Set(this, value), copies, cancellationToken);
+
     /// <summary>Reads the value as UTF-8 text, or null if there is none. If the register keeps several values, this is
     /// the greatest.</summary>
     public ValueTask<Reading<string?>> ReadAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(
+        Handle.Document.PeekAsync(
             Handle.Path,
-            static (store, row) => TryRead(store, row, out ReadOnlySpan<byte> value)
+            0,
+            static (store, row, _) => TryRead(store, row, out ReadOnlySpan<byte> value)
                 ? Encoding.UTF8.GetString(value)
                 : null,
             read,
@@ -41,11 +48,27 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
     /// <summary>Reads the value as bytes, or null if there is none.</summary>
     public ValueTask<Reading<byte[]?>> ReadBytesAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        Handle.Document.ReadAsync(
+        Handle.Document.PeekAsync(
             Handle.Path,
-            static (store, row) => TryRead(store, row, out ReadOnlySpan<byte> value) ? value.ToArray() : null,
+            0,
+            static (store, row, _) => TryRead(store, row, out ReadOnlySpan<byte> value) ? value.ToArray() : null,
             read,
             cancellationToken);
+
+    /// <summary>Appends the value to a buffer, without allocating. The result is false if there is no value.</summary>
+    /// <param name="destination">Do not use it until the call completes. A cancelled call does not write to it.</param>
+    public ValueTask<Reading<bool>> CopyToAsync(
+        IBufferWriter<byte> destination, DocumentRead read = default, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        return new ValueCopy(destination).StartAsync(Handle.Document.PeekAsync(
+            Handle.Path,
+            0,
+            static (store, row, _) =>
+                TryRead(store, row, out ReadOnlySpan<byte> value) ? ValueCopy.Rent(value) : default,
+            read,
+            cancellationToken));
+    }
 
     /// <summary>Reads all values, sorted by their bytes. Only <see cref="DocumentRegisterKind.All"/> can have more than
     /// one.</summary>

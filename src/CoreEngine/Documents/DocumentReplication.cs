@@ -22,12 +22,16 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>The minimum time between log lines about rejected events.</summary>
     private const long WarningPeriodNs = 10_000_000_000;
 
+    /// <summary>The pause before the backlog tries a full log again.</summary>
+    private const long BacklogRetryNs = 1_000_000;
+
     private readonly EngineLoop _loop;
     private readonly DocumentTurns _turns;
     private readonly GroupRuntime _log;
     private readonly DocumentMachine _machine;
     private readonly AntiEntropy _sync;
     private readonly DocumentWaits _waits;
+    private DocumentBacklog? _backlog;
     private byte[] _batch = new byte[4096];
     private bool _hasMoved = true;
     private int _members = 1;
@@ -96,6 +100,13 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>The document was stopped with its state intact, so local reads are still served.</summary>
     internal bool IsReadOnly { get; set; }
 
+    /// <summary>A worker has the state or the replication state, so the shard's thread must leave both alone.</summary>
+    internal bool IsBusy => _machine.IsOnWorker || IsOffloaded;
+
+    private bool IsOffloaded => _backlog is { IsOffloaded: true };
+
+    private DocumentBacklog Backlog => _backlog ??= new DocumentBacklog(this);
+
     /// <summary>Any thread: the wall clock as a timestamp if a clock jump has left the hybrid clock in the future,
     /// where it no longer orders concurrent writes by time; otherwise 0.</summary>
     internal ulong WallStamp()
@@ -112,10 +123,16 @@ internal sealed class DocumentReplication : ISyncPort
     {
         if (_log.Fault is not null)
         {
+            _backlog?.Abandon();
             _waits.EndAll();
             Watches.EndAll();
             DeadlineNs = long.MaxValue;
             _ = Begun.TrySetResult(_log.Fault.Reason);
+            return false;
+        }
+
+        if (!TryDrainBacklog())
+        {
             return false;
         }
 
@@ -144,6 +161,14 @@ internal sealed class DocumentReplication : ISyncPort
         }
 
         return true;
+    }
+
+    /// <summary>False if the turn must wait. A worker wakes the document when it returns.</summary>
+    private bool TryDrainBacklog()
+    {
+        bool isDrained = !_machine.IsOnWorker && _backlog?.TryDrain() != false;
+        DeadlineNs = isDrained ? DeadlineNs : IsBusy ? long.MaxValue : _loop.Now + BacklogRetryNs;
+        return isDrained;
     }
 
     /// <summary>Makes the next turn a full one.</summary>
@@ -217,9 +242,17 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>A link came up or went down.</summary>
     internal void LinkChanged(uint peer, bool isUp)
     {
+        if (_log.Fault is null && (IsBusy || _backlog is { IsEmpty: false }))
+        {
+            DeferLinkChange(peer, isUp);
+            return;
+        }
+
         _sync.LinkChanged(peer, isUp);
         _hasMoved = true;
     }
+
+    private void DeferLinkChange(uint peer, bool isUp) => Backlog.Add(() => _sync.LinkChanged(peer, isUp), null);
 
     /// <summary>A message of another replica.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
@@ -229,6 +262,20 @@ internal sealed class DocumentReplication : ISyncPort
             return;
         }
 
+        _hasMoved = true;
+        if (IsBusy || _backlog is { IsEmpty: false } || (DocumentBacklog.ScansState(header) && _machine.NeedsWorker))
+        {
+            Backlog.Add(header, body);
+        }
+        else
+        {
+            Deliver(header, body);
+        }
+    }
+
+    /// <summary>Handles a message, on the thread that has the state.</summary>
+    internal void Deliver(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
         if (header.Sequence >= DocumentWaits.FirstMessage)
         {
             _waits.Receive(header, body);
@@ -237,9 +284,27 @@ internal sealed class DocumentReplication : ISyncPort
         {
             _sync.Receive(header.From, (SyncMessage)header.Sequence, body, _loop.Now, _loop.WallNs);
         }
-
-        _hasMoved = true;
     }
+
+    /// <summary>Any thread: runs a request on the shard's thread once no worker has the state.</summary>
+    /// <param name="lost">Runs instead if the shard stops, or if the document stops while it is busy.</param>
+    internal void Post(Action request, Action? lost) => _loop.Post(
+        () =>
+        {
+            if (_log.Fault is not null)
+            {
+                (_log.Applier.IsRunning ? lost : request)?.Invoke();
+            }
+            else if (IsBusy)
+            {
+                Backlog.Add(request, lost);
+            }
+            else
+            {
+                request();
+            }
+        },
+        lost);
 
     /// <summary>Any thread: waits until enough replicas, including this one, have a token's events on disk.</summary>
     /// <returns>How many had them when the wait ended; fewer than requested after a timeout.</returns>
@@ -263,10 +328,20 @@ internal sealed class DocumentReplication : ISyncPort
     internal Task<T> InspectAsync<T>(Func<T> inspect, CancellationToken cancellationToken)
     {
         var task = new Task<T>(inspect, CancellationToken.None, TaskCreationOptions.RunContinuationsAsynchronously);
-        _loop.Post(Run, Run);
+        Post(Run, () => _ = RunStoppedAsync());
         return task.WaitAsync(cancellationToken);
 
         void Run() => task.RunSynchronously(TaskScheduler.Default);
+
+        async Task RunStoppedAsync()
+        {
+            while (_log.Applier.IsRunning)
+            {
+                await Task.Delay(1, cancellationToken).ConfigureAwait(false);
+            }
+
+            Run();
+        }
     }
 
     /// <summary>Sends a message to another replica of the document.</summary>
@@ -279,12 +354,18 @@ internal sealed class DocumentReplication : ISyncPort
         return isSent;
     }
 
-    bool ISyncPort.TrySend(uint peer, SyncMessage type, ReadOnlySpan<byte> body) =>
-        TrySend(peer, (ulong)type, body, type == SyncMessage.Interval ? Lane.Bulk : Lane.Control);
+    bool ISyncPort.TrySend(uint peer, SyncMessage type, ReadOnlySpan<byte> body) => IsOffloaded
+        ? Backlog.EmitFrame(peer, type, body.ToArray())
+        : TrySend(peer, (ulong)type, body, type == SyncMessage.Interval ? Lane.Bulk : Lane.Control);
 
     /// <summary>Proposes a command to the document's own log.</summary>
     public bool TryPropose(ReadOnlySpan<byte> command)
     {
+        if (IsOffloaded)
+        {
+            return Backlog.EmitCommand(command.ToArray());
+        }
+
         if (_loop.IsLogFull || _log.Fault is not null)
         {
             return false;
@@ -325,14 +406,24 @@ internal sealed class DocumentReplication : ISyncPort
         }
     }
 
-    void ISyncPort.Lacks(int actor) => Keeper?.Reopen(actor);
+    void ISyncPort.Lacks(int actor)
+    {
+        if (IsOffloaded)
+        {
+            Backlog.Emit(() => Keeper?.Reopen(actor));
+        }
+        else
+        {
+            Keeper?.Reopen(actor);
+        }
+    }
 
     void ISyncPort.Differs(uint peer) => _loop.Options.Report(
         LogEvent.StateDiverged,
         $"{Identity}: replica {peer} has the same events but a different state. Repairing the difference.");
 
     /// <summary>The log has applied something: others are told in a turn of its own, at once.</summary>
-    private void OnMoved()
+    internal void OnMoved()
     {
         _hasMoved = true;
         _loop.TurnAgain = true;

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Text;
+using CoreEngine.Documents;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Wire;
@@ -14,7 +15,7 @@ namespace CoreEngine;
 public readonly struct DocumentToken : IEquatable<DocumentToken>
 {
     private readonly Dot _dot;
-    private readonly VersionVector? _vector;
+    private readonly FrozenVector _vector;
 
     internal DocumentToken(uint document, Dot dot)
     {
@@ -23,6 +24,11 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     }
 
     internal DocumentToken(uint document, VersionVector vector)
+        : this(document, new FrozenVector(vector))
+    {
+    }
+
+    internal DocumentToken(uint document, in FrozenVector vector)
     {
         Document = document;
         _vector = vector;
@@ -104,16 +110,12 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
 
     /// <summary>A state that reflects a vector shows all that the token has seen.</summary>
     internal bool IsCoveredBy(VersionVector vector) =>
-        _vector is null ? !_dot.IsValid || vector.Covers(_dot.Value) : vector.Includes(_vector);
+        _dot.IsValid ? vector.Covers(_dot.Value) : _vector.IsCoveredBy(vector);
 
     private VersionVector ToVector()
     {
-        var vector = new VersionVector();
-        if (_vector is not null)
-        {
-            vector.CopyFrom(_vector);
-        }
-        else if (_dot.IsValid)
+        VersionVector vector = _vector.Thaw();
+        if (_dot.IsValid)
         {
             vector[_dot.Actor] = _dot.Sequence;
         }

@@ -11,8 +11,8 @@ namespace CoreEngine;
 /// <summary>A precondition of an ordered change, such as that a name is unused.</summary>
 /// <param name="view">The state on which the change is evaluated.</param>
 /// <returns>False to refuse the change.</returns>
-/// <remarks>It may run more than once. It runs on the shard thread, so it must not block or wait for the engine: the
-/// shard's other groups and documents pause until it returns.</remarks>
+/// <remarks>It may run more than once. It must not block or wait for the engine: unless the document is large, it runs
+/// on the shard thread, and the shard's other groups and documents pause until it returns.</remarks>
 public delegate bool DocumentCondition(DocumentView view);
 
 /// <summary>A read-only view of a document for a <see cref="DocumentCondition"/>. An object of another document causes

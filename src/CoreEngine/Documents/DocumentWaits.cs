@@ -127,7 +127,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         refusal = Interlocked.Increment(ref _count) > WaitsMax ? new Refusal(RefusalCode.QueueFull, WaitsMax) : refusal;
         if (refusal.Code == RefusalCode.None)
         {
-            document.Loop.Post(() => Begin(wait), () => End(wait, Stopped));
+            document.Post(() => Begin(wait), () => End(wait, Stopped));
         }
         else
         {

@@ -17,6 +17,10 @@ internal readonly record struct ObjectHandle(Document? Owner, byte[] Path)
 {
     internal Document Document => Owner ?? throw NoDocument();
 
+    public bool Equals(ObjectHandle other) => Owner == other.Owner && Path.AsSpan().SequenceEqual(other.Path);
+
+    public override int GetHashCode() => HashCode.Combine(Owner, StateHash.Of(Path));
+
     /// <summary>The handle of any object. A path supplied by the application is copied and validated.</summary>
     internal static ObjectHandle Of(IDocumentObject target)
     {

@@ -150,6 +150,7 @@ public sealed class KernelTests
             Assert.Equal(count, copy.Count);
             Assert.Equal(digest, copy.Digest);
             replica.State.Store.Close(view);
+            replica.State.Store.FreeRetired();
             Assert.Equal(0, replica.State.Store.RetiredCount);
         }
     }

@@ -37,6 +37,7 @@ internal sealed class ServedState
     {
         Peer = peer;
         Transfer = transfer;
+        RetiredBefore = document.Store.RetiredCount;
         _store = document.Store;
         _view = _store.Open(document.Vector);
         _writer = new StateWriter(_store.Objects);
@@ -74,6 +75,9 @@ internal sealed class ServedState
 
     /// <summary>As the peer has named it.</summary>
     internal ulong Transfer { get; }
+
+    /// <summary>Removed entries that the store still kept for earlier views when this one opened.</summary>
+    internal int RetiredBefore { get; }
 
     /// <summary>Bytes that the peer has room for.</summary>
     internal long Room { get; set; }

@@ -146,6 +146,5 @@ internal static class StagedJoin
         }
 
         store.Keep();
-        Invariant.Holds(store.RetiredCount == 0);
     }
 }

@@ -183,7 +183,8 @@ internal static class StateServing
         for (int i = sync.Served.Count - 1; i >= 0; i--)
         {
             ServedState served = sync.Served[i];
-            if (sync.NowNs >= served.EndsAtNs || sync.Document.Store.RetiredCount > sync.Options.RetiredMax)
+            if (sync.NowNs >= served.EndsAtNs
+                || sync.Document.Store.RetiredCount - served.RetiredBefore > sync.Options.RetiredMax)
             {
                 Close(sync, served);
                 continue;

@@ -17,6 +17,8 @@ internal static class ResetRule
             return 0;
         }
 
+        mutation.BeginReset();
+
         // Sorted, since the events must be the same when the log is replayed on a restored snapshot.
         List<ulong> dots = mutation.Dots;
         List<(ulong Path, int Row)> counters = mutation.Rows;
@@ -78,6 +80,9 @@ internal static class ResetRule
             counters.Add((objects[row].Path, row));
             return;
         }
+
+        // Sorting what remains is cheaper than taking everything out of the index.
+        objects.DropIndex(row);
 
         // Marks of removals stay until they are folded: what they have won over must not come back. Not those that end
         // with what they mark.

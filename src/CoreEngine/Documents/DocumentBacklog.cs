@@ -1,0 +1,141 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Threading.Tasks;
+using CoreEngine.IO.Transport;
+using CoreEngine.Protocol.Crdt.Sync;
+
+namespace CoreEngine.Documents;
+
+/// <summary>Holds a large document's frames and requests while a worker has its state, and gives the frames that scan
+/// the whole state to that worker.</summary>
+/// <remarks>Shard's thread, except that the handler of an offloaded frame emits its effects.</remarks>
+internal sealed class DocumentBacklog(DocumentReplication document)
+{
+    /// <summary>Further frames are dropped, and replication sends them again.</summary>
+    private const int FrameBytesMax = 16 * 1024 * 1024;
+
+    /// <summary>What a queued frame costs beside its body.</summary>
+    private const int FrameOverheadBytes = 128;
+
+    private readonly Queue<(FrameHeader Header, byte[] Body, int Length)> _frames = new();
+    private readonly Queue<(Action Request, Action? Lost)> _requests = new();
+
+    /// <summary>What an offloaded frame wants done on the shard, in order. False means that there is no room.</summary>
+    private readonly Queue<Func<bool>> _effects = new();
+    private int _frameBytes;
+
+    /// <summary>A frame is being handled by a query, which owns the replication state until it ends.</summary>
+    internal bool IsOffloaded { get; private set; }
+
+    internal bool IsEmpty => !IsOffloaded && _frames.Count + _requests.Count + _effects.Count == 0;
+
+    /// <summary>Whether handling a frame takes time in proportion to the state.</summary>
+    internal static bool ScansState(in FrameHeader header) =>
+        header.Sequence < DocumentWaits.FirstMessage && (SyncMessage)header.Sequence
+            is SyncMessage.Open or SyncMessage.Opened or SyncMessage.Symbols or SyncMessage.More
+            or SyncMessage.Ranges or SyncMessage.Pages or SyncMessage.Select;
+
+    internal void Add(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        if (_frameBytes < FrameBytesMax)
+        {
+            byte[] copy = ArrayPool<byte>.Shared.Rent(body.Length);
+            body.CopyTo(copy);
+            _frames.Enqueue((header, copy, body.Length));
+            _frameBytes += copy.Length + FrameOverheadBytes;
+        }
+    }
+
+    internal void Add(Action request, Action? lost) => _requests.Enqueue((request, lost));
+
+    internal void Emit(Action effect) => _effects.Enqueue(() =>
+    {
+        effect();
+        return true;
+    });
+
+    /// <returns>True. If the link has no room later, the frame is lost and the peer asks again.</returns>
+    internal bool EmitFrame(uint peer, SyncMessage type, byte[] body)
+    {
+        Emit(() => ((ISyncPort)document).TrySend(peer, type, body));
+        return true;
+    }
+
+    /// <returns>True: the command is retried until the log takes it, and nothing overtakes it.</returns>
+    internal bool EmitCommand(byte[] command)
+    {
+        _effects.Enqueue(() => document.TryPropose(command));
+        return true;
+    }
+
+    /// <summary>Runs what has waited. No worker may be in the state machine.</summary>
+    /// <returns>False if the document is still busy, with a frame or because its log has no room.</returns>
+    internal bool TryDrain()
+    {
+        if (IsOffloaded)
+        {
+            return false;
+        }
+
+        while (_effects.TryPeek(out Func<bool>? effect) && effect())
+        {
+            _ = _effects.Dequeue();
+        }
+
+        while (_requests.TryDequeue(out (Action Request, Action? Lost) next))
+        {
+            next.Request();
+        }
+
+        while (_effects.Count == 0 && _frames.TryDequeue(out (FrameHeader Header, byte[] Body, int Length) frame))
+        {
+            _frameBytes -= frame.Body.Length + FrameOverheadBytes;
+            if (ScansState(frame.Header) && document.Machine.NeedsWorker)
+            {
+                IsOffloaded = true;
+                _ = OffloadAsync(frame.Header, frame.Body.AsMemory(0, frame.Length));
+                return false;
+            }
+
+            document.Deliver(frame.Header, frame.Body.AsSpan(0, frame.Length));
+            ArrayPool<byte>.Shared.Return(frame.Body);
+        }
+
+        return _effects.Count == 0;
+    }
+
+    /// <summary>The document has stopped.</summary>
+    internal void Abandon()
+    {
+        _frames.Clear();
+        while (_requests.TryDequeue(out (Action Request, Action? Lost) next))
+        {
+            next.Lost?.Invoke();
+        }
+    }
+
+    /// <summary>A refused query loses the frame, as the network might.</summary>
+    private async Task OffloadAsync(FrameHeader header, ReadOnlyMemory<byte> body)
+    {
+        Task handling = new Group(document.Log).QueryAsync(
+            (DocumentMachine _, ReadOnlyMemory<byte> bytes) =>
+            {
+                document.Deliver(header, bytes.Span);
+                return true;
+            },
+            body,
+            Read.Local).AsTask();
+        await handling.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        document.Loop.Post(() =>
+        {
+            IsOffloaded = false;
+            document.OnMoved();
+            if (handling.Exception?.InnerException is { } error)
+            {
+                document.Loop.Fail(
+                    document.Log, new EngineFault($"{document.Identity}: replication failed: {error.Message}", error));
+            }
+        });
+    }
+}

@@ -1,0 +1,81 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt;
+
+namespace CoreEngine.Documents;
+
+/// <summary>Takes one unordered change through the document's log to its receipt.</summary>
+internal readonly struct DocumentWrite(
+    DocumentReplication document, Group log, DocumentCall call, int copies, CancellationToken cancellationToken)
+    : ICallStep<Receipt, DocumentReceipt>
+{
+    /// <param name="operations">Copied before the call returns.</param>
+    internal ValueTask<DocumentReceipt> StartAsync(ReadOnlySpan<byte> operations)
+    {
+        DocumentLog.WriteOperations(call.Command, operations, document.WallStamp());
+        return document.Rights.Allows(operations) ? ProposeAsync() : RenewLeaseAsync();
+    }
+
+    public ValueTask<DocumentReceipt> FinishAsync(in Receipt first)
+    {
+        DocumentReceipt made = call.ToReceipt(log.Number, first, document.Machine);
+        bool threw = first.Outcome == Outcome.Committed && call.Effect == ChangeEffect.TypeThrew;
+
+        // The lease may have ended while the process or its disk was paused.
+        bool isPromised = document.Rights.AllowedUntilNow(DocumentLog.OperationsOf(call.Command.Written));
+        call.Return();
+        if (!isPromised && made.Outcome == Outcome.Acknowledged)
+        {
+            return new(made with { Outcome = Outcome.Unknown, Refusal = new Refusal(RefusalCode.RightsExpired) });
+        }
+
+        return threw ? SnapshotAsync(made, first.Coordinate.Index)
+            : copies > 1 && made.Outcome == Outcome.Acknowledged ? AwaitCopiesAsync(made)
+            : new ValueTask<DocumentReceipt>(made);
+    }
+
+    /// <summary>Always waits for the local disk: only then is the change applied and its outcome known.</summary>
+    private ValueTask<DocumentReceipt> ProposeAsync() => PooledCall<DocumentWrite, Receipt, DocumentReceipt>.Start(
+        log.ProposeAsync(call.Command.Written, Durability.QuorumDurable, call.Reply, cancellationToken), this);
+
+    /// <summary>The change takes from a bounded counter, and the lease on the rights has run out.</summary>
+    private async ValueTask<DocumentReceipt> RenewLeaseAsync()
+    {
+        if (await document.Rights.RenewAsync().WaitAsync(cancellationToken).ConfigureAwait(false))
+        {
+            return await ProposeAsync().ConfigureAwait(false);
+        }
+
+        call.Return();
+        return new DocumentReceipt
+        {
+            Outcome = Outcome.Refused,
+            Refusal = new Refusal(log.Runtime.IsClosing ? RefusalCode.Closing : RefusalCode.RightsExpired),
+        };
+    }
+
+    /// <summary>A custom type might not throw again on replay, and the refused change would then take effect.</summary>
+    private async ValueTask<DocumentReceipt> SnapshotAsync(DocumentReceipt made, ulong index)
+    {
+        SnapshotResult snapshot = await log.SnapshotAsync(cancellationToken).ConfigureAwait(false);
+        if (snapshot.IsTaken && snapshot.Index < index)
+        {
+            snapshot = await log.SnapshotAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        return snapshot.IsTaken ? made : made with { Outcome = Outcome.Unknown };
+    }
+
+    private async ValueTask<DocumentReceipt> AwaitCopiesAsync(DocumentReceipt made)
+    {
+        int held = await document.HeldByAsync(made.Token, copies, cancellationToken).ConfigureAwait(false);
+        return held >= copies ? made with { Copies = held } : made with
+        {
+            Outcome = Outcome.Unknown,
+            Copies = held,
+            Refusal = new Refusal(RefusalCode.TooFewCopies, (ulong)held, (ulong)copies),
+        };
+    }
+}

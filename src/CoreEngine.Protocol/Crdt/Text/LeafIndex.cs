@@ -1,0 +1,134 @@
+using System;
+using System.Collections.Generic;
+
+namespace CoreEngine.Protocol.Crdt.Text;
+
+/// <summary>Maps ranges of character IDs to the leaves that hold them. Leaf 0 means that an ID is unknown.</summary>
+/// <remarks>IDs are grouped in pages of 256. A page is a count followed by sorted marks, each an 8-bit offset and the
+/// 24-bit leaf that applies from there on. Splitting or merging runs inside a leaf changes nothing here.</remarks>
+internal sealed class LeafIndex
+{
+    private const int PageBits = 8;
+    private const int PageIds = 1 << PageBits;
+    private const int LeafBits = 24;
+    private const uint LeafMask = (1 << LeafBits) - 1;
+
+    private readonly Dictionary<ulong, uint[]> _pages = [];
+
+    // The latest assignment is held back, so that typing only extends it.
+    private ulong _start;
+    private ulong _end;
+    private int _leaf;
+
+    /// <summary>Set once an assignment has overwritten another. A tree that is only appended to has duplicates then.
+    /// </summary>
+    internal bool HasOverwritten { get; private set; }
+
+    internal void Assign(ulong id, int length, int leaf)
+    {
+        if (id != _end || leaf != _leaf)
+        {
+            Flush();
+            (_start, _leaf) = (id, leaf);
+        }
+
+        _end = id + (ulong)length;
+    }
+
+    /// <param name="length">For an unknown ID, a number of IDs from it on that are all unknown; at least 1.</param>
+    internal int Find(ulong id, out int length)
+    {
+        length = 1;
+        if (id >= _start && id < _end)
+        {
+            return _leaf;
+        }
+
+        int offset = (int)(id % PageIds);
+        int leaf = 0;
+        length = PageIds - offset;
+        if (_pages.TryGetValue(id >> PageBits, out uint[]? page))
+        {
+            int next = FirstFrom(page, offset + 1);
+            length = next <= page[0] ? (int)(page[next] >> LeafBits) - offset : length;
+            leaf = LeafBefore(page, next);
+        }
+
+        length = id < _start ? (int)ulong.Min((ulong)length, _start - id) : length;
+        return leaf;
+    }
+
+    internal void Flush()
+    {
+        while (_start < _end)
+        {
+            int from = (int)(_start % PageIds);
+            int length = (int)ulong.Min(_end - _start, (ulong)(PageIds - from));
+            Assign(_start >> PageBits, from, from + length, (uint)_leaf);
+            _start += (ulong)length;
+        }
+    }
+
+    private void Assign(ulong key, int from, int to, uint leaf)
+    {
+        if (!_pages.TryGetValue(key, out uint[]? page))
+        {
+            _pages[key] = page = new uint[6];
+        }
+
+        int count = (int)page[0];
+        int first = FirstFrom(page, from);
+        int end = first;
+        while (end <= count && page[end] >> LeafBits < to)
+        {
+            HasOverwritten |= (page[end++] & LeafMask) != 0;
+        }
+
+        int before = LeafBefore(page, first);
+        HasOverwritten |= before != 0 && (first > count || page[first] >> LeafBits != from);
+        end += end <= count && page[end] >> LeafBits == to ? 1 : 0;
+        int after = LeafBefore(page, end);
+        int opens = before != leaf ? 1 : 0;
+        int closes = to < PageIds && after != leaf ? 1 : 0;
+        page = Splice(key, page, first, end, opens + closes);
+        if (opens != 0)
+        {
+            page[first] = ((uint)from << LeafBits) | leaf;
+        }
+
+        if (closes != 0)
+        {
+            page[first + opens] = ((uint)to << LeafBits) | (uint)after;
+        }
+    }
+
+    /// <summary>Replaces a range of marks with room for others.</summary>
+    private uint[] Splice(ulong key, uint[] page, int first, int end, int room)
+    {
+        int tail = (int)page[0] + 1 - end;
+        if (first + room + tail > page.Length)
+        {
+            Array.Resize(ref page, (2 * page.Length) + 2);
+            _pages[key] = page;
+        }
+
+        page.AsSpan(end, tail).CopyTo(page.AsSpan(first + room));
+        page[0] = (uint)(first + room + tail - 1);
+        return page;
+    }
+
+    private static int LeafBefore(uint[] page, int mark) => mark == 1 ? 0 : (int)(page[mark - 1] & LeafMask);
+
+    /// <summary>The first mark at or after an offset.</summary>
+    private static int FirstFrom(uint[] page, int offset)
+    {
+        (int low, int high) = (1, (int)page[0] + 1);
+        while (low < high)
+        {
+            int middle = (low + high) >> 1;
+            (low, high) = page[middle] >> LeafBits < offset ? (middle + 1, high) : (low, middle);
+        }
+
+        return low;
+    }
+}

@@ -1,0 +1,40 @@
+using System.Collections.Generic;
+
+namespace CoreEngine.Protocol.Crdt.Text;
+
+/// <summary>Collects tombstones and origins.</summary>
+internal static class TextCollection
+{
+    /// <summary>Copies a text with every run settled: it keeps its IDs and its position, and loses its origins.
+    /// </summary>
+    /// <param name="earlier">Only characters that are deleted in this tree too are dropped. It must use the same
+    /// editor table.</param>
+    internal static TextSequence Settle(TextSequence source, RunTree earlier)
+    {
+        RunTree tree = source.Tree;
+        var target = new TextSequence(source.Editors, new RunTree(tree.Units));
+        for (RunSpot spot = tree.First; !spot.IsNone;)
+        {
+            (int count, int editor) = (spot.Rest, CharId.EditorOf(spot.Id));
+            long below = long.Max(
+                source.CollectedBelow.GetValueOrDefault(editor), target.CollectedBelow.GetValueOrDefault(editor));
+            RunSpot before = spot.Run.IsDeleted ? earlier.Find(spot.Id, out count) : default;
+            count = int.Min(count, spot.Rest);
+            if (!before.IsNone && before.Run.IsDeleted)
+            {
+                below = long.Max(below, CharId.CounterOf(spot.Id) + count);
+            }
+            else
+            {
+                var run = new TextRun { Id = spot.Id, Left = TextRun.Settled, Length = (ushort)count };
+                target.Tree.Append(ref run, tree.ContentOf(spot, count));
+            }
+
+            // Editors without any run left are forgotten.
+            target.CollectedBelow[editor] = below;
+            spot = spot.Skip(count);
+        }
+
+        return target;
+    }
+}

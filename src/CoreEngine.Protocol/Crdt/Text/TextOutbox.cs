@@ -1,0 +1,111 @@
+using System;
+using System.Collections.Generic;
+using System.Text;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Protocol.Crdt.Text;
+
+/// <summary>Tracks the local edits that have not been sent, and encodes them as updates.</summary>
+/// <remarks>Insertions are a range of counters whose runs are read from the tree, so typing records nothing. Only
+/// deletions are listed, and a character is deleted once: the list never outgrows the tree.</remarks>
+internal sealed class TextOutbox
+{
+    /// <summary>The local editor's index in its own table.</summary>
+    internal const int Self = 1;
+
+    private readonly List<(ulong Id, int Length)> _deleted = [];
+    private readonly EditorTable _named = new();
+    private readonly ByteBuffer _edits = new(0);
+    private long _sent;
+    private long _next;
+
+    internal bool IsEmpty => _sent == _next && _deleted.Count == 0;
+
+    /// <summary>Continues an earlier session of the same editor.</summary>
+    internal void Resume(long counter) => _sent = _next = counter;
+
+    /// <summary>Assigns IDs to new characters and returns the first.</summary>
+    internal ulong Allocate(int length)
+    {
+        _next += length;
+        return CharId.Of(Self, _next - length);
+    }
+
+    internal void AddDeletion(ulong id, int length)
+    {
+        length = CharId.EditorOf(id) == Self ? (int)long.Clamp(_sent - CharId.CounterOf(id), 0, length) : length;
+        if (length == 0)
+        {
+            return;
+        }
+
+        (ulong last, int lastLength) = _deleted.Count == 0 ? default : _deleted[^1];
+        if ((id + (ulong)length == last || last + (ulong)lastLength == id) && length + lastLength <= TextRun.LengthMax)
+        {
+            _deleted[^1] = (ulong.Min(id, last), length + lastLength);
+        }
+        else
+        {
+            _deleted.Add((id, length));
+        }
+    }
+
+    /// <summary>Encodes unsent edits and marks them as sent.</summary>
+    /// <param name="bytesMax">No edit is added beyond this size, so the update may exceed it by one run.</param>
+    internal void Take(RunTree tree, EditorTable editors, ByteBuffer target, int bytesMax)
+    {
+        _edits.Clear();
+        _named.Clear();
+        _ = _named.Add(editors[Self]);
+        (long first, int inserts, int deletes) = (_sent, 0, 0);
+        for (; _sent < _next && Size < bytesMax; inserts++)
+        {
+            WriteInsertion(tree, editors);
+        }
+
+        for (; deletes < _deleted.Count && Size < bytesMax; deletes++)
+        {
+            WriteHead(EditKind.Delete, _deleted[deletes].Length);
+            WriteId(editors, _deleted[deletes].Id);
+        }
+
+        _deleted.RemoveRange(0, deletes);
+        target.Byte(TextUpdate.Tag);
+        target.Varint((ulong)_named.Count);
+        for (int i = 1; i <= _named.Count; i++)
+        {
+            target.Varint(_named[i]);
+        }
+
+        target.Varint((ulong)first);
+        target.Varint((ulong)(inserts + deletes));
+        target.Raw(_edits.Written);
+    }
+
+    private int Size => _edits.Length + (_named.Count * Varint.BytesMax);
+
+    private void WriteInsertion(RunTree tree, EditorTable editors)
+    {
+        RunSpot spot = tree.Find(CharId.Of(Self, _sent), out int length);
+        ReadOnlySpan<char> content = tree.ContentOf(spot, length);
+        int bytes = Encoding.UTF8.GetByteCount(content);
+        WriteHead(bytes == 0 ? EditKind.InsertDeleted : EditKind.Insert, bytes == 0 ? length : bytes);
+        WriteId(editors, spot.Run.LeftAt(spot.Offset));
+        WriteId(editors, spot.Run.Right);
+        _ = Encoding.UTF8.GetBytes(content, _edits.Take(bytes));
+        _sent += length;
+    }
+
+    private void WriteHead(EditKind kind, int length) =>
+        _edits.Varint(((ulong)length << TextUpdate.KindBits) | (ulong)kind);
+
+    private void WriteId(EditorTable editors, ulong id)
+    {
+        int editor = CharId.EditorOf(id);
+        _edits.Varint((ulong)(editor <= Self ? editor : _named.Add(editors[editor])));
+        if (id != 0)
+        {
+            _edits.Varint((ulong)(editor == Self ? _sent - 1 - CharId.CounterOf(id) : CharId.CounterOf(id)));
+        }
+    }
+}

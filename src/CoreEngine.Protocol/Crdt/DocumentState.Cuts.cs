@@ -25,6 +25,9 @@ internal sealed partial class DocumentState
     /// <summary>Every member has these events on its medium.</summary>
     internal VersionVector Stable { get; } = new();
 
+    /// <summary>Every event that was written without knowing one of these is here. Not to be changed.</summary>
+    internal VersionVector Closed => _closing.Count > 0 ? _closing[^1].Closed : new();
+
     /// <summary>Writes an order that tells of a cut.</summary>
     internal static void WriteCut(ByteBuffer target, VersionVector stable, VersionVector closed)
     {

@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Protocol.Crdt.Text;
 using CoreEngine.Protocol.Crdt.Types;
 using CoreEngine.Protocol.Wire;
 
@@ -51,6 +52,8 @@ internal static class EntryRules
                 return IsStamped(value, latestStamp);
             case ObjectKind.UpdateWinsMap:
                 return mark != 0 && UpdateWinsRule.IsRemoval(element, value);
+            case ObjectKind.Text:
+                return TextRule.IsValid(element, value);
             default:
                 return kind is not (ObjectKind.Map or ObjectKind.Root);
         }

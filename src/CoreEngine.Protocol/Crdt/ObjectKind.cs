@@ -55,6 +55,9 @@ internal enum ObjectKind : byte
     /// <summary>Keys with objects; a key that is removed and changed at once stays whole.</summary>
     UpdateWinsMap = 16,
 
+    /// <summary>A text, stored as batches of edits and a snapshot.</summary>
+    Text = 17,
+
     /// <summary>From here on: types of hosts.</summary>
     Custom = 64,
 }

@@ -49,6 +49,11 @@ public sealed class Document
     /// <summary>The number under which this replica writes. Only within a read.</summary>
     internal int Actor => _replication.Machine.State.Actor;
 
+    /// <summary>Only inside the callback of a read.</summary>
+    internal DocumentState State => _replication.Machine.State;
+
+    internal int MemberCount => _replication.Members;
+
     /// <summary>Gets the document's status at this replica, or its last status if it has stopped.</summary>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<DocumentStatus> StatusAsync(CancellationToken cancellationToken = default) =>
@@ -80,6 +85,9 @@ public sealed class Document
     /// <summary>Gets the flag with this name and kind.</summary>
     public DocumentFlag Flag(string name, DocumentFlagKind kind = DocumentFlagKind.OnWins) =>
         new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
+
+    /// <summary>Gets the text with this name.</summary>
+    public DocumentText Text(string name) => new(this, DocumentMap.PathOf(default, ObjectKind.Text, name));
 
     /// <summary>Gets the map with this name and kind.</summary>
     public DocumentMap Map(string name, DocumentMapKind kind = DocumentMapKind.KeepsChange) =>

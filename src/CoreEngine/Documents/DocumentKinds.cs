@@ -73,7 +73,7 @@ internal static class DocumentKinds
         ObjectKind.GrowCounter, ObjectKind.Counter, ObjectKind.BoundedCounter, ObjectKind.EnableWinsFlag,
         ObjectKind.DisableWinsFlag, ObjectKind.GrowSet, ObjectKind.TwoPhaseSet, ObjectKind.Set,
         ObjectKind.RemoveWinsSet, ObjectKind.LwwRegister, ObjectKind.MvRegister, ObjectKind.MaxRegister,
-        ObjectKind.MinRegister, ObjectKind.LwwMap, ObjectKind.Map, ObjectKind.UpdateWinsMap,
+        ObjectKind.MinRegister, ObjectKind.LwwMap, ObjectKind.Map, ObjectKind.UpdateWinsMap, ObjectKind.Text,
     ];
 
     /// <summary>The method that leads to an object of a kind, with what it is to be given where that is not the

@@ -192,6 +192,9 @@ public readonly record struct DocumentMap : IDocumentObject, IHasHandle
     public DocumentFlag Flag(string key, DocumentFlagKind kind = DocumentFlagKind.OnWins) =>
         new(Handle.Document, Under(DocumentKinds.Of(kind), key));
 
+    /// <summary>The text at a key.</summary>
+    public DocumentText Text(string key) => new(Handle.Document, Under(ObjectKind.Text, key));
+
     /// <summary>The map at a key.</summary>
     public DocumentMap Map(string key, DocumentMapKind kind = DocumentMapKind.KeepsChange) =>
         new(Handle.Document, Under(DocumentKinds.Of(kind), key));

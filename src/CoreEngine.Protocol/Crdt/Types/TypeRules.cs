@@ -1,4 +1,5 @@
 using CoreEngine.Protocol.Crdt.Custom;
+using CoreEngine.Protocol.Crdt.Text;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
@@ -63,6 +64,8 @@ internal static class TypeRules
                 return MapRule.Execute(mutation, operation, out result);
             case ObjectKind.UpdateWinsMap:
                 return UpdateWinsRule.Execute(mutation, operation, out result);
+            case ObjectKind.Text:
+                return TextRule.Execute(mutation, operation, out result);
             case >= ObjectKind.Custom:
                 return types.Execute(mutation, operation, out result);
             default:

@@ -1,0 +1,106 @@
+using System;
+using System.Collections.Generic;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Protocol.Crdt.Text;
+
+/// <summary>Replaces a text's closed batches with a snapshot, and collects tombstones.</summary>
+/// <remarks>Any replica may do this at any time, as an ordinary change. Closed cuts are totally ordered, so of
+/// concurrent snapshots the one of the later cut includes the other, and readers use only that one.</remarks>
+internal static class TextCompaction
+{
+    private const int PartBytes = 192 * 1024;
+
+    /// <summary>What an entry takes in memory besides its value.</summary>
+    private const int EntryBytes = 96;
+    private const int BatchBytesMin = 16 * 1024;
+
+    /// <summary>Fewer tombstone runs cost little, and place the edits of a lagging editor exactly.</summary>
+    private const int TombstonesMin = 1024;
+
+    /// <summary>Whether the closed batches outweigh the snapshot, which amortizes the cost of rewriting it.</summary>
+    internal static bool IsDue(DocumentState state, int row)
+    {
+        (DotStore store, VersionVector closed, long batches, long snapshots) = (state.Store, state.Closed, 0, 0);
+        for (int slot = row < 0 ? -1 : store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
+        {
+            bool isPart = store[slot].ElementLength == TextKey.PartBytes;
+            snapshots += isPart ? store[slot].ValueLength : 0;
+            batches += !isPart && closed.Covers(store[slot].Dot) ? store[slot].ValueLength + EntryBytes : 0;
+        }
+
+        return batches >= long.Max(BatchBytesMin, snapshots);
+    }
+
+    /// <summary>The operations of a compaction, to be committed in order, each as its own change.</summary>
+    /// <param name="feed">A complete feed.</param>
+    /// <param name="isThorough">Collect tombstones even if there are few.</param>
+    /// <returns>No operations if there is nothing to do yet.</returns>
+    internal static List<(OperationCode Code, byte[] Key, byte[] Value)> Plan(TextFeed feed, bool isThorough)
+    {
+        var editors = new EditorTable();
+        TextSequence earlier = feed.LoadSnapshot(editors, out byte[]? key);
+        byte[]? anchor = feed.Entries.Find(static entry => entry.IsAnchor && entry.IsClosed).Value;
+        int tombstones = CountTombstones(earlier.Tree);
+        bool collects = tombstones >= (isThorough ? 1 : TombstonesMin);
+        if (anchor?.Length != TextKey.ShortBytes || (key is not null && TextKey.CutOf(key) >= feed.Cut)
+            || !(collects || feed.Entries.Exists(IsClosedBatch)))
+        {
+            return [];
+        }
+
+        // A tombstone stays for one snapshot, because an editor may not have pulled the deletion yet.
+        TextSequence text = feed.LoadSnapshot(editors, out _);
+        ulong time = ulong.Max(key is null ? 0 : TextKey.TimeOf(key), feed.Merge(text, IsClosedBatch, null));
+        TextSequence settled = TextCollection.Settle(text, collects ? earlier.Tree : new RunTree());
+        byte[] snapshot = TextSnapshot.Write(settled);
+
+        // A later batch may depend on the origins that are dropped. It will be closed too before the next attempt.
+        _ = feed.Merge(text, static entry => !entry.IsClosed, null);
+        _ = feed.Merge(settled, static entry => !entry.IsClosed, null);
+        var differences = new List<TextPatch>();
+        TextDiff.Compare(text.Tree, settled.Tree, differences);
+        return differences.Count == 0 ? Operations(feed, snapshot, anchor, time) : [];
+    }
+
+    private static bool IsClosedBatch(TextEntry entry) => entry.IsBatch && entry.IsClosed;
+
+    private static int CountTombstones(RunTree tree)
+    {
+        int count = 0;
+        for (RunSpot spot = tree.First; !spot.IsNone; spot = spot.Next)
+        {
+            count += spot.Run.IsDeleted ? 1 : 0;
+        }
+
+        return count;
+    }
+
+    private static List<(OperationCode, byte[], byte[])> Operations(
+        TextFeed feed, byte[] snapshot, byte[] anchor, ulong time)
+    {
+        var operations = new List<(OperationCode, byte[], byte[])>();
+        (ulong hash, int parts) = (StateHash.Of(snapshot, 0), (snapshot.Length + PartBytes - 1) / PartBytes);
+        for (int part = 0; part < parts; part++)
+        {
+            byte[] value = snapshot[(part * PartBytes)..int.Min(snapshot.Length, (part + 1) * PartBytes)];
+            operations.Add((OperationCode.Add, TextKey.OfPart(feed.Cut, hash, anchor, time, parts, part), value));
+        }
+
+        byte[] first = TextKey.OfPart(feed.Cut, hash, anchor, time, parts, 0);
+        List<TextEntry> replaced = feed.Entries.FindAll(
+            entry => IsClosedBatch(entry) || (entry.IsPart && entry.Key.AsSpan().SequenceCompareTo(first) < 0));
+        for (int next = 0; next < replaced.Count;)
+        {
+            var keys = new ByteBuffer();
+            for (int count = 0; next < replaced.Count && count < CrdtLimits.RemovedDotsMax; count++)
+            {
+                keys.Bytes(replaced[next++].Key);
+            }
+
+            operations.Add((OperationCode.Remove, first, [.. keys.Written]));
+        }
+
+        return operations;
+    }
+}

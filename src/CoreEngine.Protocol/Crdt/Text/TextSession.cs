@@ -1,0 +1,68 @@
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+
+namespace CoreEngine.Protocol.Crdt.Text;
+
+/// <summary>Keeps an editor's <see cref="SharedText"/> equal to a document's entries plus its own unstored edits.
+/// </summary>
+/// <remarks><see cref="Pending"/> and <see cref="Acknowledge"/> do not touch the text, so another thread may use them
+/// during edits and <see cref="Seal"/>, but not between reading <see cref="Position"/> and the pull.</remarks>
+/// <param name="editor">Never used before.</param>
+internal sealed class TextSession(ulong editor)
+{
+    /// <summary>Well below the limit of a value.</summary>
+    internal const int BatchBytes = 128 * 1024;
+
+    private readonly ConcurrentQueue<TextEntry> _pending = new();
+    private TextPosition _position = new(null, 0, editor);
+    private ulong _time;
+
+    internal SharedText Text { get; } = new(editor) { IsInDocument = true };
+
+    /// <summary>What to pass to <see cref="TextFeed.Read"/> for the next pull.</summary>
+    internal TextPosition Position => _position with { MissedAt = Text.Sequence.MissedAt };
+
+    /// <summary>The batches to store with <see cref="OperationCode.Add"/>, oldest first.</summary>
+    internal IReadOnlyCollection<TextEntry> Pending => _pending;
+
+    /// <summary>Turns the local edits into pending batches.</summary>
+    internal void Seal()
+    {
+        while (Text.HasUpdate)
+        {
+            _pending.Enqueue(new(TextKey.OfBatch(++_time, editor), [.. Text.Encode(BatchBytes)]));
+        }
+    }
+
+    /// <summary>The oldest pending batch is in the document.</summary>
+    internal void Acknowledge()
+    {
+        if (_pending.TryDequeue(out _))
+        {
+            _position = _position with { Written = _position.Written + 1 };
+        }
+    }
+
+    /// <summary>Brings the text up to date.</summary>
+    /// <param name="feed">Read at <see cref="Position"/>. It is consumed.</param>
+    /// <param name="patches">Receives the visible changes.</param>
+    internal void Pull(TextFeed feed, ICollection<TextPatch>? patches)
+    {
+        _position = feed.Position;
+        if (!feed.IsComplete)
+        {
+            _time = ulong.Max(_time, feed.Merge(Text.Sequence, static _ => true, patches));
+            return;
+        }
+
+        Seal();
+        feed.Entries.AddRange(_pending);
+        TextSequence rebuilt = feed.Build(Text.Sequence.Editors, out ulong time);
+        if (patches is not null)
+        {
+            TextDiff.Compare(Text.Tree, rebuilt.Tree, patches);
+        }
+
+        (Text.Sequence, _time) = (rebuilt, ulong.Max(_time, time));
+    }
+}

@@ -1,0 +1,95 @@
+using System;
+using System.Security.Cryptography;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Documents;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Text;
+
+namespace CoreEngine;
+
+/// <summary>A text in a document. Concurrent insertions all remain and do not interleave. Thread-safe.</summary>
+public readonly record struct DocumentText : IDocumentObject, IHasHandle
+{
+    internal DocumentText(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+
+    ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
+
+    ObjectHandle IHasHandle.Handle => Handle;
+
+    internal ObjectHandle Handle { get; }
+
+    /// <summary>Reads the whole text. To follow changes, open an editor instead of reading repeatedly.</summary>
+    public async ValueTask<Reading<string>> ReadAsync(
+        DocumentRead read = default, CancellationToken cancellationToken = default)
+    {
+        Reading<TextFeed> feed = await FeedAsync(default, read, cancellationToken).ConfigureAwait(false);
+        return With(feed, feed.Value?.Build(new EditorTable(), out _).ToString());
+    }
+
+    /// <summary>Opens an editor with its own copy of the text. It holds no resources in the document.</summary>
+    public ValueTask<Reading<TextEditor>> OpenAsync(
+        DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        OpenAsAsync(BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)), read, cancellationToken);
+
+    /// <summary>Replaces the edits that all members have with a snapshot, and collects the tombstones that the
+    /// previous snapshot had. Flushes do this automatically when it pays off.</summary>
+    /// <remarks>For a concurrent removal of the text's key, this counts as a change.</remarks>
+    /// <returns>A receipt whose result is 1 if a snapshot was written, and 0 if there is nothing to compact yet.
+    /// </returns>
+    public async ValueTask<DocumentReceipt> CompactAsync(CancellationToken cancellationToken = default) =>
+        await CompactCoreAsync(isThorough: true, cancellationToken).ConfigureAwait(false)
+        ?? await Handle.Document.CommitAsync(new DocumentChange(), 1, cancellationToken).ConfigureAwait(false);
+
+    internal static Reading<T> With<T>(Reading<TextFeed> feed, T? value) =>
+        new(value, feed.Token, feed.Guarantee, feed.Refusal);
+
+    /// <param name="editor">An ID that has never been used for this text.</param>
+    internal async ValueTask<Reading<TextEditor>> OpenAsAsync(
+        ulong editor, DocumentRead read, CancellationToken cancellationToken)
+    {
+        var session = new TextSession(editor);
+        Reading<TextFeed> feed = await FeedAsync(session.Position, read, cancellationToken).ConfigureAwait(false);
+        if (feed.Value is not null)
+        {
+            session.Pull(feed.Value, null);
+        }
+
+        return With(feed, feed.IsGranted ? new TextEditor(this, session) : null);
+    }
+
+    internal ValueTask<Reading<TextFeed>> FeedAsync(
+        TextPosition since, DocumentRead read, CancellationToken cancellationToken)
+    {
+        Document document = Handle.Document;
+        return document.ReadAsync(
+            Handle.Path, (_, row) => TextFeed.Read(document.State, row, since), read, cancellationToken);
+    }
+
+    /// <returns>Null if there is nothing to compact.</returns>
+    internal async ValueTask<DocumentReceipt?> CompactCoreAsync(bool isThorough, CancellationToken cancellationToken)
+    {
+        Reading<TextFeed> feed = await FeedAsync(default, default, cancellationToken).ConfigureAwait(false);
+        if (feed.Value is null)
+        {
+            return new DocumentReceipt { Outcome = Outcome.Refused, Refusal = feed.Refusal };
+        }
+
+        DocumentReceipt? last = null;
+        foreach ((OperationCode code, byte[] key, byte[] value) in TextCompaction.Plan(feed.Value, isThorough))
+        {
+            DocumentReceipt receipt = await Handle.Document
+                .CommitAsync(new DocumentChange().Write(code, Handle.Path, key, value), 1, cancellationToken)
+                .ConfigureAwait(false);
+            if (receipt.Outcome != Outcome.Acknowledged)
+            {
+                return receipt;
+            }
+
+            last = receipt with { Result = 1 };
+        }
+
+        return last;
+    }
+}

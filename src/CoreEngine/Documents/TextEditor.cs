@@ -1,0 +1,184 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Text;
+
+namespace CoreEngine;
+
+/// <summary>One editor's working copy of a <see cref="DocumentText"/>. Edit <see cref="Text"/> synchronously, flush to
+/// store and replicate the edits, and pull to receive those of others.</summary>
+/// <remarks>Not thread-safe. The text may be edited while a flush is in flight. A pull changes the text when it
+/// resumes, on the caller's synchronization context; without one, do not use the text until the pull has completed.
+/// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "the semaphore's wait handle is never created")]
+public sealed class TextEditor
+{
+    /// <summary>The least number of small batches between two checks whether compaction is due.</summary>
+    private const int CheckEvery = 32;
+
+    private readonly DocumentText _target;
+    private readonly TextSession _session;
+
+    /// <summary>A pull during a flush could find a batch neither pending nor in the entries that it read.</summary>
+    private readonly SemaphoreSlim _gate = new(1);
+    private readonly DocumentChange _change = new();
+    private DocumentReceipt? _stored;
+    private int _untilCheck;
+
+    internal TextEditor(DocumentText target, TextSession session) => (_target, _session) = (target, session);
+
+    /// <summary>The text as of the last pull, with all local edits.</summary>
+    public SharedText Text => _session.Text;
+
+    /// <summary>Whether some local edits are not yet known to be on this replica's disk.</summary>
+    public bool HasUnflushedEdits => Text.HasUpdate || _session.Pending.Count > 0;
+
+    private Document Document => _target.Handle.Document;
+
+    /// <summary>Stores the edits made before this call. Up to 128 KiB of them become visible atomically.</summary>
+    /// <remarks>If the flush is refused, cancelled or has an unknown outcome, the next one includes its edits. They
+    /// never apply twice.</remarks>
+    /// <param name="copies">How many replicas, including this one, must have the edits on disk.</param>
+    /// <param name="cancellationToken">Cancels the wait. The edits may still be stored.</param>
+    /// <exception cref="ArgumentOutOfRangeException">The number of copies is negative or exceeds the number of
+    /// members.</exception>
+    public async ValueTask<DocumentReceipt> FlushAsync(int copies = 1, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(copies);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, Document.MemberCount);
+        _session.Seal();
+        DocumentReceipt receipt;
+        await _gate.WaitAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            receipt = await StoreAsync(cancellationToken).ConfigureAwait(false);
+        }
+        finally
+        {
+            _ = _gate.Release();
+        }
+
+        if (copies < 2 || receipt.Outcome != Outcome.Acknowledged)
+        {
+            return receipt;
+        }
+
+        // Outside the gate, so that waiting for an unreachable replica does not hold up pulls and other flushes.
+        DocumentReceipt copied =
+            await Document.CommitAsync(new DocumentChange(), copies, cancellationToken).ConfigureAwait(false);
+        return receipt with
+        {
+            Outcome = copied.Outcome == Outcome.Acknowledged ? Outcome.Acknowledged : Outcome.Unknown,
+            Copies = int.Max(receipt.Copies, copied.Copies),
+            Refusal = copied.Refusal,
+        };
+    }
+
+    /// <summary>Merges what this replica has received since the last pull. Unflushed edits stay.</summary>
+    /// <returns>The changes to <see cref="Text"/>, in order. A refused pull changes nothing.</returns>
+    public async ValueTask<Reading<IReadOnlyList<TextPatch>>> PullAsync(
+        DocumentRead read = default, CancellationToken cancellationToken = default)
+    {
+        await _gate.WaitAsync(cancellationToken).ConfigureAwait(true);
+        try
+        {
+            Reading<TextFeed> feed =
+                await _target.FeedAsync(_session.Position, read, cancellationToken).ConfigureAwait(true);
+            List<TextPatch>? patches = null;
+            if (feed.Value is not null)
+            {
+                _session.Pull(feed.Value, patches = []);
+            }
+
+            return DocumentText.With<IReadOnlyList<TextPatch>>(feed, patches);
+        }
+        finally
+        {
+            _ = _gate.Release();
+        }
+    }
+
+    /// <summary>Pulls whenever the text changes in the document, and yields the patches of each pull that changed
+    /// <see cref="Text"/>. The sequence ends when the document stops.</summary>
+    /// <remarks>The text changes only while the next element is awaited. A slow consumer loses nothing.</remarks>
+    public async IAsyncEnumerable<IReadOnlyList<TextPatch>> WatchAsync(
+        [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        IAsyncEnumerator<DocumentNotice> notices =
+            Document.WatchAsync(_target, cancellationToken).GetAsyncEnumerator(cancellationToken);
+        await using (notices.ConfigureAwait(true))
+        {
+            do
+            {
+                if ((await PullAsync(default, cancellationToken).ConfigureAwait(true)).Value is { Count: > 0 } patches)
+                {
+                    yield return patches;
+                }
+            }
+            while (await notices.MoveNextAsync().ConfigureAwait(true));
+        }
+    }
+
+    private async ValueTask<DocumentReceipt> StoreAsync(CancellationToken cancellationToken)
+    {
+        // Compacting first means that whatever is concurrent with the compaction is concurrent with an edit too.
+        if (_session.Pending.Count > 0 && _untilCheck <= 0)
+        {
+            await CompactAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        for (int left = _session.Pending.Count; left > 0 || _stored is null; left -= _change.Count)
+        {
+            FillChange();
+            DocumentReceipt receipt = await Document.CommitAsync(_change, 1, cancellationToken).ConfigureAwait(false);
+            if (receipt.Outcome != Outcome.Acknowledged)
+            {
+                return receipt;
+            }
+
+            for (int i = 0; i < _change.Count; i++)
+            {
+                _session.Acknowledge();
+            }
+
+            _stored = receipt;
+            _untilCheck -= _change.Count + (_change.Operations.Length / 256);
+        }
+
+        return _stored.Value;
+    }
+
+    private void FillChange()
+    {
+        _ = _change.Clear();
+        foreach (TextEntry batch in _session.Pending)
+        {
+            _ = _change.Write(OperationCode.Add, _target.Handle.Path, batch.Key, batch.Value);
+            if (_change.Operations.Length >= TextSession.BatchBytes)
+            {
+                break;
+            }
+        }
+    }
+
+    /// <summary>A compaction that is refused changes no text, and the flush that follows reports the cause.</summary>
+    private async ValueTask CompactAsync(CancellationToken cancellationToken)
+    {
+        Document document = Document;
+        Reading<(bool IsDue, int Entries)> state = await document.ReadAsync(
+            _target.Handle.Path,
+            (store, row) => (TextCompaction.IsDue(document.State, row), row < 0 ? 0 : store.Objects[row].Entries),
+            default,
+            cancellationToken).ConfigureAwait(false);
+        _untilCheck = int.Max(CheckEvery, state.Value.Entries / 8);
+        if (state.Value.IsDue)
+        {
+            _ = await _target.CompactCoreAsync(isThorough: false, cancellationToken).ConfigureAwait(false);
+        }
+    }
+}

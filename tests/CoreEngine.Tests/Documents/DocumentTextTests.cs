@@ -1,0 +1,162 @@
+using System;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Tests.Support;
+using Xunit;
+using static CoreEngine.Tests.Documents.DocumentSteps;
+
+namespace CoreEngine.Tests.Documents;
+
+/// <summary>Text through the public API, with engines in this process on loopback and real disks.</summary>
+public sealed class DocumentTextTests : IDisposable
+{
+    private readonly CancellationTokenSource _timeout = new(3 * Cluster.Patience);
+
+    private CancellationToken Token => _timeout.Token;
+
+    public void Dispose() => _timeout.Dispose();
+
+    [Fact]
+    public async Task Editors_on_two_replicas_merge_watch_and_undo()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(2, options: QuickClose);
+        Document[] documents = await OpenAsync(cluster, 2, Token);
+        (TextEditor a, TextEditor b) = (await EditAsync(documents[0]), await EditAsync(documents[1]));
+        await using IAsyncEnumerator<IReadOnlyList<TextPatch>> changes = b.WatchAsync(Token).GetAsyncEnumerator(Token);
+        ValueTask<bool> changed = changes.MoveNextAsync();
+        a.Text.Insert(0, "Hello 😀");
+        Assert.True(a.HasUnflushedEdits);
+        DocumentReceipt receipt = await a.FlushAsync(2, Token);
+        Assert.Equal((Outcome.Acknowledged, 2, false), (receipt.Outcome, receipt.Copies, a.HasUnflushedEdits));
+        Assert.True(await changed);
+        Assert.Equal([new(0, 0, "Hello 😀")], changes.Current);
+
+        var undo = new TextUndo(a.Text);
+        a.Text.Replace(0, 5, "Bye");
+        b.Text.Insert(8, "!");
+        var written = DocumentRead.AtLeast((await b.FlushAsync(1, Token)).Token);
+        Assert.Equal([new(6, 0, "!")], (await a.PullAsync(written, Token)).Value!);
+        Assert.Equal("Bye 😀!", await ReadAsync(documents[1], await a.FlushAsync(1, Token)));
+        Assert.True(undo.Undo());
+        Assert.Equal("Hello 😀!", await ReadAsync(documents[1], await a.FlushAsync(1, Token)));
+        Assert.Throws<InvalidOperationException>(a.Text.TakeUpdate);
+        Assert.Equal(["Text"], (await documents[0].Map("pages").KindsAsync("note", default, Token)).Value!);
+
+        _ = await documents[0].Map("pages").RemoveAsync("note", 1, Token);
+        Assert.Equal([new(0, 9, "")], (await a.PullAsync(default, Token)).Value!);
+    }
+
+    [Fact]
+    public async Task Flushes_compact_by_themselves_and_survive_a_restart()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document document = (await OpenAsync(cluster, 1, Token))[0];
+        TextEditor editor = await EditAsync(document);
+        editor.Text.Insert(0, new string('x', 600_000));
+        Assert.Equal(Outcome.Acknowledged, (await editor.FlushAsync(1, Token)).Outcome);
+        await UntilAsync(async () =>
+        {
+            // Overlapping flushes, one of them cancelled.
+            editor.Text.Replace(0, 4000, new string('y', 4000));
+            Task cancelled = editor.FlushAsync(1, new CancellationToken(canceled: true)).AsTask();
+            Task<DocumentReceipt> first = editor.FlushAsync(1, Token).AsTask();
+            editor.Text.Insert(editor.Text.Length, "z");
+            Assert.All(
+                await Task.WhenAll(first, editor.FlushAsync(1, Token).AsTask()),
+                static receipt => Assert.Equal(Outcome.Acknowledged, receipt.Outcome));
+            Assert.True(cancelled.IsCanceled);
+            return (await document.StatusAsync(Token)).Bytes < 500_000;
+        });
+        Assert.Empty((await editor.PullAsync(default, Token)).Value!);
+        string expected = editor.Text.ToString();
+        await cluster.StopAsync(1);
+        editor.Text.Insert(0, "late");
+        Assert.NotEqual(Outcome.Acknowledged, (await editor.FlushAsync(1, Token)).Outcome);
+        Assert.True(editor.HasUnflushedEdits);
+
+        await cluster.StartAsync(1);
+        Assert.Equal(expected, (await EditAsync((await OpenAsync(cluster, 1, Token))[0])).Text.ToString());
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Edits_of_a_removed_replica_return_into_a_compacted_text()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3, options: QuickClose);
+        Document[] documents = await OpenAsync(cluster, 3, Token);
+        TextEditor away = await EditAsync(documents[2]);
+        away.Text.Insert(0, "one two three");
+        Assert.Equal(3, (await away.FlushAsync(3, Token)).Copies);
+        await cluster.StopAsync(1);
+        await cluster.StopAsync(2);
+        away.Text.Insert(3, " and a half");
+        Assert.Equal(Outcome.Acknowledged, (await away.FlushAsync(1, Token)).Outcome);
+        await cluster.StopAsync(3);
+
+        await cluster.StartAsync(1);
+        await cluster.StartAsync(2);
+        documents = await OpenAsync(cluster, 2, Token);
+        await ChangeAsync(stop => documents[0].Control.RemoveAsync(3, stop), Token);
+        TextEditor staying = await EditAsync(documents[0]);
+        staying.Text.Delete(3, 4);
+        _ = await staying.FlushAsync(2, Token);
+        await CompactAsync(documents[0]);
+
+        // It gets the snapshot by state transfer, and replays its batch under a new actor.
+        await cluster.StartAsync(3);
+        Task<Document> returning = cluster.Engine(3).OpenDocumentAsync("carts", Carts, Token).AsTask();
+        await AddAsync(documents[0].Control, cluster, 3, Token);
+        Document returned = await returning;
+        await UntilAsync(async () => (await returned.StatusAsync(Token)).ChangesReturned == 1);
+        DocumentReceipt last = await returned.Counter("done").AddAsync(1, 3, Token);
+        _ = await staying.PullAsync(DocumentRead.AtLeast(last.Token), Token);
+        Assert.Equal("one and a half three", staying.Text.ToString());
+        Assert.Equal("one and a half three", await ReadAsync(returned, last));
+    }
+
+    [Fact]
+    public async Task A_restored_backup_can_be_edited_and_compacted()
+    {
+        using var backup = new MemoryStream();
+        await using (Cluster cluster = await Cluster.OpenAsync(1))
+        {
+            Document document = (await OpenAsync(cluster, 1, Token))[0];
+            await AppendAsync(document, "in the snapshot");
+            await CompactAsync(document);
+            await AppendAsync(document, ", in a batch");
+            _ = await cluster.Engine(1).BackupAsync(backup, ["carts"], cancellationToken: Token);
+        }
+
+        backup.Position = 0;
+        await using var restored = Cluster.Unformatted(1, QuickClose);
+        _ = await Engine.RestoreAsync(backup, restored.OptionsOf(1), cancellationToken: Token);
+        await restored.StartAsync(1);
+        Document copy = (await OpenAsync(restored, 1, Token))[0];
+        await AppendAsync(copy, ", restored");
+        await CompactAsync(copy);
+        Assert.Equal("in the snapshot, in a batch, restored", (await EditAsync(copy)).Text.ToString());
+    }
+
+    private static DocumentText NoteOf(Document document) => document.Map("pages").Text("note");
+
+    private async Task<TextEditor> EditAsync(Document document) =>
+        (await NoteOf(document).OpenAsync(default, Token)).Value!;
+
+    private async Task AppendAsync(Document document, string text)
+    {
+        TextEditor editor = await EditAsync(document);
+        editor.Text.Insert(editor.Text.Length, text);
+        Assert.Equal(Outcome.Acknowledged, (await editor.FlushAsync(1, Token)).Outcome);
+    }
+
+    /// <summary>Until only the anchor and the snapshot are left.</summary>
+    private Task CompactAsync(Document document) => UntilAsync(async () =>
+        (await NoteOf(document).CompactAsync(Token)).Result == 1 && (await document.StatusAsync(Token)).Entries == 2);
+
+    private async Task<string?> ReadAsync(Document document, DocumentReceipt after) =>
+        (await NoteOf(document).ReadAsync(DocumentRead.AtLeast(after.Token), Token)).Value;
+}

@@ -33,6 +33,7 @@ internal static class Program
             SimulateCommand.Create(),
             ExploreCommand.Create(),
             ShowCommand.Create(),
+            ReplayTraceCommand.Create(),
         };
         ParseResult parsed = root.Parse(arguments);
         if (parsed.Errors.Count > 0)

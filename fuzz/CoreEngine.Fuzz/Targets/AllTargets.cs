@@ -15,6 +15,7 @@ internal static class AllTargets
         .. ProtocolTargets.List,
         .. DocumentTargets.List,
         .. SyncTargets.List,
+        .. TextTargets.List,
         .. ToolTargets.List,
         .. KeyTargets.List,
         .. HotStuffTargets.List,

@@ -37,6 +37,10 @@ internal static class DemoCommand
         {
             Description = "Runs the CRDT demo instead: replicas edit a document during a partition, then merge.",
         };
+        var text = new Option<bool>("--text")
+        {
+            Description = "Runs the text demo instead: replicas type into one text during a partition, then merge.",
+        };
         var byzantine = new Option<bool>("--byzantine")
         {
             Description = "Runs four HotStuff replicas instead, one of which equivocates, and prints the evidence.",
@@ -44,7 +48,7 @@ internal static class DemoCommand
         var command =
             new Command("demo", "Runs three replicas under load, kills them and checks the clients' history.")
         {
-            seconds, history, keep, tls, documents, byzantine,
+            seconds, history, keep, tls, documents, text, byzantine,
         };
         command.Validators.Add(result =>
         {
@@ -53,9 +57,14 @@ internal static class DemoCommand
             {
                 result.AddError("--byzantine: cannot be combined with --crdt; documents tolerate only crashes");
             }
+
+            if (result.GetValue(text) && (result.GetValue(documents) || result.GetValue(byzantine)))
+            {
+                result.AddError("--text: cannot be combined with --crdt or --byzantine; choose one demo");
+            }
         });
-        command.SetAction((parsed, _) => parsed.GetValue(documents)
-            ? MergeAsync(parsed.GetValue(keep))
+        command.SetAction((parsed, _) => parsed.GetValue(documents) ? MergeAsync(parsed.GetValue(keep))
+            : parsed.GetValue(text) ? TextAsync(parsed.GetValue(keep))
             : RunAsync(
                 new DemoOptions(
                     parsed.GetRequiredValue(seconds),
@@ -70,6 +79,12 @@ internal static class DemoCommand
     {
         using var run = new MergeRun(directory, new MergeScreen());
         return MergeReport.Write(Console.Out, await run.RunAsync(stop));
+    });
+
+    private static async Task<int> TextAsync(string? keep) => await JudgeAsync(keep, static async (directory, stop) =>
+    {
+        using var run = new TextDemo(directory, Console.Out);
+        return await run.RunAsync(stop);
     });
 
     private static async Task<int> RunAsync(DemoOptions options)

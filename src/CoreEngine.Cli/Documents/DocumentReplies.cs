@@ -45,6 +45,8 @@ internal static class DocumentReplies
         }
     }
 
+    internal static void Write(RespWriter output, string text) => output.Bulk(Encoding.UTF8.GetBytes(text));
+
     internal static void Write(RespWriter output, BoundedValue value)
     {
         output.Array(2);

@@ -21,6 +21,7 @@ internal sealed class DocumentSession
     internal const int KeyBytesMax = 1024;
 
     private readonly DocumentChange _change = new();
+    private readonly TextCommands _texts = new();
     private Pending[] _pending = new Pending[16];
     private DocumentToken _seen;
     private DocumentToken _written;
@@ -82,6 +83,10 @@ internal sealed class DocumentSession
         Count = 0;
     }
 
+    /// <summary>Edits a text, and answers once the edit is durable here.</summary>
+    internal async ValueTask SpliceAsync(RespReader reader, Document document, RespWriter output) => Answer(
+        output, new Pending(default, CommandCode.DocumentSplice, 1), await _texts.SpliceAsync(reader, document));
+
     /// <summary>Answers a command that changes nothing.</summary>
     internal ValueTask ReadAsync(CommandCode code, RespReader reader, Document document, RespWriter output)
     {
@@ -130,6 +135,9 @@ internal sealed class DocumentSession
             case CommandCode.DocumentRead:
                 Answer(output, await document.Register(key).ReadBytesAsync(), DocumentReplies.Write);
                 break;
+            case CommandCode.DocumentText:
+                Answer(output, await document.Text(key).ReadAsync(), DocumentReplies.Write);
+                break;
             case CommandCode.DocumentKeys:
                 Answer(output, await document.KeysAsync(), DocumentReplies.Write);
                 break;
@@ -148,6 +156,7 @@ internal sealed class DocumentSession
     {
         _seen = default;
         _written = default;
+        _texts.Reset();
     }
 
     private static string? FindProblem(CommandCode code, RespReader reader)

@@ -48,6 +48,8 @@ internal enum CommandCode : byte
     DocumentKeys,
     DocumentToken,
     DocumentWait,
+    DocumentSplice,
+    DocumentText,
     MGet,
     MSet,
     MSetNx,
@@ -87,6 +89,9 @@ internal enum CommandKind : byte
 
     /// <summary>A change of the document.</summary>
     DocumentWrite,
+
+    /// <summary>A change of the document that reads it first, and so runs alone.</summary>
+    DocumentEdit,
 
     /// <summary>The document as it is here.</summary>
     DocumentRead,

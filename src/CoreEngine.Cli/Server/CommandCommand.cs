@@ -79,7 +79,7 @@ internal static class CommandCommand
         output.Bulk(entry.NameBytes);
         output.Integer(entry.Arity);
         output.Array(1);
-        output.SimpleString(entry.Kind is CommandKind.Write or CommandKind.DocumentWrite ? "write"u8 : "readonly"u8);
+        output.SimpleString(entry.IsWrite ? "write"u8 : "readonly"u8);
         output.Integer(entry.HasKey ? 1 : 0);
         output.Integer(entry.HasManyKeys ? -1 : entry.HasKey ? 1 : 0);
         output.Integer(entry.HasPairs ? 2 : entry.HasKey ? 1 : 0);

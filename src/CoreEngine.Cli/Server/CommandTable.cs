@@ -17,9 +17,14 @@ internal sealed record CommandEntry(CommandCode Code, CommandKind Kind, string N
     internal int Arity => Least == Most ? Least : -Least;
 
     /// <summary>Whether the first argument is a key.</summary>
-    internal bool HasKey => Kind is CommandKind.Write or CommandKind.DocumentWrite
+    internal bool HasKey => IsWrite
         || (Kind == CommandKind.Read && Least > 1)
         || (Kind == CommandKind.DocumentRead && Least > 1 && Code != CommandCode.DocumentWait);
+
+    internal bool IsWrite => Kind is CommandKind.Write or CommandKind.DocumentWrite or CommandKind.DocumentEdit;
+
+    internal bool UsesDocument =>
+        Kind is CommandKind.DocumentWrite or CommandKind.DocumentEdit or CommandKind.DocumentRead;
 
     /// <summary>Whether keys continue to the last argument.</summary>
     internal bool HasManyKeys => HasPairs || Code is CommandCode.Del or CommandCode.Exists or CommandCode.MGet;
@@ -78,6 +83,8 @@ internal static class CommandTable
         new(CommandCode.DocumentKeys, CommandKind.DocumentRead, "c.keys", 1, 1),
         new(CommandCode.DocumentToken, CommandKind.DocumentRead, "c.token", 1, 1),
         new(CommandCode.DocumentWait, CommandKind.DocumentRead, "c.wait", 2, 2),
+        new(CommandCode.DocumentSplice, CommandKind.DocumentEdit, "c.splice", 5, 5),
+        new(CommandCode.DocumentText, CommandKind.DocumentRead, "c.text", 2, 2),
         new(CommandCode.Del, CommandKind.Write, "unlink", 2, 0),
         new(CommandCode.MGet, CommandKind.Read, "mget", 2, 0),
         new(CommandCode.MSet, CommandKind.Write, "mset", 3, 0),

@@ -238,7 +238,8 @@ internal sealed class RespSession : IDisposable
             _isEnding = status == RespReadStatus.ProtocolError;
             _server.Counters.AddProtocolErrors(status == RespReadStatus.ProtocolError ? 1 : 0);
         }
-        else if (kind is CommandKind.Connection or CommandKind.DocumentRead or CommandKind.Inquiry)
+        else if (kind is CommandKind.Connection or CommandKind.DocumentRead or CommandKind.DocumentEdit
+            or CommandKind.Inquiry)
         {
             await RunAloneAsync(entry!);
         }
@@ -274,6 +275,7 @@ internal sealed class RespSession : IDisposable
                     ConnectionCommands.AnswerAsync(entry.Code, Words(), _server.Group, _connection, _replies),
                 CommandKind.DocumentRead =>
                     _documents.ReadAsync(entry.Code, _reader, _server.Documents!.Document!, _replies),
+                CommandKind.DocumentEdit => _documents.SpliceAsync(_reader, _server.Documents!.Document!, _replies),
                 _ => InquireAsync(entry.Code),
             });
         }
@@ -296,7 +298,7 @@ internal sealed class RespSession : IDisposable
             {
                 CommandKind.Write => _connection.IsRepeating
                     || _server.Memory.TryReserve(WriteCommands.BytesOf(_write, _reader), ref _reservedBytes),
-                CommandKind.DocumentWrite => _server.Memory.CanGrowDocument(),
+                CommandKind.DocumentWrite or CommandKind.DocumentEdit => _server.Memory.CanGrowDocument(),
                 _ => true,
             };
         if (fits)
@@ -348,7 +350,7 @@ internal sealed class RespSession : IDisposable
         {
             return !entry.Takes(_reader.Count) ? $"ERR wrong number of arguments for '{entry.Name}' command"
                 : entry.Kind == CommandKind.Write ? ParseWrite(entry.Code)
-                : entry.Kind is CommandKind.DocumentWrite or CommandKind.DocumentRead ? FindDocumentProblem(entry)
+                : entry.UsesDocument ? FindDocumentProblem(entry)
                 : null;
         }
 

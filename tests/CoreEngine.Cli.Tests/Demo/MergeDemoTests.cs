@@ -31,6 +31,22 @@ public sealed class MergeDemoTests
 
     [Fact]
     [Trait("Category", "Long")]
+    public async Task The_text_demo_converges_after_its_partition()
+    {
+        string directory = Directory.CreateDirectory(
+            Path.Combine(AppContext.BaseDirectory, $"text-{Environment.ProcessId}")).FullName;
+        var lines = new List<string>();
+        using ToolProcess demo = ToolProcess.Start(
+            ["demo", "--text", "--keep", Path.Combine(directory, "demo")],
+            Path.Combine(directory, "demo.log"),
+            lines.Add);
+        Assert.True(await demo.WaitAsync() == ExitCode.Ok, $"{string.Join('\n', lines)}\n{demo.Tail()}");
+        Assert.Contains("PASS  no phrase is lost or interleaved", lines);
+        Directory.Delete(directory, recursive: true);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
     public async Task The_partition_holds_when_the_isolated_replica_connects_outwards()
     {
         string path = Path.Combine(AppContext.BaseDirectory, $"partition-{Environment.ProcessId}");

@@ -43,6 +43,13 @@ public sealed class DocumentCommandTests
             ("C.DEL visits", ":1"),
             ("C.GET visits", ":0"),
             ("C.KEYS", "[ada motto]"),
+            ("C.SPLICE note 0 0 held", ":4"),
+            ("C.SPLICE note 3 0 lo,wor", ":10"),
+            ("C.SPLICE note 9 1 ld", ":11"),
+            ("C.TEXT note", "hello,world"),
+            ("C.SPLICE note 12 0 x", "-ERR Offset 12 is outside the text, whose length is 11. (Parameter 'offset')"),
+            ("C.DEL note", ":1"),
+            ("C.SPLICE note 0 0 new", ":3"),
         ];
         foreach ((string command, string reply) in talk)
         {

@@ -409,6 +409,14 @@ test_monitoring() {
 }
 
 crdt_peers() {
+    if [[ -n ${COREENGINE_DATA:-} && ($# = 0 || " $* " = *" text "*) ]]; then
+        want "Yjs and Loro cannot be measured" node:nodejs npm:npm
+        export COREENGINE_NPM_PEERS=$root/out/npm-peers
+        mkdir -p "$COREENGINE_NPM_PEERS"
+        cp "$root"/bench/CoreEngine.CrdtBench/npm/* "$COREENGINE_NPM_PEERS"
+        npm install --prefix "$COREENGINE_NPM_PEERS" --ignore-scripts --no-audit --no-fund --loglevel=error ||
+            stop "npm could not install Yjs and Loro"
+    fi
     build_project bench/CoreEngine.CrdtBench
     exec "$root/bench/CoreEngine.CrdtBench/bin/$configuration/$framework/CoreEngine.CrdtBench" "$@"
 }

@@ -1,0 +1,81 @@
+using System;
+using System.Diagnostics;
+using System.Linq;
+using System.Threading.Tasks;
+
+namespace CoreEngine.CrdtBench;
+
+/// <summary>The cost of an edit at ten times the length, and the rate of durable edits in a document.</summary>
+internal static class TextScaleRows
+{
+    private const int Rounds = 9;
+    private const int EditsPerRound = 10_000;
+
+    internal static async Task RunAsync(Report report, string directory)
+    {
+        report.Heading("Cost of a text edit by length", "1,000,000", "100,000");
+        foreach ((string name, int burst) in new[] { ("20 keys at each random position", 20), ("1 key at each", 1) })
+        {
+            double large = NsPerEdit(1_000_000, burst);
+            double small = NsPerEdit(100_000, burst);
+            report.Ratio(name, large, small, "ns", large / small, atMost: 2);
+        }
+
+        await using Replicas replicas = await Replicas.OpenAsync(directory, 3);
+        report.Heading("Durable text edits, one editor, three replicas", "copies: 1", "copies: 2");
+        foreach (int keys in new[] { 1, 100 })
+        {
+            double local = await RateAsync(replicas, keys, 1);
+            report.Figures($"{keys} per awaited flush", local, await RateAsync(replicas, keys, 2), "edits/s");
+        }
+    }
+
+    /// <summary>Types a text in bursts, then measures bursts that alternately type and backspace.</summary>
+    private static double NsPerEdit(int length, int burst)
+    {
+        (var text, var random) = (new SharedText(1), new Random(1));
+        while (text.Length < length)
+        {
+            Press(text, random, burst, types: true);
+        }
+
+        double[] times = new double[Rounds];
+        for (int round = 0; round < Rounds; round++)
+        {
+            long start = Stopwatch.GetTimestamp();
+            for (int i = 0; i < EditsPerRound / burst; i++)
+            {
+                Press(text, random, burst, types: i % 2 == 0);
+            }
+
+            times[round] = Stopwatch.GetElapsedTime(start).TotalNanoseconds / EditsPerRound;
+        }
+
+        return times.Order().ElementAt(Rounds / 2);
+    }
+
+    private static void Press(SharedText text, Random random, int keys, bool types)
+    {
+        int offset = types ? random.Next(text.Length + 1) : random.Next(keys, text.Length);
+        for (int i = 0; i < keys; i++)
+        {
+            text.Replace(types ? offset++ : --offset, types ? 0 : 1, types ? "x" : "");
+        }
+    }
+
+    private static async Task<double> RateAsync(Replicas replicas, int keys, int copies)
+    {
+        TextEditor editor = (await replicas.Document.Text($"{keys} {copies}").OpenAsync()).Value!;
+        var random = new Random(1);
+        Cost cost = await Cost.OfAsync(
+            1,
+            _ =>
+            {
+                Press(editor.Text, random, keys, types: true);
+                return editor.FlushAsync(copies);
+            },
+            Replicas.IsDone);
+        await replicas.SettleAsync();
+        return cost.PerSecond * keys;
+    }
+}

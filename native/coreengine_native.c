@@ -9,7 +9,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-#define CE_ABI_VERSION 1
+#define CE_ABI_VERSION 2
 
 #ifndef RWF_DSYNC
 #define RWF_DSYNC 0x00000002

@@ -112,13 +112,14 @@ struct ce_fab_event {
     int32_t status;    /* 1: a write of somebody else has come, with its data; negative: the write of token failed */
 };
 
-/* Loads libfabric.so.1; -ENOENT: it is not installed. */
+/* Loads libfabric.so.1; -ENOENT: it is not installed. Adds some of its settings to the environment: see fabric.c. */
 CE_API int32_t ce_fab_load(uint32_t *version);
 CE_API void ce_fab_strerror(int32_t error, char *text, uint32_t length);
 
-/* An endpoint of a provider, such as "shm" or "tcp;ofi_rxm". address: where to listen, as text; null: any. */
+/* An endpoint of a provider, such as "shm" or "tcp;ofi_rxm". address: where to listen, as text. domain: which
+   device to use. Either may be null. */
 CE_API int32_t ce_fab_open(
-    const char *provider, const char *address, struct ce_fab **opened, struct ce_fab_caps *caps);
+    const char *provider, const char *address, const char *domain, struct ce_fab **opened, struct ce_fab_caps *caps);
 
 /* After every region was closed. Nothing is written into this process from then on. */
 CE_API void ce_fab_close(struct ce_fab *fab);

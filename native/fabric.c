@@ -91,9 +91,40 @@ static void give_signals_back(const struct sigaction *kept) {
     }
 }
 
+/* libfabric takes these settings only from the environment. A value that the user has set comes first and wins. */
+static char *const defaults[] = {
+    "FI_AV_REMOVE_CLEANUP=1", /* Removing a peer closes its connection, which may be stuck after a partition. */
+    "FI_MR_CACHE_MAX_COUNT=0", /* Closing a region revokes its key. The cache would also patch libc's mmap. */
+    "FI_UNIVERSE_SIZE=64", /* Peers at most. The default asks for a larger completion queue than some devices have. */
+};
+#define DEFAULTS (sizeof defaults / sizeof defaults[0])
+
+/* setenv may free the array that another thread's getenv is reading, so this publishes a copy and frees nothing. */
+static int32_t add_defaults(void) {
+    static char **extended;
+    char **old = environ;
+    size_t count = 0;
+    while (old && old[count]) {
+        count++;
+    }
+    extended = calloc(count + DEFAULTS + 1, sizeof *extended);
+    if (!extended) {
+        return -ENOMEM;
+    }
+    for (size_t i = 0; i < count + DEFAULTS; i++) {
+        extended[i] = i < count ? old[i] : defaults[i - count];
+    }
+    __atomic_store_n(&environ, extended, __ATOMIC_RELEASE);
+    return 0;
+}
+
 static int32_t load(void) {
     if (library.handle) {
         return 0;
+    }
+    int32_t added = add_defaults();
+    if (added) {
+        return added;
     }
     void *handle = dlopen("libfabric.so.1", RTLD_NOW | RTLD_LOCAL);
     if (!handle) {
@@ -127,7 +158,7 @@ void ce_fab_strerror(int32_t error, char *text, uint32_t length) {
     snprintf(text, length, "%s", library.strerror ? library.strerror(error < 0 ? -error : error) : strerror(-error));
 }
 
-static struct fi_info *wishes(const char *provider) {
+static struct fi_info *wishes(const char *provider, const char *domain) {
     struct fi_info *hints = library.dupinfo(0);
     if (!hints) {
         return 0;
@@ -139,6 +170,7 @@ static struct fi_info *wishes(const char *provider) {
     hints->domain_attr->threading = FI_THREAD_SAFE;
     hints->domain_attr->resource_mgmt = FI_RM_ENABLED;
     hints->fabric_attr->prov_name = strdup(provider);
+    hints->domain_attr->name = domain ? strdup(domain) : 0;
     return hints;
 }
 
@@ -191,15 +223,16 @@ static void describe(struct ce_fab *fab, struct ce_fab_caps *caps) {
     snprintf(caps->provider, sizeof caps->provider, "%s", fab->info->fabric_attr->prov_name);
 }
 
-int32_t ce_fab_open(const char *provider, const char *address, struct ce_fab **opened, struct ce_fab_caps *caps) {
+int32_t ce_fab_open(
+    const char *provider, const char *address, const char *domain, struct ce_fab **opened, struct ce_fab_caps *caps) {
     *opened = 0;
     memset(caps, 0, sizeof *caps);
     if (!library.handle) {
         return -ENOENT;
     }
     struct ce_fab *fab = calloc(1, sizeof *fab);
-    struct fi_info *hints = wishes(provider);
-    if (!fab || !hints || !hints->fabric_attr->prov_name) {
+    struct fi_info *hints = wishes(provider, domain);
+    if (!fab || !hints || !hints->fabric_attr->prov_name || (domain && !hints->domain_attr->name)) {
         if (hints) {
             library.freeinfo(hints);
         }

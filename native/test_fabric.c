@@ -55,7 +55,7 @@ static double seconds(void) {
 
 static int open_side(struct side *side, const char *provider, const char *address, uint64_t key) {
     memset(side, 0, sizeof *side);
-    int opened = ce_fab_open(provider, address, &side->fab, &side->caps);
+    int opened = ce_fab_open(provider, address, 0, &side->fab, &side->caps);
     if (opened) {
         return opened;
     }
@@ -164,7 +164,7 @@ void test_fabric(void) {
     struct ce_fab *fab;
     struct ce_fab_caps caps;
     char text[100];
-    CHECK(ce_fab_open("shm", 0, &fab, &caps) == -ENOENT && !fab);
+    CHECK(ce_fab_open("shm", 0, 0, &fab, &caps) == -ENOENT && !fab);
     ce_fab_close(0);
     int loaded = ce_fab_load(&version);
     if (loaded == -ENOENT) {
@@ -172,7 +172,7 @@ void test_fabric(void) {
         return;
     }
     CHECK(loaded == 0 && version > 0);
-    CHECK(ce_fab_open("none-such", 0, &fab, &caps) < 0 && !fab);
+    CHECK(ce_fab_open("none-such", 0, 0, &fab, &caps) < 0 && !fab);
     ce_fab_strerror(-ENOMEM, text, sizeof text);
     CHECK(strlen(text) > 0);
     test_provider("shm", 0);

@@ -257,7 +257,7 @@ internal sealed class EngineHost
             ShardStorage storage = storages[shard];
             TransportOptions transportOptions = TransportOptionsOf(options, storage, credentials);
             transports[shard] = options.PeerTransport == PeerTransport.Fabric
-                ? PeerTransportChoice.OpenFabric(options.FabricProvider, transportOptions, listener.Acceptor)
+                ? PeerTransportChoice.OpenFabric(options, transportOptions, listener.Acceptor)
                 : PeerTransportChoice.Open(
                     options.PeerTransport, storage.Uring, transportOptions, listener.Acceptor);
             storage.IsNetworkFallback = transports[shard].IsFallback;
@@ -372,6 +372,8 @@ internal sealed class EngineHost
             DialsAll = options.Join,
             Listen = options.Listen,
             Credentials = credentials,
+            TrustedNetwork = options.TrustedNetwork,
+            FabricProvider = options.FabricProviderInUse,
             Peers = [.. options.Peers.Select(static peer => new TransportPeer(peer.Replica, peer.EndPoint))],
             Seed = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8)),
             Shard = (byte)storage.Number,

@@ -24,7 +24,7 @@ public sealed record EngineOptions
     public required string Directory { get; init; }
 
     /// <summary>The endpoint for other replicas. An address other than loopback requires
-    /// <see cref="TransportSecurity"/>.</summary>
+    /// <see cref="TransportSecurity"/> or <see cref="TrustedNetwork"/>.</summary>
     public required IPEndPoint Listen { get; init; }
 
     /// <summary>The host name or IP address, with the port, at which other replicas reach this one. Raft groups store
@@ -34,8 +34,14 @@ public sealed record EngineOptions
     public EndPoint? Advertise { get; init => field = IO.Transport.PeerAddress.Normalize(value); }
 
     /// <summary>The certificates for mutual TLS 1.3, set on all replicas or none. The default, null, uses plaintext and
-    /// allows only loopback addresses.</summary>
+    /// allows only loopback addresses, unless <see cref="TrustedNetwork"/> is set.</summary>
     public TransportSecurity? TransportSecurity { get; init; }
+
+    /// <summary>Allows unencrypted data outside loopback: TCP without <see cref="TransportSecurity"/>, and
+    /// <see cref="PeerTransport.Fabric"/> with or without it. The default is false.</summary>
+    /// <remarks>Anyone who can capture the traffic can read all data. Without <see cref="TransportSecurity"/>, anyone
+    /// who can connect can also pose as a replica. This option never turns TLS off.</remarks>
+    public bool TrustedNetwork { get; init; }
 
     /// <summary>The other replicas. Empty for a cluster of one.</summary>
     public IReadOnlyList<Peer> Peers { get; init; } = [];
@@ -126,6 +132,19 @@ public sealed record EngineOptions
     /// machine, <c>tcp;ofi_rxm</c>, <c>verbs;ofi_rxm</c>, <c>efa</c>. Default <c>shm</c>.
     /// </summary>
     public string FabricProvider { get; init; } = "shm";
+
+    /// <summary>Where <see cref="PeerTransport.Fabric"/> sends and receives data: a network interface such as
+    /// <c>ib0</c>, a local IP address, or a libfabric domain such as <c>mlx5_0</c>. The default, null, uses the address
+    /// of <see cref="Listen"/>, which then must not be a wildcard.</summary>
+    public string? FabricInterface { get; init; }
+
+    /// <summary>Null unless the transport is the fabric.</summary>
+    internal string? FabricProviderInUse => PeerTransport == PeerTransport.Fabric ? FabricProvider : null;
+
+    internal IO.Transport.LoopbackCause LoopbackCause =>
+        IO.Transport.LoopbackRule.CauseOf(TransportSecurity is not null, TrustedNetwork, FabricProviderInUse);
+
+    internal bool IsLoopbackOnly => LoopbackCause != IO.Transport.LoopbackCause.None;
 
     /// <summary>Caps the feature level that this replica offers, to postpone format upgrades. There is no cap unless
     /// this is set. A group that is already at a higher level fails to open. A group's initial members must use the

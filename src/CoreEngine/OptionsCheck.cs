@@ -91,6 +91,7 @@ internal static class OptionsCheck
         VerifyShards(options.Shards);
         VerifyCores(options.ShardCores, options.Shards);
         VerifySecurity(options.TransportSecurity);
+        VerifyFabric(options);
         VerifyAdvertise(options);
         VerifyPeers(options);
     }
@@ -230,6 +231,11 @@ internal static class OptionsCheck
         }
     }
 
+    private static void VerifyFabric(EngineOptions options) => Require(
+        options.FabricInterface is null || options.PeerTransport == PeerTransport.Fabric,
+        nameof(options.FabricInterface),
+        "applies only to the fabric transport; remove it, or set PeerTransport to Fabric");
+
     private static void VerifyAdvertise(EngineOptions options)
     {
         if (options.Advertise is IPEndPoint address)
@@ -239,9 +245,9 @@ internal static class OptionsCheck
                 nameof(options.Advertise),
                 $"is {address}, must be an address and port that the other replicas can connect to");
             Require(
-                options.TransportSecurity is not null || IPAddress.IsLoopback(address.Address),
+                !options.IsLoopbackOnly || IPAddress.IsLoopback(address.Address),
                 nameof(options.Advertise),
-                $"is {address}, but plaintext is allowed on loopback only; set TransportSecurity");
+                $"is {address}, but {IO.Transport.LoopbackRule.Explain(options.LoopbackCause)}");
         }
     }
 

@@ -19,7 +19,8 @@ public enum PeerTransport
     IoUring = 2,
 
     /// <summary>Require libfabric, with the same <see cref="EngineOptions.FabricProvider"/> on all replicas. This
-    /// backend is experimental, unencrypted and restricted to loopback.</summary>
+    /// backend is experimental. It does not encrypt data, so it needs <see cref="EngineOptions.TrustedNetwork"/>
+    /// outside loopback. <see cref="EngineOptions.TransportSecurity"/> authenticates its peers.</summary>
     Fabric = 3,
 }
 
@@ -69,17 +70,18 @@ internal static class PeerTransportChoice
 #pragma warning restore CA2000
     }
 
-    /// <param name="provider">As libfabric names it.</param>
+    /// <param name="engine">Names the provider and the interface.</param>
     /// <param name="options">Checked by the transport.</param>
     /// <param name="acceptor">Listens for all shards.</param>
     /// <exception cref="EngineOpenException">The settings make no sense; so it is when it starts, and libfabric or the
     /// provider is not to be had.</exception>
-    internal static OpenedTransport OpenFabric(string provider, TransportOptions options, Acceptor acceptor)
+    internal static OpenedTransport OpenFabric(EngineOptions engine, TransportOptions options, Acceptor acceptor)
     {
         try
         {
 #pragma warning disable CA2000 // The caller owns what is opened.
-            var fabric = new FabricTransport(options, new FabricOptions(provider), acceptor);
+            var fabric = new FabricTransport(
+                options, new FabricOptions(engine.FabricProvider, engine.FabricInterface), acceptor);
 #pragma warning restore CA2000
             return new OpenedTransport(fabric, () => Start(fabric), IsFallback: false);
         }

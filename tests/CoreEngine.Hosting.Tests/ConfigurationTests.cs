@@ -30,6 +30,14 @@ public class ConfigurationTests
     }
 
     [Fact]
+    public void A_trusted_network_listens_on_all_addresses_and_may_use_the_fabric()
+    {
+        EngineOptions options = Read(
+            Valid, "TrustedNetwork=true", "PeerTransport=Fabric", "FabricProvider=efa", "FabricInterface=ib0").Engine;
+        Assert.Equal("0.0.0.0 efa ib0", $"{options.Listen.Address} {options.FabricProvider} {options.FabricInterface}");
+    }
+
+    [Fact]
     public void Names_give_the_same_IDs_in_every_version_and_nested_defaults_are_kept()
     {
         HostSettings settings = Read(
@@ -69,6 +77,10 @@ public class ConfigurationTests
     [InlineData(Valid, "Peers:01=c:1", "Peers")]
     [InlineData(Valid, "Listen:Port=1", "Listen")]
     [InlineData(Valid, "Listen=0.0.0.0:1", "TransportSecurity")]
+    [InlineData(Valid + """, "PeerTransport": "Fabric" """, "Listen=10.0.0.1:1", "FabricProvider")]
+    [InlineData(
+        Valid + """, "PeerTransport": "Fabric", "FabricProvider": "efa" """, "Listen=10.0.0.1:1", "TrustedNetwork")]
+    [InlineData(Valid, "FabricInterface=eth0", "FabricInterface")]
     [InlineData(Valid, "FormatIfEmpty=true", "Cluster")]
     [InlineData(Valid, "Documents:cart:Number=1191551670", "Documents:cart:Number")]
     [InlineData(Valid, "Groups:orders:Keys=missing", "Groups:orders:Keys")]

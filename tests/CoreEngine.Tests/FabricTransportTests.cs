@@ -66,7 +66,7 @@ public sealed class FabricTransportTests
             try
             {
                 new FabricOptions(FabricOptions.SharedMemory).RequireRoom();
-                FabricEndpoint.Open(FabricOptions.SharedMemory, null).Dispose();
+                FabricEndpoint.Open(FabricOptions.SharedMemory).Dispose();
             }
             catch (InvalidOperationException error)
             {

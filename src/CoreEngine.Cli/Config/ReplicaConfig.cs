@@ -98,6 +98,12 @@ internal sealed record ReplicaConfig
     /// <summary>The provider of libfabric, where that is the transport.</summary>
     internal string FabricProvider { get; init; } = "shm";
 
+    /// <summary>The fabric's network interface, address or domain; null uses the listen address.</summary>
+    internal string? FabricInterface { get; init; }
+
+    /// <summary>Allows unencrypted data between replicas outside loopback.</summary>
+    internal bool TrustedNetwork { get; init; }
+
     /// <summary>RESP connections at a time.</summary>
     internal int ConnectionsMax { get; init; } = 1024;
 
@@ -145,7 +151,9 @@ internal sealed record ReplicaConfig
             TrustFile = TlsTrust,
             ReloadEvery = TimeSpan.FromSeconds(TlsReloadSeconds),
         },
+        TrustedNetwork = TrustedNetwork,
         FabricProvider = FabricProvider,
+        FabricInterface = FabricInterface,
         Log = log,
     };
 }

@@ -2,7 +2,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Net;
-using CoreEngine.IO.Ring;
+using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Config;
@@ -15,8 +15,9 @@ internal static class ReplicaConfigCheck
     private const int ShardsTop = 64;
     private const int ConnectionsTop = 65_536;
     private const int TlsReloadSecondsMax = 86_400;
-    private const string LinkRemedy = "use 127.0.0.1 or [::1], or set tlsCertificate, tlsKey and tlsTrust";
-    private const string ClientRemedy = "use 127.0.0.1 or [::1], or set remoteClientsInPlaintext to true if everyone "
+    private const string Plaintext = "plaintext is allowed only on loopback; use 127.0.0.1 or [::1], or ";
+    private const string Trust = "set trustedNetwork to true if nobody else can read or send on this network";
+    private const string ClientRemedy = Plaintext + "set remoteClientsInPlaintext to true if everyone "
         + "on the network may read, write and administer this cluster; to secure the port instead, set "
         + "clientTlsCertificate, clientTlsKey, clientPasswordFile and adminPasswordFile";
 
@@ -27,12 +28,7 @@ internal static class ReplicaConfigCheck
         VerifySizes(config, complaints);
         VerifyTls(config, complaints);
         VerifyProtocol(config, complaints);
-        if (!config.HasTls)
-        {
-            VerifyLoopback("listen", config.Listen, LinkRemedy, complaints);
-            VerifyLoopback("advertise", config.Advertise, LinkRemedy, complaints);
-        }
-
+        VerifyNetwork(config, complaints);
         complaints.Require(
             (config.ClientTlsCertificate.Length == 0) == (config.ClientTlsKey.Length == 0),
             "clientTlsKey",
@@ -52,6 +48,34 @@ internal static class ReplicaConfigCheck
             "directory",
             $"{config.Directory} does not exist; create it with 'coreengine format {config.Directory} --replica "
                 + $"{config.Replica}'");
+    }
+
+    private static void VerifyNetwork(ReplicaConfig config, Complaints complaints)
+    {
+        string? provider = config.PeerTransport == PeerTransport.Fabric ? config.FabricProvider : null;
+        complaints.Require(
+            provider is not null || config.FabricInterface is null,
+            "fabricInterface",
+            "applies only to the fabric transport; remove it, or set peerTransport to \"fabric\"");
+        string? remedy = LoopbackRule.CauseOf(config.HasTls, config.TrustedNetwork, provider) switch
+        {
+            LoopbackCause.Plaintext => $"{Plaintext}set tlsCertificate, tlsKey and tlsTrust, or {Trust}",
+            LoopbackCause.Fabric => $"the fabric transport does not encrypt data, even with TLS; {Trust}",
+            LoopbackCause.SharedMemory => "the provider shm stays on one machine; set fabricProvider to a network "
+                + "provider, such as \"tcp;ofi_rxm\" or \"verbs;ofi_rxm\"",
+            _ => null,
+        };
+        if (remedy is null)
+        {
+            return;
+        }
+
+        VerifyLoopback("listen", config.Listen, remedy, complaints);
+        VerifyLoopback("advertise", config.Advertise, remedy, complaints);
+        foreach (Peer peer in config.Peers)
+        {
+            VerifyLoopback("peers.address", peer.EndPoint, remedy, complaints);
+        }
     }
 
     private static void VerifyProtocol(ReplicaConfig config, Complaints complaints)
@@ -120,9 +144,9 @@ internal static class ReplicaConfigCheck
             "cores",
             $"lists {config.Cores?.Count} core(s) for {config.Shards} shard(s); list one per shard, or omit it");
         complaints.Require(
-            config.Cores is null || config.Cores.All(static core => core is >= 0 and < NativeMethods.CoresMax),
+            config.Cores is null || config.Cores.All(static core => core is >= 0 and < IO.Ring.NativeMethods.CoresMax),
             "cores",
-            $"must be from 0 to {NativeMethods.CoresMax - 1}; lscpu lists the available cores");
+            $"must be from 0 to {IO.Ring.NativeMethods.CoresMax - 1}; lscpu lists the available cores");
         complaints.Require(
             config.ConnectionsMax is >= 1 and <= ConnectionsTop,
             "connectionsMax",
@@ -156,7 +180,7 @@ internal static class ReplicaConfigCheck
         complaints.Require(
         endpoint is not IPEndPoint numeric || IPAddress.IsLoopback(numeric.Address),
         setting,
-        $"{endpoint} is not a loopback address, and plaintext is allowed only on loopback; {remedy}");
+        $"{endpoint} is not a loopback address, and {remedy}");
 
     private static void VerifyPeers(ReplicaConfig config, Complaints complaints)
     {
@@ -183,10 +207,6 @@ internal static class ReplicaConfigCheck
             complaints.Require(
                 addresses.Add(peer.EndPoint), "peers.address",
                 $"{peer.EndPoint} is used twice; every replica has its own address and port");
-            if (!config.HasTls)
-            {
-                VerifyLoopback("peers.address", peer.EndPoint, LinkRemedy, complaints);
-            }
         }
     }
 }

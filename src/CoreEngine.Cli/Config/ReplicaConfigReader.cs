@@ -18,9 +18,10 @@ internal static class ReplicaConfigReader
     private const string Keys =
         "replica, directory, cluster, listen, advertise, client, remoteClientsInPlaintext, peers, join, heartbeatMs, "
         + "electionMinMs, electionMaxMs, proposalTimeoutMs, spinMicros, gatherMicros, segmentBytes, shards, cores, "
-        + "diskRing, peerTransport, fabricProvider, connectionsMax, tlsCertificate, tlsKey, tlsTrust, "
-        + "clientTlsCertificate, clientTlsKey, clientPasswordFile, adminPasswordFile, "
-        + "tlsReloadSeconds, maxMemoryBytes, protocol, keys, roundsPerLeader, allowUnauthenticatedPeers";
+        + "diskRing, peerTransport, fabricProvider, fabricInterface, trustedNetwork, connectionsMax, "
+        + "tlsCertificate, tlsKey, tlsTrust, clientTlsCertificate, clientTlsKey, clientPasswordFile, "
+        + "adminPasswordFile, tlsReloadSeconds, maxMemoryBytes, protocol, keys, roundsPerLeader, "
+        + "allowUnauthenticatedPeers";
 
     /// <summary>Reads and checks a file. A relative data directory is meant from where the file stands.</summary>
     /// <exception cref="BadInputException">Names everything that is wrong, with the remedies.</exception>
@@ -142,6 +143,15 @@ internal static class ReplicaConfigReader
         "clientTlsKey" => config with { ClientTlsKey = fields.Text() },
         "clientPasswordFile" => config with { ClientPasswordFile = fields.Text() },
         "adminPasswordFile" => config with { AdminPasswordFile = fields.Text() },
+        _ => ReadNetwork(ref fields, config, key),
+    };
+
+    private static ReplicaConfig ReadNetwork(ref JsonFields fields, ReplicaConfig config, string key) => key switch
+    {
+        "peerTransport" => config with { PeerTransport = ReadTransport(ref fields) },
+        "fabricProvider" => config with { FabricProvider = fields.Text() },
+        "fabricInterface" => config with { FabricInterface = fields.Text() },
+        "trustedNetwork" => config with { TrustedNetwork = fields.Flag() },
         _ => ReadLimits(ref fields, config, key),
     };
 
@@ -178,10 +188,6 @@ internal static class ReplicaConfigReader
                 return config with { Shards = fields.Whole() };
             case "diskRing":
                 return config with { DiskRing = ReadRing(ref fields) };
-            case "peerTransport":
-                return config with { PeerTransport = ReadTransport(ref fields) };
-            case "fabricProvider":
-                return config with { FabricProvider = fields.Text() };
             case "join":
                 return config with { Join = fields.Flag() };
             case "connectionsMax":

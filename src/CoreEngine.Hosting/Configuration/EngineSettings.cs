@@ -35,15 +35,28 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
                 TrustFile = FindFile(nameof(tls.TrustFile), tls.TrustFile),
             },
         };
-        IPEndPoint? remote = options.Peers.Select(static peer => peer.EndPoint).Prepend(options.Listen)
-            .OfType<IPEndPoint>().FirstOrDefault(static address => !IPAddress.IsLoopback(address.Address));
-        binder.Require(
-            remote is null || options.TransportSecurity is not null,
-            section,
-            "TransportSecurity",
-            $"is required because {remote} is not a loopback address; set CertificateFile, KeyFile and TrustFile");
+        RequireReachable(options);
         binder.Validate(section, () => OptionsCheck.Verify(DurationLimits.Apply(options)));
         return options;
+    }
+
+    private void RequireReachable(EngineOptions options)
+    {
+        IPEndPoint? remote = options.Peers.Select(static peer => peer.EndPoint).Prepend(options.Listen)
+            .OfType<IPEndPoint>().FirstOrDefault(static address => !IPAddress.IsLoopback(address.Address));
+        (string key, string remedy) = options.FabricProviderInUse switch
+        {
+            "shm" => (nameof(options.FabricProvider), "the default, shm, stays on one machine"),
+            not null => (nameof(options.TrustedNetwork), "the fabric transport does not encrypt data"),
+            _ => (
+                nameof(options.TransportSecurity),
+                "set CertificateFile, KeyFile and TrustFile, or set TrustedNetwork to allow plaintext"),
+        };
+        binder.Require(
+            remote is null || !options.IsLoopbackOnly,
+            section,
+            key,
+            $"is required because {remote} is not a loopback address; {remedy}");
     }
 
     /// <summary>Accepts a map from ID to address, or a list of objects shaped like <see cref="Peer"/>.</summary>
@@ -84,7 +97,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
             section,
             "Replica",
             $"is {options.Replica}, which is not in Peers; add it there, or set Listen");
-        IPAddress local = options.TransportSecurity is null ? IPAddress.Loopback : IPAddress.Any;
+        IPAddress local = options.IsLoopbackOnly ? IPAddress.Loopback : IPAddress.Any;
         return self is null ? options : options with
         {
             Peers = [.. options.Peers.Where(peer => !ReferenceEquals(peer, self))],

@@ -52,10 +52,9 @@ internal sealed unsafe class FabricEndpoint : IDisposable
     internal ulong KeyMask => _caps.KeyBytes >= 8 ? ulong.MaxValue : (1UL << (int)(8 * _caps.KeyBytes)) - 1;
 
     /// <summary>Opens an endpoint.</summary>
-    /// <param name="address">Where it listens; null where the provider knows by itself.</param>
     /// <exception cref="InvalidOperationException">libfabric or the provider is not there; the message names cause and
     /// remedy.</exception>
-    internal static FabricEndpoint Open(string provider, string? address)
+    internal static FabricEndpoint Open(string provider, FabricSource source = default)
     {
         string reason = NativeMethods.FabricReason;
         if (reason.Length > 0)
@@ -66,12 +65,13 @@ internal sealed unsafe class FabricEndpoint : IDisposable
 
         NativeMethods.NativeFabricCalls calls = NativeMethods.Fabric;
         byte[] name = Encoding.UTF8.GetBytes(provider + '\0');
-        byte[]? where = address is null ? null : Encoding.UTF8.GetBytes(address + '\0');
+        byte[]? where = source.Address is null ? null : Encoding.UTF8.GetBytes($"{source.Address}\0");
+        byte[]? domain = source.Domain is null ? null : Encoding.UTF8.GetBytes(source.Domain + '\0');
 
-        // Both arrays end with a zero, and are read during the call only.
-        fixed (byte* first = name, second = where)
+        // The arrays end with a zero, and are read during the call only.
+        fixed (byte* first = name, second = where, third = domain)
         {
-            int result = calls.Open(first, second, out nint handle, out NativeMethods.FabricCaps caps);
+            int result = calls.Open(first, second, third, out nint handle, out NativeMethods.FabricCaps caps);
             bool hasNeighbours = provider == FabricOptions.SharedMemory;
             if (result == 0)
             {
@@ -79,9 +79,9 @@ internal sealed unsafe class FabricEndpoint : IDisposable
             }
 
             throw new InvalidOperationException(
-                $"the fabric provider '{provider}' cannot be opened{(address is null ? "" : $" at {address}")}: "
-                + $"{TextOf(result)}; see 'fi_info -l' for the providers of this machine (native/README.md), or choose "
-                + "another transport");
+                $"the fabric provider '{provider}' cannot be opened{source}: {TextOf(result)}; check FabricProvider "
+                + "and FabricInterface against the providers and domains that 'fi_info' lists and the interfaces that "
+                + "'ip address' lists, or choose another transport");
         }
     }
 
@@ -98,6 +98,24 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         }
 
         return $"{Encoding.UTF8.GetString(text[..text.IndexOf((byte)0)])} ({result})";
+    }
+
+    /// <summary>The cause and remedy of a failed <see cref="OpenRegion"/>.</summary>
+    internal static string RegistrationText(int result) =>
+        $"the fabric cannot register {2 * InboxLayout.Bytes >> 20} MiB per peer and shard: {TextOf(result)}; "
+        + "RDMA providers lock this memory, so raise the limit (ulimit -l, LimitMEMLOCK=infinity)";
+
+    /// <summary>Checks that the memory of so many links can be registered.</summary>
+    /// <exception cref="InvalidOperationException">It cannot.</exception>
+    internal void RequireRegistration(int links)
+    {
+        using var memory = new FabricMemory(2 * InboxLayout.Bytes * links);
+        int result = OpenRegion(memory, isRemote: false, 1, out NativeMethods.FabricRegion region);
+        _ = CloseRegion(ref region);
+        if (result != 0)
+        {
+            throw new InvalidOperationException(RegistrationText(result));
+        }
     }
 
     /// <summary>The address under which peers reach this endpoint.</summary>

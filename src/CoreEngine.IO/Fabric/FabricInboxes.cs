@@ -9,8 +9,9 @@ namespace CoreEngine.IO.Fabric;
 /// <summary>The memory into which one peer writes, a new one for each life of the link.</summary>
 /// <remarks>
 /// A writer of an earlier life, who should be gone, is kept out three times: the region of its life is closed and its
-/// key with it (<see cref="FabricOptions.ClosesAtOnce"/>); what it writes all the same lands in memory that nobody
-/// reads any more, for an inbox is not used again before the peer has acknowledged a later epoch; and were it the same
+/// key with it (<see cref="FabricOptions.ClosesAtOnce"/>, and unless the user enables libfabric's registration cache);
+/// what it writes all the same lands in memory that nobody reads any more,
+/// for an inbox is not used again before the peer has acknowledged a later epoch; and were it the same
 /// memory, the slots would bear the wrong epoch. Should a link fail again and again before anything is acknowledged,
 /// the oldest is used again after all: then the other two stand.
 /// <para>

@@ -20,15 +20,11 @@ internal sealed class FabricLink : IDisposable
 
     private readonly FabricShared _shared;
     private readonly FabricInboxes _inboxes;
-    private readonly FabricMemory _mirror;
+    private readonly FabricRoute _route;
     private readonly FabricPen _pen;
     private readonly FabricOutLane[] _out = [new(Lane.Control), new(Lane.Bulk)];
     private readonly FabricInLane[] _in = [new(Lane.Control), new(Lane.Bulk)];
-    private NativeMethods.FabricRegion _mirrorRegion;
     private FabricSetup? _remote;
-    private FabricBell? _bell;
-    private byte[] _address = [];
-    private ulong _fabricPeer;
     private ulong _credits;
     private ulong _epoch;
 
@@ -44,22 +40,14 @@ internal sealed class FabricLink : IDisposable
     private bool _hasAnswered;
     private bool _isReady;
 
-    /// <exception cref="InvalidOperationException">The memory cannot be registered.</exception>
     internal FabricLink(FabricShared shared, uint peer, int index)
     {
         _shared = shared;
         Peer = peer;
         Index = index;
         _inboxes = new FabricInboxes(shared.Endpoint, shared.Options.ClosesAtOnce);
-        _mirror = new FabricMemory(InboxLayout.Bytes);
+        _route = new FabricRoute(shared.Endpoint, shared.Options.IsSharedMemory);
         _pen = new FabricPen(shared.Endpoint, shared.Options.RingsApart);
-        ulong key = (ulong)(index + 1) & shared.Endpoint.KeyMask;
-        int result = shared.Endpoint.OpenRegion(_mirror, isRemote: false, key, out _mirrorRegion);
-        if (result != 0)
-        {
-            Dispose();
-            throw new InvalidOperationException(Registration(result));
-        }
     }
 
     /// <summary>The other end; another one after the first was forgotten, while the link is down.</summary>
@@ -105,10 +93,11 @@ internal sealed class FabricLink : IDisposable
         _pen.Reset();
         Array.ForEach(_out, static lane => lane.Reset());
         Array.ForEach(_in, static lane => lane.Reset());
-        int result = _inboxes.Open();
+        int result = _route.Register(Index);
+        result = result != 0 ? result : _inboxes.Open();
         if (result != 0)
         {
-            Break(Registration(result));
+            Break(FabricEndpoint.RegistrationText(result));
             return;
         }
 
@@ -129,6 +118,7 @@ internal sealed class FabricLink : IDisposable
     {
         State = FabricState.Down;
         _remote = null;
+        _route.Disconnect();
         int result = _inboxes.Close();
         if (result != 0)
         {
@@ -238,7 +228,7 @@ internal sealed class FabricLink : IDisposable
     {
         Invariant.Holds(State == FabricState.Up);
         return _out[(int)lane].TryLay(
-            _mirror.Span, frame, header, _shared.ClusterHash, _remote!.Epoch, _in[0].Tell(), _in[1].Tell());
+            _route.Mirror.Span, frame, header, _shared.ClusterHash, _remote!.Epoch, _in[0].Tell(), _in[1].Tell());
     }
 
     /// <summary>Writes what was laid, and tells how far this side has read where the peer should know.</summary>
@@ -261,7 +251,7 @@ internal sealed class FabricLink : IDisposable
 
         if (rings)
         {
-            _ = _bell?.Ring();
+            _route.Wake();
         }
     }
 
@@ -299,7 +289,7 @@ internal sealed class FabricLink : IDisposable
     internal void CloseRegions()
     {
         _inboxes.CloseAll();
-        _ = _shared.Endpoint.CloseRegion(ref _mirrorRegion);
+        _route.CloseRegion();
         State = FabricState.Down;
     }
 
@@ -307,14 +297,8 @@ internal sealed class FabricLink : IDisposable
     public void Dispose()
     {
         _inboxes.Dispose();
-        _mirror.Dispose();
-        _bell?.Dispose();
-        _bell = null;
+        _route.Dispose();
     }
-
-    private static string Registration(int result) =>
-        $"{2 * InboxLayout.Bytes >> 20} MiB per peer cannot be registered: {FabricEndpoint.TextOf(result)}; "
-        + "providers with hardware lock it in memory: raise the limit (ulimit -l, LimitMEMLOCK=infinity)";
 
     private void HearSetup(ReadOnlySpan<byte> body)
     {
@@ -325,13 +309,7 @@ internal sealed class FabricLink : IDisposable
             return;
         }
 
-        int result = TryKnow(setup.Address);
-        if (result == 0 && _shared.Watcher.Bell is not null)
-        {
-            _bell?.Dispose();
-            _bell = FabricBell.TryOpen(setup.BellProcess, setup.BellFile, out result);
-        }
-
+        int result = _route.Connect(setup);
         if (result != 0)
         {
             Break($"it cannot be reached at its advertised address: {FabricEndpoint.TextOf(result)}");
@@ -339,24 +317,6 @@ internal sealed class FabricLink : IDisposable
         }
 
         _remote = setup;
-    }
-
-    /// <summary>The provider's number for the peer. It is kept as long as the peer has the same address.</summary>
-    private int TryKnow(byte[] address)
-    {
-        if (_address.AsSpan().SequenceEqual(address))
-        {
-            return 0;
-        }
-
-        if (_address.Length > 0)
-        {
-            _ = _shared.Endpoint.RemovePeer(_fabricPeer);
-        }
-
-        int result = _shared.Endpoint.AddPeer(address, out _fabricPeer);
-        _address = result == 0 ? address : [];
-        return result;
     }
 
     private void Greet()
@@ -370,10 +330,10 @@ internal sealed class FabricLink : IDisposable
         if (Environment.TickCount64 >= _greetsAt)
         {
             var hello = new FabricCell(_remote.Epoch, 0, 0, 0, BellKind.Hello);
-            hello.Write(_mirror.Span.Slice(InboxLayout.HelloAt, FabricCell.Bytes));
+            hello.Write(_route.Mirror.Span.Slice(InboxLayout.HelloAt, FabricCell.Bytes));
             bool isTaken = TryWrite(InboxLayout.HelloAt, FabricCell.Bytes, BellKind.Hello, 0);
             _greetsAt = isTaken ? Environment.TickCount64 + GreetingMs : 0;
-            _ = _bell?.Ring();
+            _route.Wake();
         }
 
         if (_isHeard && !_hasAnswered && State == FabricState.Greeting)
@@ -395,8 +355,8 @@ internal sealed class FabricLink : IDisposable
     {
         if (State == FabricState.Greeting && Environment.TickCount64 > _deadline)
         {
-            Break($"{what} within {_shared.Options.ConnectTimeout}; check that both sides name the same provider and "
-                + "that it connects these machines (fi_pingpong)");
+            Break($"{what} within {_shared.Options.ConnectTimeout}; check that FabricInterface reaches the peer and "
+                + "that no firewall blocks the provider's own ports (test with fi_pingpong)");
         }
     }
 
@@ -447,7 +407,7 @@ internal sealed class FabricLink : IDisposable
     {
         int cell = (int)(_credits % InboxLayout.Cells);
         var credit = new FabricCell(_remote!.Epoch, _credits, _in[0].Read, _in[1].Read, BellKind.Credit);
-        credit.Write(_mirror.Span.Slice(cell * FabricCell.Bytes, FabricCell.Bytes));
+        credit.Write(_route.Mirror.Span.Slice(cell * FabricCell.Bytes, FabricCell.Bytes));
         if (!TryWrite(cell * FabricCell.Bytes, FabricCell.Bytes, BellKind.Credit, cell))
         {
             return false;
@@ -461,17 +421,9 @@ internal sealed class FabricLink : IDisposable
 
     private bool TryWrite(int at, int length, BellKind kind, int cell)
     {
-        var write = new NativeMethods.FabricWrite
-        {
-            Peer = _fabricPeer,
-            Source = _mirror.Address + at,
-            Length = (ulong)length,
-            Descriptor = _mirrorRegion.Descriptor,
-            Target = _remote!.Base + (ulong)at,
-            Key = _remote.Key,
-            Token = (_life << 8) | (uint)Index,
-            Data = new BellNote(_remote.Link, kind, cell, (ushort)(_remote.Epoch & 0xFFFF)).Pack(),
-        };
+        NativeMethods.FabricWrite write = _route.WriteTo(_remote!, at, length);
+        write.Token = (_life << 8) | (uint)Index;
+        write.Data = new BellNote(_remote!.Link, kind, cell, (ushort)(_remote.Epoch & 0xFFFF)).Pack();
         return HasStarted(_pen.Write(in write));
     }
 

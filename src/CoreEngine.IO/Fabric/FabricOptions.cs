@@ -1,17 +1,22 @@
 using System;
 using System.IO;
+using CoreEngine.IO.Transport;
 
 namespace CoreEngine.IO.Fabric;
 
 /// <summary>How a transport uses libfabric.</summary>
 /// <param name="Provider">As libfabric names it: <c>shm</c>, <c>tcp;ofi_rxm</c>, <c>verbs;ofi_rxm</c>,
 /// <c>efa</c>.</param>
-/// <param name="Address">Where the provider listens; null: where the transport listens, for providers that go by
-/// IP.</param>
-internal sealed record FabricOptions(string Provider, string? Address = null)
+/// <param name="Interface">See <see cref="FabricSource.Find"/>.</param>
+internal sealed record FabricOptions(string Provider, string? Interface = null)
 {
     /// <summary>Between processes of one machine.</summary>
-    internal const string SharedMemory = "shm";
+    internal const string SharedMemory = LoopbackRule.SharedMemoryProvider;
+
+    internal bool IsSharedMemory => Provider == SharedMemory;
+
+    /// <summary>Tests set this to run as with a provider whose completion queue has no descriptor.</summary>
+    public bool ForcesPolling { get; init; }
 
     /// <summary>A link whose first write has not come through by then is begun anew, and the log says so.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
@@ -39,6 +44,12 @@ internal sealed record FabricOptions(string Provider, string? Address = null)
     internal void Validate()
     {
         Require(Provider.Length is > 0 and < 100, "the fabric provider's name is empty or too long");
+        Require(
+            Interface is null or { Length: > 0 and < 100 },
+            "FabricInterface is empty or too long; name a network interface, an IP address or a libfabric domain");
+        Require(
+            Interface is null || !IsSharedMemory,
+            "FabricInterface is set, but the provider shm uses no interface; set FabricProvider to a network provider");
         Require(ConnectTimeout > TimeSpan.Zero, "ConnectTimeout is not positive");
         Require(LossTimeout > TimeSpan.Zero, "LossTimeout is not positive");
     }
@@ -49,7 +60,7 @@ internal sealed record FabricOptions(string Provider, string? Address = null)
     {
         const string Place = "/dev/shm";
         const long EndpointBytes = 32L * 1024 * 1024;
-        if (Provider != SharedMemory)
+        if (!IsSharedMemory)
         {
             return;
         }

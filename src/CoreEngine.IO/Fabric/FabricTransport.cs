@@ -9,7 +9,8 @@ namespace CoreEngine.IO.Fabric;
 
 /// <summary>
 /// The transport through libfabric: frames are written by one-sided writes into inbox rings of the receiver, and ring
-/// there by immediate data. A TCP link beside it carries hellos and addresses, and says when a peer is gone.
+/// there by immediate data. A TCP link beside it, with TLS if configured, authenticates the peer, carries addresses,
+/// region keys and epochs, and says when the peer is gone.
 /// </summary>
 /// <remarks>
 /// Made, then <see cref="Start"/>ed, once. A link is up when the TCP link is, and a write has come through in both
@@ -34,7 +35,9 @@ internal sealed class FabricTransport : ITransport
     private readonly PipeTransport _control;
     private readonly NativeMethods.FabricEvent[] _events = new NativeMethods.FabricEvent[64];
     private readonly int[] _cursors = new int[2];
+    private readonly byte[] _body = GC.AllocateUninitializedArray<byte>(Limits.FrameBytesMax);
     private FabricLink[] _links = [];
+    private FabricSource _source;
     private FabricShared? _shared;
     private FabricLink? _lender;
     private Lane _lentLane;
@@ -51,7 +54,7 @@ internal sealed class FabricTransport : ITransport
     internal FabricTransport(TransportOptions options, FabricOptions fabric, Acceptor? shared = null)
     {
         fabric.Validate();
-        RequireLoopback(options);
+        options = options with { FabricProvider = fabric.Provider };
         _options = options;
         _fabric = fabric;
         Action wake = options.Wake;
@@ -68,8 +71,9 @@ internal sealed class FabricTransport : ITransport
     }
 
     /// <inheritdoc/>
-    public string Description => $"fabric {_shared?.Endpoint.Name ?? _fabric.Provider}, one-sided writes into inbox "
-        + $"rings, plaintext; hellos by {_control.Description}";
+    public string Description => $"fabric {_shared?.Endpoint.Name ?? _fabric.Provider}{_source}, one-sided writes "
+        + $"into inbox rings, plaintext{(_shared?.Watcher.IsPolling == true ? ", polled every millisecond" : "")}; "
+        + $"hellos by {_control.Description}";
 
     /// <summary>Where peers reach this replica's control connection. Known after <see cref="Start"/>.</summary>
     internal IPEndPoint BoundEndpoint => _control.BoundEndpoint;
@@ -101,14 +105,15 @@ internal sealed class FabricTransport : ITransport
         Invariant.Holds(_shared is null);
         Invariant.Holds(!_isDisposed);
         _fabric.RequireRoom();
-        bool goesByIp = _fabric.Provider != FabricOptions.SharedMemory && !_fabric.Provider.Contains("efa");
-        string? address = _fabric.Address ?? (goesByIp ? _options.Listen.Address.ToString() : null);
+        _source = FabricSource.Find(_fabric, _options);
 #pragma warning disable CA2000 // Disposed below when starting fails, else with this transport.
-        FabricEndpoint endpoint = FabricEndpoint.Open(_fabric.Provider, address);
+        FabricEndpoint endpoint = FabricEndpoint.Open(_fabric.Provider, _source);
         FabricWatcher? watcher = null;
         try
         {
-            watcher = new FabricWatcher(endpoint, _options.Wake, line => _control.Log(LogEvent.TransportFailed, line));
+            endpoint.RequireRegistration(int.Max(1, _options.Peers.Count));
+            watcher = new FabricWatcher(
+                endpoint, _fabric, _options.Wake, line => _control.Log(LogEvent.TransportFailed, line));
 #pragma warning restore CA2000
             _control.Start();
             _shared = new FabricShared(_fabric, _options, endpoint, watcher, _control);
@@ -256,22 +261,6 @@ internal sealed class FabricTransport : ITransport
         _shared.Endpoint.GiveUp(() => Array.ForEach(_links, static link => link.Dispose()));
     }
 
-    private static void RequireLoopback(TransportOptions options)
-    {
-        bool isLocal = IPAddress.IsLoopback(options.Listen.Address);
-        foreach (TransportPeer peer in options.Peers)
-        {
-            isLocal &= options.Allows(peer.Address);
-        }
-
-        if (!isLocal || options.Credentials is not null)
-        {
-            throw new ArgumentException(
-                "the fabric transport does not encrypt its frames, so it links loopback addresses only, and takes no "
-                + "certificates: use 127.0.0.1 or ::1 without them, or the pipelined transport with TLS");
-        }
-    }
-
     private FabricLink? Find(uint peer)
     {
         foreach (FabricLink link in _links)
@@ -392,6 +381,9 @@ internal sealed class FabricTransport : ITransport
             return false;
         }
 
+        // The peer can still write to its inbox. A Byzantine one could change a message after its signature is checked.
+        body.CopyTo(_body);
+        body = _body.AsSpan(0, body.Length);
         _counters.FramesIn++;
         _counters.BytesIn += FrameCodec.HeaderBytes + body.Length;
         _lender = link;

@@ -5,7 +5,8 @@ using CoreEngine.IO.Ring;
 namespace CoreEngine.IO.Fabric;
 
 /// <summary>Wakes the shard when something has come while it looked away: a thread that waits for the completion
-/// queue's descriptor, or for the bell where the provider has none.</summary>
+/// queue's descriptor, or for the bell where the provider has none. A peer on another machine cannot ring the bell, so
+/// the thread then also wakes the shard every millisecond.</summary>
 /// <remarks>
 /// <see cref="Arm"/> belongs to the shard, which looks once more afterwards. One wake per arming: a busy shard is not
 /// disturbed.
@@ -14,6 +15,7 @@ internal sealed class FabricWatcher : IDisposable
 {
     private const int StackBytes = 256 * 1024;
     private const int AttentionMs = 2;
+    private const long PollNs = 1_000_000;
 
     private readonly FabricEndpoint _endpoint;
     private readonly Action _wake;
@@ -26,12 +28,13 @@ internal sealed class FabricWatcher : IDisposable
     private bool _isDisposed;
 
     /// <exception cref="InvalidOperationException">The system has no descriptor left.</exception>
-    internal FabricWatcher(FabricEndpoint endpoint, Action wake, Action<string> log)
+    internal FabricWatcher(FabricEndpoint endpoint, FabricOptions options, Action wake, Action<string> log)
     {
         _endpoint = endpoint;
         _wake = wake;
         _log = log;
-        Bell = endpoint.HasWait ? null : FabricBell.Create();
+        Bell = endpoint.HasWait && !options.ForcesPolling ? null : FabricBell.Create();
+        IsPolling = Bell is not null && !options.IsSharedMemory;
         _stopFile = NativeMethods.EventOpen();
         if (_stopFile < 0)
         {
@@ -50,6 +53,9 @@ internal sealed class FabricWatcher : IDisposable
 
     /// <summary>What peers ring; null: the provider's queue can be waited for.</summary>
     internal FabricBell? Bell { get; }
+
+    /// <summary>Nothing announces a peer's write.</summary>
+    internal bool IsPolling { get; }
 
     /// <summary>Something is under way that may not announce itself: a link that begins, a write that did not fit. The
     /// shard is woken every two milliseconds.</summary>
@@ -129,7 +135,7 @@ internal sealed class FabricWatcher : IDisposable
         uint seen = 0;
         while (!_stopping)
         {
-            seen = Bell!.Wait(seen, _needsAttention ? AttentionMs * 1_000_000L : -1);
+            seen = Bell!.Wait(seen, IsPolling ? PollNs : _needsAttention ? AttentionMs * 1_000_000L : -1);
             if (!_stopping)
             {
                 _wake();

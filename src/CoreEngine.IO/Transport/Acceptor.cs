@@ -134,7 +134,7 @@ internal sealed class Acceptor : IDisposable
         if (socket.RemoteEndPoint is not IPEndPoint address || !_state.Options.Allows(address.Address))
         {
             socket.Dispose();
-            Refuse(HelloRefusal.NotLoopback, remote, string.Empty);
+            Refuse(HelloRefusal.NotLoopback, remote, $" ({LoopbackRule.Explain(_state.Options.LoopbackCause)})");
             return;
         }
 

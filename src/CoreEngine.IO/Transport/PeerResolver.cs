@@ -26,7 +26,7 @@ internal static class PeerResolver
             IPAddress[] found = LookUp(state, name.Host);
             problem = found.Length == 0
                 ? "the name has no address"
-                : "the name has no loopback address, and plaintext is allowed on loopback only; set TransportSecurity";
+                : $"the name has no loopback address, and {LoopbackRule.Explain(state.Options.LoopbackCause)}";
             return [.. found.Where(state.Options.Allows).Distinct().Select(ip => new IPEndPoint(ip, name.Port))];
         }
         catch (SocketException error)

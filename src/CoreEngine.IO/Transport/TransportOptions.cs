@@ -56,9 +56,15 @@ internal sealed record TransportOptions
     /// this side yields.</summary>
     public bool DialsAll { get; init; }
 
-    /// <summary>What this replica shows to others and believes of them; null: plaintext, on loopback only. Owned by
-    /// the caller.</summary>
+    /// <summary>What this replica shows to others and believes of them; null: plaintext. Owned by the
+    /// caller.</summary>
     public CredentialStore? Credentials { get; init; }
+
+    /// <summary>Allows unencrypted data outside loopback.</summary>
+    public bool TrustedNetwork { get; init; }
+
+    /// <summary>The provider that carries the data of these connections; null if they carry it themselves.</summary>
+    public string? FabricProvider { get; init; }
 
     /// <summary>The shard that this transport serves, from 0: it is linked to the same shard of the
     /// others.</summary>
@@ -100,6 +106,9 @@ internal sealed record TransportOptions
     /// <summary>Looks up a host name and may block. Tests replace it.</summary>
     public Func<string, IPAddress[]> Resolve { get; init; } = Dns.GetHostAddresses;
 
+    internal LoopbackCause LoopbackCause =>
+        LoopbackRule.CauseOf(Credentials is not null, TrustedNetwork, FabricProvider);
+
     /// <summary>Bytes queued outbound on one connection of a lane.</summary>
     internal int QueueBytesMax(Lane lane) => lane == Lane.Control ? ControlQueueBytesMax : BulkQueueBytesMax;
 
@@ -130,16 +139,14 @@ internal sealed record TransportOptions
         Require(ConnectionsPerPeerMax >= 4, "ConnectionsPerPeerMax is below four: two lanes, old and new");
     }
 
-    /// <summary>Plaintext does not leave this machine.</summary>
-    internal bool Allows(IPAddress address) => Credentials is not null || IPAddress.IsLoopback(address);
+    /// <summary>Applies <see cref="LoopbackRule"/>.</summary>
+    internal bool Allows(IPAddress address) => LoopbackCause == LoopbackCause.None || IPAddress.IsLoopback(address);
 
     /// <summary>A host name passes here: its addresses are checked each time it is resolved.</summary>
     internal bool Allows(EndPoint address) => address is not IPEndPoint numeric || Allows(numeric.Address);
 
-    private void RequireAllowed(EndPoint address, string what) => Require(
-        Allows(address),
-        $"{what} is {address}: plaintext is allowed on loopback only; use a loopback address (127.0.0.1 or ::1), or "
-        + "set TransportSecurity");
+    private void RequireAllowed(EndPoint address, string what) =>
+        Require(Allows(address), $"{what} is {address}, but {LoopbackRule.Explain(LoopbackCause)}");
 
     private static void Require(bool condition, string message)
     {

@@ -112,6 +112,19 @@ public sealed class ReplicaConfigTests : IDisposable
         Assert.Contains("listen: 10.0.0.1:7101 is not a loopback address", error.Message, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(""" "trustedNetwork": false """, "set tlsCertificate, tlsKey and tlsTrust, or set trustedNetwork")]
+    [InlineData(""" "peerTransport": "fabric", "fabricProvider": "efa" """, "even with TLS; set trustedNetwork")]
+    [InlineData(""" "peerTransport": "fabric", "trustedNetwork": true """, "set fabricProvider")]
+    [InlineData(""" "fabricInterface": "ib0", "trustedNetwork": true """, "set peerTransport")]
+    public void A_network_setting_that_is_missing_is_named(string settings, string remedy)
+    {
+        string remote = Sound.Replace("127.0.0.1:7102", "10.0.0.2:7102", StringComparison.Ordinal)
+            .Replace("\"replica\": 1,", $"\"replica\": 1, {settings},", StringComparison.Ordinal);
+
+        Assert.Contains(remedy, Assert.Throws<BadInputException>(() => Load(remote)).Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Each_shard_is_given_its_core()
     {

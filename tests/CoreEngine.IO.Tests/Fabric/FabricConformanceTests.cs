@@ -31,16 +31,28 @@ public sealed class TcpFabricConformanceTests : TransportConformance
         FabricMaker.Make(options, "tcp;ofi_rxm");
 }
 
+/// <summary>The suite as over a network provider that has no descriptor to wait on, such as efa.</summary>
+[NeedsFabric("tcp;ofi_rxm")]
+[Collection(FabricCollection.Name)]
+[Trait("Category", "Long")]
+public sealed class PolledFabricConformanceTests : TransportConformance
+{
+    private protected override MadeTransport Make(TransportOptions options) =>
+        FabricMaker.Make(options, "tcp;ofi_rxm", polls: true);
+}
+
 /// <summary>Makes started transports.</summary>
 internal static class FabricMaker
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
-    internal static MadeTransport Make(TransportOptions options, string provider, int lossSeconds = 20)
+    internal static MadeTransport Make(
+        TransportOptions options, string provider, int lossSeconds = 20, bool polls = false)
     {
 #pragma warning disable CA2000 // The side disposes it.
         var transport = new FabricTransport(options, new FabricOptions(provider)
         {
+            ForcesPolling = polls,
             ConnectTimeout = Patience,
             LossTimeout = TimeSpan.FromSeconds(lossSeconds),
         });

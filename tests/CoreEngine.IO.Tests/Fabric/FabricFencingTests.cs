@@ -77,6 +77,29 @@ public abstract class FabricFencing(string provider)
     }
 
     [ConformanceFact]
+    public void Fabric_ASenderCannotChangeAFrameThatWasDelivered()
+    {
+        using ConformanceSide side = Side();
+        using RawFabricPeer peer = new(side, provider);
+        peer.Link(session: 1);
+        (int at, int length) = peer.Lay(peer.Remote, Lane.Bulk, 0, sequence: 1, BodyBytes);
+        byte[] sent = peer.Source(at + SlotCodec.HeadBytes + FrameCodec.HeaderBytes, BodyBytes).ToArray();
+        peer.Write(peer.Remote, at, length, BellKind.Bulk);
+        ReadOnlySpan<byte> body;
+        long deadline = Environment.TickCount64 + 30_000;
+        while (!side.Transport.TryReceive(out _, out body))
+        {
+            Assert.True(peer.Poll() && Environment.TickCount64 < deadline);
+        }
+
+        // The stale notice shows when the write has landed.
+        peer.Source(at, length).Clear();
+        peer.Write(peer.Remote, at, length, BellKind.Bulk, rings: peer.Remote with { Epoch = ~peer.Remote.Epoch });
+        side.Until(() => peer.Poll() && side.Connected(1) && ((FabricTransport)side.Transport).StaleWrites > 0, "land");
+        Assert.Equal(sent, body.ToArray());
+    }
+
+    [ConformanceFact]
     public void Fabric_ASlotThatComesInPiecesCountsWhenItIsWhole()
     {
         using ConformanceSide side = Side();

@@ -1,4 +1,5 @@
 using System;
+using System.Net;
 using System.Security.Cryptography;
 using CoreEngine.IO.Fabric;
 using CoreEngine.IO.Tests.Transport;
@@ -35,7 +36,7 @@ internal sealed class RawFabricPeer : IDisposable
         _side = side;
         _provider = provider;
         bool isLocal = provider == FabricOptions.SharedMemory;
-        _endpoint = FabricEndpoint.Open(provider, isLocal ? null : "127.0.0.1");
+        _endpoint = FabricEndpoint.Open(provider, new FabricSource(isLocal ? null : IPAddress.Loopback));
         _bell = _endpoint.HasWait ? null : FabricBell.Create();
         Assert.Equal(0, _endpoint.OpenRegion(_inbox, isRemote: true, 4711 & _endpoint.KeyMask, out _inboxRegion));
         Assert.Equal(0, _endpoint.OpenRegion(_source, isRemote: false, 4712 & _endpoint.KeyMask, out _sourceRegion));

@@ -28,7 +28,8 @@ public sealed class NeedsFabricAttribute(string provider) : Attribute
         try
         {
             new FabricOptions(name).RequireRoom();
-            FabricEndpoint.Open(name, name == FabricOptions.SharedMemory ? null : "127.0.0.1").Dispose();
+            var source = new FabricSource(name == FabricOptions.SharedMemory ? null : System.Net.IPAddress.Loopback);
+            FabricEndpoint.Open(name, source).Dispose();
             return null;
         }
         catch (InvalidOperationException error)

@@ -10,7 +10,7 @@
 #   ./build.sh bench crdt-peers [sections]
 #                               measures documents beside other CRDT libraries, and at ten times the size
 #   ./build.sh types [args]     builds, then runs the microbenchmarks; args such as --filter '*Page*'
-#   ./build.sh nemesis [--hotstuff] [--minutes M] [--seed S]
+#   ./build.sh nemesis [--hotstuff] [--fabric] [--minutes M] [--seed S]
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
@@ -130,7 +130,7 @@ want_fuzzer() {
 want_nemesis_tools() {
     want "the faults that need them are skipped: partitions, power loss, failing disk calls" \
         ip:iproute2 nft:nftables nsenter:util-linux mkfs.ext4:e2fsprogs fallocate:util-linux strace:strace \
-        faketime:faketime
+        faketime:faketime pgrep:procps
 }
 
 # What makes short runs of the compiler shorter: no profiling of its own code, and fewer collections.

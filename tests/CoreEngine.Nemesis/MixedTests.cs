@@ -21,5 +21,5 @@ public sealed class MixedTests(ITestOutputHelper notes)
         notes.WriteLine(await RunAsync(hotStuff: true, seconds: 60));
 
     private Task<string> RunAsync(bool hotStuff, int seconds) =>
-        MixedRun.RunAsync(1, hotStuff, TimeSpan.FromSeconds(seconds), notes.WriteLine, CancellationToken.None);
+        MixedRun.RunAsync(1, hotStuff, false, TimeSpan.FromSeconds(seconds), notes.WriteLine, CancellationToken.None);
 }

@@ -21,7 +21,8 @@ namespace CoreEngine.Nemesis;
 internal static class Program
 {
     private const string Usage =
-        "usage: build.sh (nemesis [--hotstuff] | soak) [--minutes M] [--seed S], M from 1 to 100000, S from 1";
+        "usage: build.sh (nemesis [--hotstuff] [--fabric] | soak) [--minutes M] [--seed S], "
+        + "M from 1 to 100000, S from 1";
 
     private const int MinutesMax = 100_000;
 
@@ -41,7 +42,8 @@ internal static class Program
 
         bool isSoak = arguments is ["soak", ..];
         bool hotStuff = !isSoak && arguments.Contains("--hotstuff");
-        arguments = Array.FindAll(arguments, word => isSoak || word != "--hotstuff");
+        bool fabric = arguments.Contains("--fabric");
+        arguments = Array.FindAll(arguments, word => isSoak || word is not ("--hotstuff" or "--fabric"));
         int minutes = isSoak ? 30 : 2;
         int seed = 1;
         for (int i = isSoak ? 1 : 0; i < arguments.Length; i += 2)
@@ -67,7 +69,7 @@ internal static class Program
         var length = TimeSpan.FromMinutes(minutes);
         return await (isSoak
             ? ReportAsync(SoakRun.RunAsync((ulong)seed, length, Say, stop.Token))
-            : RunAsync(length, (ulong)seed, hotStuff, stop.Token));
+            : RunAsync(length, (ulong)seed, hotStuff, fabric, stop.Token));
     }
 
     private static async Task<int> ReportAsync(Task<string> run)
@@ -91,7 +93,8 @@ internal static class Program
         return option == "--seed" || (option == "--minutes" && number <= MinutesMax);
     }
 
-    private static async Task<int> RunAsync(TimeSpan length, ulong seed, bool hotStuff, CancellationToken stop)
+    private static async Task<int> RunAsync(
+        TimeSpan length, ulong seed, bool hotStuff, bool fabric, CancellationToken stop)
     {
         foreach (Need need in Enum.GetValues<Need>())
         {
@@ -110,7 +113,7 @@ internal static class Program
             try
             {
                 TimeSpan part = left < Episode ? left : Episode;
-                Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, hotStuff, part, Say, stop));
+                Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, hotStuff, fabric, part, Say, stop));
             }
             catch (Exception error) when (error is NemesisException or DemoException or TimeoutException)
             {

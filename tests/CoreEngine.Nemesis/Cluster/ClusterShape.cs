@@ -7,6 +7,8 @@ namespace CoreEngine.Nemesis.Cluster;
 /// <summary>How a cluster under test is built.</summary>
 internal sealed record ClusterShape
 {
+    internal const string FabricProvider = "tcp;ofi_rxm";
+
     internal int Replicas { get; init; } = 3;
 
     /// <summary>The replicas run HotStuff over TLS instead of Raft.</summary>
@@ -23,6 +25,12 @@ internal sealed record ClusterShape
 
     /// <summary>The network that the replicas live in; null is the machine's loopback device.</summary>
     internal NetworkLab? Network { get; init; }
+
+    /// <summary>The replicas use libfabric's TCP provider on eth0, each in its own PID namespace.</summary>
+    internal bool IsFabric { get; init; }
+
+    /// <summary>Raft replicas outside loopback declare the network trusted instead of using TLS.</summary>
+    internal bool IsPlaintext { get; init; }
 
     /// <summary>Where a replica keeps its data; null is a directory of the scratch directory.</summary>
     internal Func<uint, string>? DataPlace { get; init; }

@@ -62,6 +62,7 @@ internal sealed class NemesisCluster : IDisposable
             replicas[i] = new NemesisReplica(number, Path.Combine(place, $"data-{number}"), scratch.Path, client)
             {
                 Through = Launcher(shape, number),
+                IsForked = shape.IsFabric,
                 Tool = shape.Tool,
                 Flags = number == shape.Equivocator ? ["--equivocate"] : [],
                 TraceFile = shape.IsTraced ? Path.Combine(scratch.Path, $"trace-{number}.ndjson") : null,
@@ -72,8 +73,9 @@ internal sealed class NemesisCluster : IDisposable
         foreach (NemesisReplica replica in replicas)
         {
             cluster.Format(replica);
-            bool needsTls = shape.IsHotStuff || shape.Network is { IsPlain: true };
+            bool needsTls = shape.IsHotStuff || (shape.Network is { IsPlain: true } && !shape.IsPlaintext);
             string remote = needsTls ? cluster.OffLoopback(replica, scratch) : string.Empty;
+            remote += NetworkSettings(shape);
             File.WriteAllText(replica.ConfigFile, cluster.Configuration(replica, ports, remote));
         }
 
@@ -229,7 +231,21 @@ internal sealed class NemesisCluster : IDisposable
     }
 
     private static string[] Launcher(ClusterShape shape, uint number) =>
-        [.. shape.Network?.Through(number) ?? [], "env", .. shape.Environment?.Invoke(number) ?? []];
+    [
+        .. shape.Network?.Through(number) ?? [],
+        .. shape.IsFabric ? NetworkLab.OwnProcessIds : [],
+        "env",
+        .. shape.Environment?.Invoke(number) ?? [],
+    ];
+
+    private static string NetworkSettings(ClusterShape shape) => shape switch
+    {
+        { IsFabric: true } =>
+            $"  \"peerTransport\": \"fabric\", \"fabricProvider\": \"{ClusterShape.FabricProvider}\",\n"
+            + "  \"fabricInterface\": \"eth0\", \"trustedNetwork\": true,\n",
+        { IsPlaintext: true } => "  \"remoteClientsInPlaintext\": true, \"trustedNetwork\": true,\n",
+        _ => string.Empty,
+    };
 
     private static IPAddress AddressOf(ClusterShape shape, uint number) =>
         shape.Network?.AddressOf(number) ?? IPAddress.Loopback;

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Globalization;
 using System.IO;
 using System.Net;
 using System.Runtime.InteropServices;
@@ -41,7 +42,19 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
     /// <summary>Additional options for <c>coreengine run</c>.</summary>
     internal string[] Flags { get; init; } = [];
 
-    internal int ProcessId => _process?.Id ?? throw new NemesisException($"replica {Number} was not started");
+    /// <summary>The launcher forks, so the replica is its child.</summary>
+    internal bool IsForked { get; init; }
+
+    internal int ProcessId
+    {
+        get
+        {
+            int id = _process?.Id ?? throw new NemesisException($"replica {Number} was not started");
+            return !IsForked ? id : Shell.TryRun(out string child, "pgrep", "-P", $"{id}")
+                ? int.Parse(child, CultureInfo.InvariantCulture)
+                : throw new NemesisException($"replica {Number} has ended:\n{Tail()}");
+        }
+    }
 
     internal bool IsRunning => _process is { HasExited: false };
 
@@ -78,6 +91,7 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
     {
         if (_process is not null)
         {
+            // A forked replica dies with its launcher, and this waits until it has closed its output.
             _process.Kill();
             await ExitAsync();
         }

@@ -24,6 +24,9 @@ public enum Need
 
     /// <summary>A cgroup of version 2 that may be made and frozen.</summary>
     Freezer = 16,
+
+    /// <summary>libfabric's TCP provider and PID namespaces.</summary>
+    Fabric = 32,
 }
 
 /// <summary>Tries, once per process, what the machine permits: by doing it, not by asking who we are.</summary>
@@ -67,13 +70,22 @@ internal static class Needs
         }
     });
 
+    private static readonly Lazy<string?> Fabric = Probe("the fabric (libfabric, unshare, pgrep; root)", static _ =>
+    {
+        Shell.Run(NetworkLab.OwnProcessIds[0], [.. NetworkLab.OwnProcessIds[1..], "pgrep", "--version"]);
+        if (IO.Ring.NativeMethods.FabricReason is { Length: > 0 } reason)
+        {
+            throw new NemesisException(reason);
+        }
+    });
+
     /// <summary>Why the machine does not give what is needed; null when it does.</summary>
     internal static string? Missing(Need need)
     {
         (Need Need, Lazy<string?> Reason)[] all =
         [
             (Need.Network, Network), (Need.PowerCut, PowerCut), (Need.MemoryDisk, MemoryDisk), (Need.Trace, Trace),
-            (Need.Freezer, Freezer),
+            (Need.Freezer, Freezer), (Need.Fabric, Fabric),
         ];
         foreach ((Need one, Lazy<string?> reason) in all)
         {

@@ -11,13 +11,16 @@ namespace CoreEngine.Nemesis.Machine;
 
 /// <summary>A network of its own: each replica in a namespace, joined by cables to a bridge in one more.</summary>
 /// <remarks>
-/// The addresses are loopback addresses where nothing else is wished for, because replicas speak plaintext on loopback
-/// only; <c>route_localnet</c> lets the kernel carry them over the cables, inside these namespaces alone. Clients live
+/// The addresses are loopback addresses where nothing else is wished for, because replicas then need no
+/// TLS; <c>route_localnet</c> lets the kernel carry them over the cables, inside these namespaces alone. Clients live
 /// at the bridge: what is cut between replicas does not cut the clients off. Nothing of this touches the machine's own
 /// network.
 /// </remarks>
 internal sealed class NetworkLab : IDisposable
 {
+    /// <summary>Starts a program in a new PID namespace. Killing the launcher kills the program.</summary>
+    internal static readonly string[] OwnProcessIds = ["unshare", "--pid", "--fork", "--kill-child"];
+
     private const string Places = "/run/netns";
     private const string LoopbackSubnet = "127.77.0.";
     private const string PlainSubnet = "10.77.0.";
@@ -89,6 +92,20 @@ internal sealed class NetworkLab : IDisposable
     /// <summary>Nothing that one replica sends reaches the other; the other way stays open.</summary>
     internal void DropOneWay(uint from, uint to) =>
         Inside(NameOf(to), $"nft add rule ip nemesis input ip saddr {Address(from)} drop");
+
+    /// <summary>Drops what one replica sends to another, except for TCP connections to a port.</summary>
+    internal void DropAllBut(int port, uint from, uint to)
+    {
+        Inside(NameOf(to), $"nft add rule ip nemesis input ip saddr {Address(from)} tcp sport {port} accept");
+        Inside(NameOf(to), $"nft add rule ip nemesis input ip saddr {Address(from)} tcp dport {port} accept");
+        DropOneWay(from, to);
+    }
+
+    /// <summary>The established TCP connections of one replica to another, a line each.</summary>
+    internal string Connections(uint from, uint to) => Shell.TryRun(
+        out string lines, "ss", "-N", NameOf(from), "-Htn", "state", "established", "dst", Address(to))
+        ? lines
+        : throw new NemesisException($"ss: {lines}");
 
     /// <summary>Cuts a pair of replicas, both ways.</summary>
     internal void Cut(uint one, uint other)

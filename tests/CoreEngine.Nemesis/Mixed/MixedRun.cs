@@ -19,14 +19,20 @@ internal static class MixedRun
     /// <summary>Runs a schedule and judges it.</summary>
     /// <param name="seed">Decides which faults come, in which order, to whom.</param>
     /// <param name="hotStuff">Runs four HotStuff replicas, one of which equivocates if the seed is odd.</param>
+    /// <param name="fabric">Uses the fabric transport with TLS, outside loopback.</param>
     /// <param name="length">No fault begins after this.</param>
     /// <param name="say">Told every fault and how long it took to come back from it.</param>
     /// <param name="stop">Ends the run early; what there is is judged all the same.</param>
     /// <returns>The verdict, when all was well.</returns>
     /// <exception cref="NemesisException">Names what was not.</exception>
     internal static async Task<string> RunAsync(
-        ulong seed, bool hotStuff, TimeSpan length, Action<string> say, CancellationToken stop)
+        ulong seed, bool hotStuff, bool fabric, TimeSpan length, Action<string> say, CancellationToken stop)
     {
+        if (fabric && Needs.Missing(Need.Network | Need.Fabric) is { } reason)
+        {
+            throw new NemesisException($"--fabric needs {reason}");
+        }
+
         using var stage = new Stage();
         var disks = new Dictionary<uint, LoopDisk>();
         string Place(uint number)
@@ -37,11 +43,12 @@ internal static class MixedRun
 
         int replicas = hotStuff ? 4 : 3;
         bool hasNetwork = Needs.Missing(Need.Network) is null;
-        NetworkLab? network = hasNetwork ? stage.Make(() => new NetworkLab(stage.Scratch, replicas)) : null;
+        NetworkLab? network = hasNetwork ? stage.Make(() => new NetworkLab(stage.Scratch, replicas, fabric)) : null;
         await stage.StartAsync(new ClusterShape
         {
             Replicas = replicas,
             IsHotStuff = hotStuff,
+            IsFabric = fabric,
             Equivocator = hotStuff && seed % 2 == 1 ? DemoCluster.Equivocator : 0,
             SegmentBytes = 1024 * 1024,
             AreCallsSeen = Needs.Missing(Need.Trace) is null,

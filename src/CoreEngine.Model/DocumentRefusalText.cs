@@ -84,6 +84,11 @@ internal static class DocumentRefusalText
             "what the reader has seen of this document",
             "the reader's session guarantees",
             "the token belongs to document {0}, not to document {1}; keep one token for each document"),
+        RefusalCode.DocumentDeleted => new(
+            "a document that exists",
+            "nothing: the deletion is known",
+            "the deletion",
+            "the document was deleted; open its name again to get a new, empty document"),
         RefusalCode.TooFewMembers => new(
             "enough members",
             "nothing: the members are known",

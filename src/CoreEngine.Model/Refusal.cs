@@ -217,6 +217,9 @@ public enum RefusalCode : byte
     /// requested.</summary>
     TooFewCopies = 112,
 
+    /// <summary>The document was deleted after this handle was opened.</summary>
+    DocumentDeleted = 119,
+
     /// <summary>The group's protocol does not offer this operation.</summary>
     NotSupportedByProtocol = 140,
 

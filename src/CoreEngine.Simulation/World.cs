@@ -106,6 +106,9 @@ internal sealed record WorldOptions
     /// <summary>Mean time between two clients of the document, in milliseconds; 0: none.</summary>
     public int DocumentPeriodMs { get; init; }
 
+    /// <summary>How long after the start replicas also open a partition of named documents; null: never.</summary>
+    internal long? NamedDocumentsFromNs { get; init; }
+
     /// <summary>Mean time between two proposals in the other groups, in milliseconds; 0: none.</summary>
     public int OtherPeriodMs { get; init; }
 
@@ -136,7 +139,7 @@ internal sealed class World : IDisposable
 {
     private const int TurnsPerInstantMax = 64;
     private const long IdleStepNs = 1_000_000;
-    private const long StartNs = 1_000_000_000;
+    internal const long StartNs = 1_000_000_000;
 
     private readonly Prng _chance;
     private readonly SimulatedReplica[] _replicas;

@@ -6,6 +6,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Backup;
+using CoreEngine.Documents;
 using CoreEngine.IO;
 using CoreEngine.Model;
 
@@ -60,6 +61,10 @@ public sealed class Engine : IAsyncDisposable
     /// <summary>The groups that were opened and not closed, including faulted ones, in order of ID.</summary>
     public IReadOnlyList<Group> Groups =>
         [.. _host.Shards.ToArray().SelectMany(static shard => shard.Groups).OrderBy(static group => group.Number)];
+
+    /// <summary>The documents that are identified by their name alone. They can be created offline and deleted, and
+    /// an idle one costs little more than its data.</summary>
+    public DocumentCatalog Documents => _host.Catalog;
 
     /// <summary>Initializes a data directory for one replica. It never overwrites an existing log.</summary>
     /// <param name="directory">The directory, which is created if missing.</param>
@@ -131,7 +136,12 @@ public sealed class Engine : IAsyncDisposable
     {
         StoredGroup[][] shards = await Task.WhenAll(
             _host.Shards.ToArray().Select(shard => shard.ListGroupsAsync(cancellationToken))).ConfigureAwait(false);
-        return [.. shards.SelectMany(static groups => groups).OrderBy(static group => group.Id)];
+        return
+        [
+            .. shards.SelectMany(static groups => groups)
+                .Where(static group => !DocumentPartitions.IsPartition(group.Id, group.Name))
+                .OrderBy(static group => group.Id),
+        ];
     }
 
     /// <summary>Stops a group on this replica and keeps its data, so that it can be opened again.</summary>
@@ -156,10 +166,10 @@ public sealed class Engine : IAsyncDisposable
     public Task DeleteGroupAsync(uint id, CancellationToken cancellationToken = default) =>
         _host.RemoveGroupAsync(id, deletes: true, cancellationToken);
 
-    /// <summary>Opens a document: recovers this replica's copy and starts replicating it.</summary>
-    /// <remarks>The cluster's first document needs every initial member to open one. After that, a document's first
-    /// opening at a replica needs a majority of the engines, and later openings need no other replica. A call that was
-    /// cancelled, timed out or refused for its name or ID can be retried.</remarks>
+    /// <summary>Opens a numbered document, which has its own log and settings, and starts replicating it.</summary>
+    /// <remarks>The cluster's first document needs every initial member to open one. After that, a majority is needed
+    /// only to register a new name and ID, or if the document is older than this replica's actor ID. A call that was
+    /// cancelled, timed out or refused for its name or ID can be retried. See also <see cref="Documents"/>.</remarks>
     /// <param name="name">The document's name. Names and IDs correspond one to one across the cluster.</param>
     /// <param name="options">The document's ID and settings.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>

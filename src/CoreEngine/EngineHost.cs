@@ -55,12 +55,15 @@ internal sealed class EngineHost
         _shards = shards;
         _placement = placement;
         _documents = new DocumentOpenings(this, placement);
+        Catalog = new DocumentCatalog(this, _documents);
         _seed = options.Seed != 0 ? options.Seed : BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
         _log = log;
         _stopped = EndAsync();
     }
 
     internal EngineOptions Options { get; }
+
+    internal DocumentCatalog Catalog { get; }
 
     /// <summary>The first shard's loop.</summary>
     internal EngineLoop Loop => _shards[0].Loop;
@@ -193,7 +196,12 @@ internal sealed class EngineHost
     {
         ControlGroup control = await ControlGroup.OpenAsync(
             machine => OpenGroupAsync(ControlGroup.Name, machine, ControlGroup.Options, default)).ConfigureAwait(false);
-        Loop.Post(() => Loop.Service<DocumentTurns>().Serve(Loop, control.Group.Runtime));
+        Loop.Post(() =>
+        {
+            DocumentTurns turns = Loop.Service<DocumentTurns>();
+            turns.Serve(control.Group.Runtime);
+            turns.Feed!.PartitionsRegistered = () => _ = Catalog.StartAsync();
+        });
         return control;
     }
 
@@ -306,7 +314,9 @@ internal sealed class EngineHost
         if (_placement.Contains(ControlGroup.Number))
         {
             // Other replicas need this one's vote even if it opens no document. Opening one reports any failure.
-            _ = ControlAsync(CancellationToken.None);
+            _ = _placement.Contains(DocumentPartitions.NumberOf(0))
+                ? Catalog.StartAsync()
+                : (Task)ControlAsync(CancellationToken.None);
         }
 
         return this;

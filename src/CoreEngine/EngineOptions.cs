@@ -180,6 +180,9 @@ public sealed record EngineOptions
     /// listeners. The default is 0.01. A call with a parent span is offered if that span is recorded.</summary>
     public double TraceSampleRatio { get; init; } = 0.01;
 
+    /// <summary>The settings of the documents in <see cref="Engine.Documents"/>.</summary>
+    public NamedDocumentOptions NamedDocuments { get; init; } = new();
+
     /// <summary>The queue in front of both log sinks. Null in the simulator, which logs synchronously.</summary>
     internal Action<LogLine>? LogQueue { get; init; }
 }

@@ -103,10 +103,17 @@ internal sealed class EngineShard
         ?? throw StoppedError();
 
     /// <summary>Any thread: closes or deletes a group.</summary>
-    internal async Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken)
+    internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>
+        RemoveAsync(catalog => catalog.RemoveAsync(id, deletes), cancellationToken);
+
+    /// <summary>Any thread: closes the log of an open document.</summary>
+    internal Task CloseDocumentAsync(uint id) =>
+        RemoveAsync(catalog => catalog.CloseDocumentAsync(id), CancellationToken.None);
+
+    private async Task RemoveAsync(Func<GroupCatalog, Task> remove, CancellationToken cancellationToken)
     {
         Task done = Loop.Requests.CallAsync(
-            () => Loop.Service<GroupCatalog>().RemoveAsync(id, deletes),
+            () => remove(Loop.Service<GroupCatalog>()),
             () => Task.FromException(StoppedError()),
             cancellationToken).Unwrap();
         _ = await Task.WhenAny(done, Stopped).WaitAsync(cancellationToken).ConfigureAwait(false);

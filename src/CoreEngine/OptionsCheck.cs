@@ -94,6 +94,17 @@ internal static class OptionsCheck
         VerifyFabric(options);
         VerifyAdvertise(options);
         VerifyPeers(options);
+        Verify(options.NamedDocuments);
+    }
+
+    private static void Verify(NamedDocumentOptions? options)
+    {
+        Require(options is not null, nameof(EngineOptions.NamedDocuments), "must not be null");
+        if (options is not null)
+        {
+            Verify(nameof(EngineOptions.NamedDocuments), options.ToOptions(1));
+            _ = Documents.DocumentOpenings.CopyOf(options.Types);
+        }
     }
 
     private static void VerifySecurity(TransportSecurity? security)

@@ -26,7 +26,7 @@ internal static class ShardBuilder
 
         loop.Services.Add(new Scrubber(loop));
         loop.Services.Add(new IncarnationResolver(loop));
-        loop.Services.Add(new DocumentTurns(loop.Counters));
+        loop.Services.Add(new DocumentTurns(loop));
         loop.Services.Add(new LogReclaimer(loop, setup.Recovery));
         return loop;
     }

@@ -99,6 +99,7 @@ public class ManualTests
     [InlineData("HotStuffOptions")]
     [InlineData("SnapshotOptions")]
     [InlineData("DocumentOptions")]
+    [InlineData("NamedDocumentOptions")]
     public void The_reference_lists_every_option(string type)
     {
         string section = Assert.Single(

@@ -106,6 +106,7 @@ internal sealed class SettingsBinder(string? contentRoot)
     private object? Read(IConfigurationSection setting, Type type, object? current) => current switch
     {
         SnapshotOptions snapshots => Bind(setting, snapshots with { }),
+        NamedDocumentOptions documents => Bind(setting, documents with { }),
         ClockBound clock => Bind(setting, clock),
         _ when type == typeof(LeaseOptions) => Bind(setting, new LeaseOptions()),
         _ when type == typeof(TransportSecurity) =>

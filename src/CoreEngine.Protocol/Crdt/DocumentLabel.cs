@@ -7,9 +7,15 @@ namespace CoreEngine.Protocol.Crdt;
 internal static class DocumentLabel
 {
     /// <summary>For example <c>document 7 'shop'</c>.</summary>
-    internal static string Of(uint number, string name)
+    internal static string Of(uint number, string name) =>
+        string.Create(CultureInfo.InvariantCulture, $"document {number} {Quote(name)}");
+
+    /// <summary>For example <c>document 'cart'</c>.</summary>
+    internal static string Of(string name) => $"document {Quote(name)}";
+
+    private static string Quote(string name)
     {
-        var text = new StringBuilder().Append(CultureInfo.InvariantCulture, $"document {number} '");
+        var text = new StringBuilder("'");
         foreach (char c in name)
         {
             _ = char.IsControl(c) ? text.Append(CultureInfo.InvariantCulture, $"\\u{(int)c:x4}") : text.Append(c);

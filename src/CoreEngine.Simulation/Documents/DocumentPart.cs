@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
@@ -24,6 +25,7 @@ internal sealed class DocumentPart
     private readonly ulong _incarnation;
     private readonly ClockBound _clock;
     private Task<ReadResult>? _recovered;
+    private Func<bool> _isWanted = static () => true;
 
     private DocumentPart(
         EngineLoop loop, GroupRuntime control, GroupRuntime log, WorldOptions options, ulong incarnation)
@@ -42,6 +44,9 @@ internal sealed class DocumentPart
     /// <summary>The document as a host has it; null as long.</summary>
     internal Document? Document { get; private set; }
 
+    /// <summary>The same for the named documents; null in a world without them.</summary>
+    internal DocumentPart? Partition { get; private init; }
+
     /// <summary>The document's state at this replica.</summary>
     internal DocumentState State => ((DocumentMachine)_log.Machine).State;
 
@@ -54,8 +59,8 @@ internal sealed class DocumentPart
     /// <summary>The control group's part here.</summary>
     internal GroupRuntime ControlLog => _control;
 
-    /// <summary>Its two groups.</summary>
-    internal IEnumerable<GroupRuntime> Groups => [_control, _log];
+    /// <summary>Its groups.</summary>
+    internal IEnumerable<GroupRuntime> Groups => Partition is null ? [_control, _log] : [_control, _log, Partition._log];
 
     /// <summary>It was recovered, and runs.</summary>
     internal bool IsOpen => Replication is not null && _log.Fault is null;
@@ -71,16 +76,34 @@ internal sealed class DocumentPart
             new GroupRequest(ControlGroup.Name, new ControlMachine(), shared),
             membership);
         loop.Add(control);
-        loop.Service<DocumentTurns>().Serve(loop, control);
-        GroupRuntime log = OpenLog(world, loop, recovery.Find(Number), shared, membership);
-        loop.Add(log);
-        return new DocumentPart(loop, control, log, world.Options, membership.Incarnation);
+        loop.Service<DocumentTurns>().Serve(control);
+        return new DocumentPart(loop, control, Log(Number, "document"), world.Options, membership.Incarnation)
+        {
+            Partition = world.Options.NamedDocumentsFromNs is not { } fromNs ? null : new DocumentPart(
+                loop,
+                control,
+                Log(DocumentPartitions.NumberOf(0), DocumentPartitions.NameOf(0)),
+                world.Options,
+                membership.Incarnation)
+            {
+                _isWanted = () => world.Now - World.StartNs >= fromNs,
+            },
+        };
+
+        GroupRuntime Log(uint number, string name)
+        {
+            GroupRuntime log = OpenLog(
+                world, loop, recovery.Find(number), name, shared with { Group = number }, membership);
+            loop.Add(log);
+            return log;
+        }
     }
 
     /// <summary>The replica has turned: once all that its log held is applied, the others may hear of it.</summary>
     internal void Turn()
     {
-        if (Replication is not null || _recovered is { IsCompleted: false } || _log.Fault is not null)
+        Partition?.Turn();
+        if (Replication is not null || _recovered is { IsCompleted: false } || _log.Fault is not null || !_isWanted())
         {
             return;
         }
@@ -100,18 +123,19 @@ internal sealed class DocumentPart
         World world,
         EngineLoop loop,
         RecoveredGroup recovered,
+        string name,
         GroupOptions options,
         GroupMembership membership)
     {
         DocumentOptions document = world.Options.Document!;
         GroupOptions local = options with
         {
-            Group = Number,
             IsLocal = true,
             DigestEvery = 0,
             Snapshots = document.Snapshots,
         };
-        var request = new GroupRequest("document", new DocumentMachine(document.EventBytes), local);
+        bool isPartition = DocumentPartitions.IsPartition(options.Group, name);
+        var request = new GroupRequest(name, new DocumentMachine(document.EventBytes, null, isPartition), local);
         try
         {
             return GroupOpening.Create(loop, recovered, request, membership);

@@ -23,7 +23,7 @@ internal sealed class DocumentBackup(BackupWriter writer, CancellationToken canc
     /// <summary>Waits until the document has every ordered change that was committed before the call.</summary>
     internal static async ValueTask CatchUpAsync(DocumentReplication document, CancellationToken stop)
     {
-        QueryResult<ulong> last = await ControlGroup.LastOrderAsync(new Group(document.Control!), document.Number, stop)
+        QueryResult<ulong> last = await ControlGroup.LastOrderAsync(new Group(document.Control), document.Number, stop)
             .ConfigureAwait(false);
         EngineBackup.ThrowIfRefused(document.Log, last.Point.Refusal);
         var token = new DocumentToken(document.Number, last.Value == 0 ? default : new Dot(0, last.Value));
@@ -51,7 +51,7 @@ internal sealed class DocumentBackup(BackupWriter writer, CancellationToken canc
         var control = ControlState.Restored(_actors, _captured);
         var bytes = new ByteBuffer();
         control.Write(bytes);
-        ulong contract = documents[0].Control!.Contract.Fingerprint();
+        ulong contract = documents[0].Control.Contract.Fingerprint();
         await writer.AddItemAsync(new ItemHeader(ItemKind.Raft, ControlGroup.Number, 0, ControlGroup.Name, contract)
         {
             Index = control.Index,
@@ -72,11 +72,12 @@ internal sealed class DocumentBackup(BackupWriter writer, CancellationToken canc
             : RefusalCode.NoActorNumber;
         EngineBackup.ThrowIfRefused(document.Log, new Refusal(code));
         ulong[] vector = state.Vector.Sequences.TrimEnd(0UL).ToArray();
-        int assigned = ((ControlMachine)document.Control!.Machine).State.Actors.Count;
+        int assigned = ((ControlMachine)document.Control.Machine).State.Actors.Count;
         _actors = int.Max(_actors, int.Max(assigned, vector.Length - 1));
         _captured.Add(ControlDocument.Restored(document.Number, document.Name, vector));
         ulong contract = document.Log.Contract.Fingerprint();
-        var item = new ItemHeader(ItemKind.Document, document.Number, 0, document.Name, contract)
+        int shard = document.Log.Options.Shard ?? 0;
+        var item = new ItemHeader(ItemKind.Document, document.Number, shard, document.Name, contract)
         {
             Digest = document.Machine.StateDigest,
         };

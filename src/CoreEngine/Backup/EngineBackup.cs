@@ -26,6 +26,7 @@ internal static class EngineBackup
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()),
             Shards = host.Options.Shards,
         };
+        await host.Catalog.SettleAsync(cancellationToken).ConfigureAwait(false);
         List<GroupBackup> groups = [];
         List<DocumentReplication> documents = [];
         foreach (EngineShard shard in host.Shards.ToArray())

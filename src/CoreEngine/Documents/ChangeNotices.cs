@@ -10,8 +10,9 @@ internal static class ChangeNotices
     /// <param name="store">The state, before the transaction is finalized.</param>
     /// <param name="slot">The entry.</param>
     /// <param name="watched">The watched object's row; 0 for the whole document.</param>
+    /// <param name="root">The row of the document's keyspace, which keys leave out.</param>
     /// <returns>Null if the entry cannot affect the object.</returns>
-    internal static DocumentNotice? Of(DotStore store, int slot, int watched)
+    internal static DocumentNotice? Of(DotStore store, int slot, int watched, int root)
     {
         ObjectTable objects = store.Objects;
         int row = store[slot].Object;
@@ -21,10 +22,12 @@ internal static class ChangeNotices
                 is ObjectKind.Set or ObjectKind.GrowSet or ObjectKind.TwoPhaseSet or ObjectKind.RemoveWinsSet
                 or ObjectKind.LwwMap or ObjectKind.UpdateWinsMap;
             return new DocumentNotice(
-                KeyOf(objects, row), hasElements ? Encoding.UTF8.GetString(store.ElementOf(slot)) : "", false);
+                KeyOf(objects, row, root), hasElements ? Encoding.UTF8.GetString(store.ElementOf(slot)) : "", false);
         }
 
-        return MayHideOrReveal(store, slot, watched) ? new DocumentNotice(KeyOf(objects, watched), "", false) : null;
+        return MayHideOrReveal(store, slot, watched)
+            ? new DocumentNotice(KeyOf(objects, watched, root), "", false)
+            : null;
     }
 
     /// <summary>In an update-wins map a tombstone hides everything under its key, and any concurrent change under that
@@ -61,9 +64,9 @@ internal static class ChangeNotices
         return row;
     }
 
-    private static string KeyOf(ObjectTable objects, int row)
+    private static string KeyOf(ObjectTable objects, int row, int root)
     {
         string name = Encoding.UTF8.GetString(objects.NameOf(row));
-        return objects[row].Parent == 0 ? name : $"{KeyOf(objects, objects[row].Parent)}/{name}";
+        return objects[row].Parent == root ? name : $"{KeyOf(objects, objects[row].Parent, root)}/{name}";
     }
 }

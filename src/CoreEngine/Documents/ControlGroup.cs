@@ -24,6 +24,7 @@ internal sealed class ControlGroup
     private readonly Lock _gate = new();
     private Action[] _watchers = [];
     private Group? _group;
+    private (int Actor, Task Snapshot) _saved = (0, Task.CompletedTask);
 
     private ControlGroup()
     {
@@ -67,6 +68,23 @@ internal sealed class ControlGroup
         }
 
         return await AskAsync(ControlCommand.Assign(replica, incarnation), cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Waits until a snapshot holds this replica's actor ID, so that it can open further documents alone after
+    /// a restart. If the snapshot fails, <see cref="ControlFeed"/> retries it.</summary>
+    internal Task SaveActorAsync()
+    {
+        var machine = (ControlMachine)Group.Runtime.Machine;
+        lock (machine.Gate)
+        {
+            int actor = machine.State.Actors.LiveOf(Group.Runtime.EngineOptions.Replica);
+            if (actor != _saved.Actor && machine.State.Index != machine.RestoredIndex)
+            {
+                _saved = (actor, Group.SnapshotAsync().AsTask());
+            }
+
+            return _saved.Snapshot;
+        }
     }
 
     /// <summary>A document has this number and this name; NameTaken when another one has the number.</summary>

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers;
+using System.Collections.Generic;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
@@ -23,13 +24,28 @@ internal sealed class ControlMachine : IStateMachine
     /// <summary>Told the last entry of every batch that was taken in. Quick, and set before the group opens.</summary>
     internal Action<ulong>? Applied { get; init; }
 
+    /// <summary>The newest command in the snapshot that the state was restored from; 0 if there was none.</summary>
+    internal ulong RestoredIndex { get; private set; }
+
+    /// <summary>Held to change <see cref="State"/>, and to read it on another thread.</summary>
+    internal Lock Gate { get; } = new();
+
+    /// <summary>The documents that applied commands were about, until <see cref="ControlFeed"/> wakes them.</summary>
+    internal List<uint> Changed { get; } = [];
+
     /// <inheritdoc/>
     public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
     {
         Span<byte> bytes = stackalloc byte[ControlReply.Bytes];
         foreach (CommittedEntry entry in batch)
         {
-            ControlReply reply = State.Apply(entry.Index, entry.Command, entry.Stamp);
+            ControlReply reply;
+            lock (Gate)
+            {
+                reply = State.Apply(entry.Index, entry.Command, entry.Stamp);
+            }
+
+            Changed.Add(ControlCommand.DocumentOf(entry.Command));
             if (replies.IsWanted)
             {
                 reply.Write(bytes);
@@ -66,9 +82,13 @@ internal sealed class ControlMachine : IStateMachine
 
         bool isSound = ControlState.TryRead(read.Buffer.ToArray(), out ControlState state);
         reader.AdvanceTo(read.Buffer.End);
-        State = isSound
-            ? state
-            : throw new InvalidOperationException("the snapshot of the control group contradicts itself");
+        lock (Gate)
+        {
+            State = isSound
+                ? state
+                : throw new InvalidOperationException("the snapshot of the control group contradicts itself");
+            RestoredIndex = state.Index;
+        }
     }
 
     private sealed class View(ReadOnlyMemory<byte> bytes) : ISnapshot

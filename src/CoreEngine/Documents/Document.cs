@@ -21,18 +21,30 @@ public sealed class Document
     private readonly DocumentReplication _replication;
     private readonly DocumentOrder _order;
 
+    /// <summary>Null for a numbered document.</summary>
+    private readonly DocumentScope? _scope;
+
     internal Document(Group log, DocumentReplication replication, Group control)
     {
         _log = log;
         _replication = replication;
         _order = new DocumentOrder(log, replication, control);
         Control = control;
+        Identity = replication.Identity;
+    }
+
+    /// <summary>Creates a handle of a named document, which shares everything else with its partition.</summary>
+    internal Document(Document partition, string name, DocumentScope scope)
+    {
+        (_log, _replication, _order, _scope) = (partition._log, partition._replication, partition._order, scope);
+        Control = partition.Control;
+        Identity = partition.Identity with { Name = name, Generation = scope.Generation };
     }
 
     /// <summary>The document's name.</summary>
-    public string Name => _log.Name;
+    public string Name => Identity.Name;
 
-    /// <summary>The document's ID in the cluster.</summary>
+    /// <summary>The document's ID in the cluster. The named documents of a shard share one.</summary>
     public uint Number => _log.Number;
 
     /// <summary>The control group, whose members hold all documents of the cluster.</summary>
@@ -44,7 +56,37 @@ public sealed class Document
     /// <summary>Why the document stopped at this replica; null while it runs.</summary>
     public EngineFault? Fault => _log.Fault;
 
-    internal DocumentIdentity Identity => _replication.Identity;
+    internal DocumentIdentity Identity { get; }
+
+    internal DocumentReplication Replication => _replication;
+
+    /// <summary>The path of the document's keyspace; empty for a numbered document.</summary>
+    internal byte[] Root => _scope?.Root ?? [];
+
+    /// <summary>Why this handle of a named document refuses calls; code None while it does not.</summary>
+    internal Refusal Ended => _scope?.Ended ?? default;
+
+    /// <summary>Stops a numbered document's log.</summary>
+    internal Func<Task>? CloseLog { get; set; }
+
+    /// <summary>Closes this handle: its watches end, and later reads and writes are refused with Closing. The data is
+    /// kept, and the document can be opened again. Repeating the call is harmless.</summary>
+    /// <remarks>A numbered document leaves memory and stops replicating here, which delays garbage collection on the
+    /// other replicas until it is reopened. A named document keeps replicating, and its other handles stay
+    /// open.</remarks>
+    /// <param name="cancellationToken">Stops the wait, not the operation.</param>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public Task CloseAsync(CancellationToken cancellationToken = default)
+    {
+        if (_scope is null)
+        {
+            return CloseLog!().WaitAsync(cancellationToken);
+        }
+
+        _scope.Close();
+        _replication.Watches.EndStale(Root);
+        return Task.CompletedTask;
+    }
 
     /// <summary>The number under which this replica writes. Only within a read.</summary>
     internal int Actor => _replication.Machine.State.Actor;
@@ -55,60 +97,61 @@ public sealed class Document
     internal int MemberCount => _replication.Members;
 
     /// <summary>Gets the document's status at this replica, or its last status if it has stopped.</summary>
+    /// <remarks>For a named document it describes all named documents of its shard together.</remarks>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<DocumentStatus> StatusAsync(CancellationToken cancellationToken = default) =>
         await _replication.InspectAsync(() => _replication.Status, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Gets the counter with this name and kind.</summary>
     public DocumentCounter Counter(string name, DocumentCounterKind kind = DocumentCounterKind.UpAndDown) =>
-        new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
+        new(this, DocumentMap.PathOf(Root, DocumentKinds.Of(kind), name));
 
     /// <summary>Gets the bounded counter with this name.</summary>
     public DocumentBoundedCounter BoundedCounter(string name) =>
-        new(this, DocumentMap.PathOf(default, ObjectKind.BoundedCounter, name));
+        new(this, DocumentMap.PathOf(Root, ObjectKind.BoundedCounter, name));
 
     /// <summary>Gets the set with this name and kind.</summary>
     public DocumentSet Set(string name, DocumentSetKind kind = DocumentSetKind.AdditionWins) =>
-        new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
+        new(this, DocumentMap.PathOf(Root, DocumentKinds.Of(kind), name));
 
     /// <summary>Gets the grow-only set with this name.</summary>
     public DocumentGrowingSet GrowingSet(string name) =>
-        new(this, DocumentMap.PathOf(default, ObjectKind.GrowSet, name));
+        new(this, DocumentMap.PathOf(Root, ObjectKind.GrowSet, name));
 
     /// <summary>Gets the register with this name and kind.</summary>
     public DocumentRegister Register(string name, DocumentRegisterKind kind = DocumentRegisterKind.Latest) =>
-        new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
+        new(this, DocumentMap.PathOf(Root, DocumentKinds.Of(kind), name));
 
     /// <summary>Gets the record of last-writer-wins fields with this name.</summary>
-    public DocumentFields Fields(string name) => new(this, DocumentMap.PathOf(default, ObjectKind.LwwMap, name));
+    public DocumentFields Fields(string name) => new(this, DocumentMap.PathOf(Root, ObjectKind.LwwMap, name));
 
     /// <summary>Gets the flag with this name and kind.</summary>
     public DocumentFlag Flag(string name, DocumentFlagKind kind = DocumentFlagKind.OnWins) =>
-        new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
+        new(this, DocumentMap.PathOf(Root, DocumentKinds.Of(kind), name));
 
     /// <summary>Gets the text with this name.</summary>
-    public DocumentText Text(string name) => new(this, DocumentMap.PathOf(default, ObjectKind.Text, name));
+    public DocumentText Text(string name) => new(this, DocumentMap.PathOf(Root, ObjectKind.Text, name));
 
     /// <summary>Gets the map with this name and kind.</summary>
     public DocumentMap Map(string name, DocumentMapKind kind = DocumentMapKind.KeepsChange) =>
-        new(this, DocumentMap.PathOf(default, DocumentKinds.Of(kind), name));
+        new(this, DocumentMap.PathOf(Root, DocumentKinds.Of(kind), name));
 
     /// <summary>Gets the object of a custom type with this name.</summary>
     /// <param name="type">One of <see cref="DocumentOptions.Types"/>.</param>
     /// <param name="name">The object's name.</param>
     /// <exception cref="ArgumentException">The document was opened without the type.</exception>
     public DocumentObject Object(IObjectType type, string name) =>
-        new(this, DocumentMap.PathOf(default, KindOf(type), name));
+        new(this, DocumentMap.PathOf(Root, KindOf(type), name));
 
     /// <summary>Reads the names of all top-level objects that hold data, sorted by their UTF-8 bytes.</summary>
     public ValueTask<Reading<IReadOnlyList<string>>> KeysAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        ObjectScans.AllAsync(this, [], ObjectScans.Text, read, cancellationToken);
+        ObjectScans.AllAsync(this, Root, ObjectScans.Text, read, cancellationToken);
 
     /// <inheritdoc cref="DocumentMap.KeysPageAsync"/>
     public ValueTask<Reading<DocumentPage<string>>> KeysPageAsync(
         int limit, string? cursor = null, DocumentRead read = default, CancellationToken cancellationToken = default) =>
-        ObjectScans.PageAsync(this, [], ObjectScans.Text, (limit, cursor), read, cancellationToken);
+        ObjectScans.PageAsync(this, Root, ObjectScans.Text, (limit, cursor), read, cancellationToken);
 
     /// <summary>Reports every local or replicated change that becomes visible after this call returns, even if
     /// enumeration starts later.</summary>
@@ -121,8 +164,13 @@ public sealed class Document
     public IAsyncEnumerable<DocumentNotice> WatchAsync(
         IDocumentObject? target = null, CancellationToken cancellationToken = default)
     {
-        byte[] path = target is null ? [] : ObjectHandle.Of(target).PathIn(Identity);
-        return _replication.Watches.WatchAsync(path, cancellationToken);
+        byte[] path = target is null ? Root : ObjectHandle.Of(target).PathIn(Identity);
+        if (target is not null)
+        {
+            _scope?.VerifyContains(path);
+        }
+
+        return _replication.Watches.WatchAsync(path, _scope, cancellationToken);
     }
 
     /// <summary>Waits until this replica satisfies a read level. Later local reads then satisfy it too.</summary>
@@ -130,7 +178,9 @@ public sealed class Document
     /// the level is invalid or the document has stopped.</returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<Refusal> WaitAsync(DocumentRead read, CancellationToken cancellationToken = default) =>
-        new(_replication.ReachAsync(read, cancellationToken));
+        Ended is { Code: not RefusalCode.None } ended
+            ? new(ended)
+            : new(_replication.ReachAsync(read, cancellationToken));
 
     /// <summary>Applies a change atomically: all of its operations or none.</summary>
     /// <param name="change">The change, which is copied before the call returns.</param>
@@ -148,6 +198,11 @@ public sealed class Document
         Check(change);
         ArgumentOutOfRangeException.ThrowIfNegative(copies);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, _replication.Members);
+        if (Ended is { Code: not RefusalCode.None } ended)
+        {
+            return new(new DocumentReceipt { Outcome = Outcome.Refused, Refusal = ended });
+        }
+
         return new DocumentWrite(_replication, _log, DocumentCall.Rent(), copies, cancellationToken)
             .StartAsync(change.Operations);
     }
@@ -169,7 +224,7 @@ public sealed class Document
         DocumentChange change, DocumentCondition? condition = null, CancellationToken cancellationToken = default)
     {
         Check(change);
-        return _order.CommitAsync(change.Operations.ToArray(), condition, cancellationToken);
+        return _order.CommitAsync(this, change.Operations.ToArray(), condition, cancellationToken);
     }
 
     /// <summary>A change of one operation, to be given to <see cref="CommitAsync"/> by the same thread.</summary>
@@ -185,7 +240,9 @@ public sealed class Document
         byte[] path, Func<DotStore, int, T> look, DocumentRead read, CancellationToken cancellationToken) =>
         new ObjectRead<Func<DotStore, int, T>, T>(
             _replication, _log, path, look, static (store, row, inner) => inner(store, row), read, cancellationToken)
-            .QueryAsync();
+        {
+            Scope = _scope,
+        }.QueryAsync();
 
     /// <inheritdoc cref="ObjectRead{TArgument, T}.PeekAsync"/>
     internal ValueTask<Reading<T>> PeekAsync<TArgument, T>(
@@ -194,7 +251,10 @@ public sealed class Document
         Func<DotStore, int, TArgument, T> look,
         DocumentRead read,
         CancellationToken cancellationToken) =>
-        new ObjectRead<TArgument, T>(_replication, _log, path, argument, look, read, cancellationToken).PeekAsync();
+        new ObjectRead<TArgument, T>(_replication, _log, path, argument, look, read, cancellationToken)
+        {
+            Scope = _scope,
+        }.PeekAsync();
 
     /// <summary>The host's types that it was opened with.</summary>
     internal IReadOnlyList<IObjectType> Types => _replication.Machine.Types;
@@ -217,7 +277,9 @@ public sealed class Document
         }
 
         throw new ArgumentException(
-            $"{Identity} was opened without custom type {kind}. Add it to DocumentOptions.Types.", nameof(kind));
+            $"{Identity} was opened without custom type {kind}. Add it to "
+                + $"{(_scope is null ? "DocumentOptions" : "EngineOptions.NamedDocuments")}.Types.",
+            nameof(kind));
     }
 
     /// <summary>The change may have been filled at another replica, which knows other types.</summary>
@@ -225,6 +287,7 @@ public sealed class Document
     {
         ArgumentNullException.ThrowIfNull(change);
         Identity.VerifyOwns(change.Owner);
+        _scope?.VerifyContainsAll(change.Operations);
         foreach (byte type in change.Types)
         {
             _ = KindOf(type);

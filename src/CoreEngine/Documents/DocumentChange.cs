@@ -164,7 +164,7 @@ public sealed class DocumentChange
         ArgumentNullException.ThrowIfNull(document);
         foreach (ObjectKind kind in DocumentKinds.Named)
         {
-            var target = new ObjectHandle(document, DocumentMap.PathOf(default, kind, name));
+            var target = new ObjectHandle(document, DocumentMap.PathOf(document.Root, kind, name));
             _ = Write(OperationCode.Reset, target, default, default);
         }
 

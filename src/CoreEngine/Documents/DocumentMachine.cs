@@ -38,12 +38,18 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 
     /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
     /// <param name="types">The host's own; each under its own kind.</param>
-    internal DocumentMachine(long eventBytesMax, IReadOnlyList<IObjectType>? types = null)
+    /// <param name="isPartition">The state holds named documents.</param>
+    internal DocumentMachine(long eventBytesMax, IReadOnlyList<IObjectType>? types = null, bool isPartition = false)
     {
         _eventBytesMax = eventBytesMax;
         Types = types ?? [];
         State = Begin();
+        Directory = isPartition ? new DocumentDirectory() : null;
+        Directory?.Attach(State);
     }
+
+    /// <summary>Null unless the state holds named documents.</summary>
+    internal DocumentDirectory? Directory { get; }
 
     /// <summary>The host's types.</summary>
     internal IReadOnlyList<IObjectType> Types { get; }
@@ -103,6 +109,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
             DocumentCommand kind = Verify(entry.Command);
             ulong before = State.Vector[State.Actor];
             DocumentLog.Apply(State, entry.Command, entry.Stamp, _reply);
+            Directory?.Settle();
             bool threw = ReplayGuard.Observe(State.Types, entry.Index, isReplay: Moved is null);
             Volatile.Write(ref _latestStamp, ulong.Max(entry.Stamp, State.LatestStamp));
             bool isChange = kind is DocumentCommand.Operations or DocumentCommand.TimedOperations;
@@ -170,6 +177,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         State = isSound && restore.TryEnd()
             ? state
             : throw new InvalidOperationException("The document's snapshot is corrupt.");
+        Directory?.Attach(state);
     }
 
     /// <summary>Captures a view that any replica of a new cluster can start from. The caller disposes it.</summary>

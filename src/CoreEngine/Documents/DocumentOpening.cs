@@ -13,7 +13,9 @@ namespace CoreEngine.Documents;
 
 /// <summary>Opens a document: its own log, its part in the shard's turns, and its word with the control
 /// group.</summary>
-internal sealed class DocumentOpening(EngineHost host, Group control, string name, DocumentOptions options)
+/// <param name="partition">The shard whose named documents it stores; null for the application's own.</param>
+internal sealed class DocumentOpening(
+    EngineHost host, ControlGroup control, string name, DocumentOptions options, int? partition = null)
 {
     private Task<Document>? _started;
     private volatile Group? _log;
@@ -25,16 +27,18 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
     internal bool OwnsLog => _started is { IsCompleted: false } || _log is not null;
 
     /// <summary>Local data is being loaded, which depends on no other replica and has no timeout.</summary>
-    internal bool IsRecovering => _started is not null && _document is null && !host.Loop.IsLogFull;
+    internal bool IsRecovering => _started is not null && _document is null && !Shard.Loop.IsLogFull;
 
     /// <summary>Advances while data arrives from other replicas, unless more data would not help.</summary>
     internal ulong Progress => _document is { Keeper.AwaitsAllMembers: false } ? _log!.Frontiers.Applied : 0;
 
     private DocumentOptions Options => options;
 
+    private EngineShard Shard => host.Shards[partition ?? 0];
+
     internal async Task RegisterAsync(CancellationToken cancellationToken)
     {
-        if (await DocumentRegistration.RegisterAsync(control, Identity, cancellationToken).ConfigureAwait(false)
+        if (await DocumentRegistration.RegisterAsync(control.Group, Identity, cancellationToken).ConfigureAwait(false)
             is { } error)
         {
             throw CannotOpen(error);
@@ -69,7 +73,7 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
     {
         var done = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
         host.Loop.Post(
-            () => done.SetResult(OpeningStall.Explain(host.Loop, control, _document)),
+            () => done.SetResult(OpeningStall.Explain(host.Loop, control.Group, _document)),
             () => done.SetResult("The engine has stopped."));
         return done.Task.WaitAsync(cancellationToken);
     }
@@ -84,9 +88,8 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
         ClockBound clock)
     {
         var settings = new SyncOptions { DriftMs = (long)options.ClockDrift.TotalMilliseconds };
-        var document = new DocumentReplication(loop, log, settings)
+        var document = new DocumentReplication(loop, log, control, settings)
         {
-            Control = control,
             Rights = new RightsLease(
                 loop, new Group(control), (DocumentMachine)log.Machine, options.RightsLease, clock),
         };
@@ -95,10 +98,14 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
             document.Name,
             loop.Replica,
             incarnation,
-            loop.Life,
+            log.Context.BootId,
             options.ReportEvery.Ticks * 100,
             loop.Options.Heartbeat.Ticks * 100,
-            loop.Options.ElectionMax.Ticks * 100));
+            loop.Options.ElectionMax.Ticks * 100)
+        {
+            IsReserved = document.Machine.Directory is not null,
+            WasDiscarded = log.Options.BeginsAnew,
+        });
         foreach (Peer peer in loop.Options.Peers)
         {
             document.Add(peer.Replica);
@@ -110,6 +117,13 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
 
     private async Task<Document> RunAsync()
     {
+        EngineLoop loop = Shard.Loop;
+        if (partition > 0)
+        {
+            // Before the log opens: a shard disconnects from replicas that none of its groups names.
+            loop.Post(ConnectShard);
+        }
+
         Group? log = null;
         while (log is null)
         {
@@ -117,7 +131,7 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
             {
                 log = _log = await OpenLogAsync().ConfigureAwait(false);
             }
-            catch (EngineOpenException) when (host.Loop.Log.IsExhausted && control.Fault is null)
+            catch (EngineOpenException) when (loop.Log.IsExhausted && control.Group.Fault is null)
             {
                 // The caller's timeout reports the full disk.
                 await Task.Delay(host.Options.Heartbeat).ConfigureAwait(false);
@@ -135,16 +149,30 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
             await Task.Delay(host.Options.Heartbeat).ConfigureAwait(false);
         }
 
-        EngineLoop loop = host.Loop;
         var joined = new TaskCompletionSource<DocumentReplication>(TaskCreationOptions.RunContinuationsAsynchronously);
         loop.Post(
             () => joined.SetResult(
-                Join(loop, log.Runtime, control.Runtime, options, host.Incarnation, ClockBound.Default)),
+                Join(loop, log.Runtime, control.Group.Runtime, options, host.Incarnation, ClockBound.Default)),
             () => joined.SetException(CannotOpen("the engine has stopped.")));
         DocumentReplication document = _document = await joined.Task.ConfigureAwait(false);
-        string? refusal = await document.Begun.Task.ConfigureAwait(false);
-        return refusal is null ? new Document(log, document, control) : throw CannotOpen(refusal);
+        if (await document.Begun.Task.ConfigureAwait(false) is { } refusal)
+        {
+            throw CannotOpen(refusal);
+        }
+
+        await control.SaveActorAsync().ConfigureAwait(false);
+        return new Document(log, document, control.Group);
     }
+
+    private void ConnectShard()
+    {
+        DocumentTurns turns = Shard.Loop.Service<DocumentTurns>();
+        turns.Serve(control.Group.Runtime);
+        ControlLink link = turns.Link!;
+        host.Loop.Post(() => host.Loop.Service<DocumentTurns>().Feed?.Add(link));
+    }
+
+    private DocumentMachine CreateMachine() => new(options.EventBytes, options.Types, partition is not null);
 
     private EngineOpenException CannotOpen(string reason) => new($"Cannot open {Identity}: {reason}");
 
@@ -154,7 +182,7 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
         GroupOptions local = new()
         {
             Group = options.Number,
-            Shard = 0,
+            Shard = partition ?? 0,
             IsLocal = true,
             DigestEvery = 0,
             Snapshots = options.Snapshots,
@@ -162,8 +190,7 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
         };
         try
         {
-            return await host.OpenGroupAsync(
-                name, new DocumentMachine(options.EventBytes, options.Types), local, CancellationToken.None)
+            return await host.OpenGroupAsync(name, CreateMachine(), local, CancellationToken.None)
                 .ConfigureAwait(false);
         }
         catch (EngineOpenException damage) when (damage.IsDamage && host.Options.Peers.Count > 0)
@@ -172,11 +199,7 @@ internal sealed class DocumentOpening(EngineHost host, Group control, string nam
                 LogEvent.CorruptionFound,
                 $"{Identity} is corrupt here and will be downloaded from the other replicas: {damage.Message}");
             return await host.OpenGroupAsync(
-                name,
-                new DocumentMachine(options.EventBytes, options.Types),
-                local with { BeginsAnew = true },
-                CancellationToken.None)
-                .ConfigureAwait(false);
+                name, CreateMachine(), local with { BeginsAnew = true }, CancellationToken.None).ConfigureAwait(false);
         }
     }
 }

@@ -19,8 +19,8 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
     /// <summary>Documents that are open or have a call in flight.</summary>
     private readonly HashSet<uint> _claimed = [];
 
-    /// <summary>Openings whose caller left after the log was started. A log cannot be closed, so the next call for
-    /// the document resumes them.</summary>
+    /// <summary>Openings whose caller left after the log was started. The next call for the document
+    /// resumes them.</summary>
     private readonly Dictionary<uint, DocumentOpening> _abandoned = [];
 
     /// <summary>Counts first openings: while they complete, the others are queued rather than stalled.</summary>
@@ -32,7 +32,7 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
         options = options with { Types = CopyOf(options.Types) };
         cancellationToken.ThrowIfCancellationRequested();
         ControlGroup control = await host.ControlAsync(cancellationToken).ConfigureAwait(false);
-        DocumentOpening opening = Claim(new DocumentOpening(host, control.Group, name, options));
+        DocumentOpening opening = Claim(new DocumentOpening(host, control, name, options));
         bool isOpen = false;
         try
         {
@@ -46,7 +46,10 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
             Task<Document> started = opening.StartAsync();
             await WaitAsync(opening, started.WaitAsync, options, cancellationToken).ConfigureAwait(false);
             isOpen = true;
-            return await started.ConfigureAwait(false);
+            Document document = await started.ConfigureAwait(false);
+            var closing = new Lazy<Task>(() => CloseAsync(document));
+            document.CloseLog = () => closing.Value;
+            return document;
         }
         finally
         {
@@ -57,7 +60,7 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
         }
     }
 
-    private static IObjectType[] CopyOf(IReadOnlyList<IObjectType> types)
+    internal static IObjectType[] CopyOf(IReadOnlyList<IObjectType> types)
     {
         if (types is null || types.Any(static type => type is null))
         {
@@ -77,6 +80,16 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
         }
 
         return [.. types];
+    }
+
+    private async Task CloseAsync(Document document)
+    {
+        // If the engine has stopped, so has the document.
+        await host.Shards[0].CloseDocumentAsync(document.Number).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (_gate)
+        {
+            _ = _claimed.Remove(document.Number);
+        }
     }
 
     private DocumentOpening Claim(DocumentOpening wanted)
@@ -107,7 +120,7 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
     }
 
     /// <summary>Runs a step until it ends, is cancelled, or has made no progress for the timeout.</summary>
-    private async Task WaitAsync(
+    internal async Task WaitAsync(
         DocumentOpening opening,
         Func<CancellationToken, Task> step,
         DocumentOptions options,

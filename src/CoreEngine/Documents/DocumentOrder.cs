@@ -29,8 +29,13 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
     /// <summary>Orders a change.</summary>
     internal async ValueTask<DocumentReceipt> CommitAsync(
-        byte[] operations, DocumentCondition? condition, CancellationToken cancellationToken)
+        Document owner, byte[] operations, DocumentCondition? condition, CancellationToken cancellationToken)
     {
+        if (owner.Ended is { Code: not RefusalCode.None } refusal)
+        {
+            return Refused(refusal);
+        }
+
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Task before;
         lock (_gate)
@@ -55,7 +60,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
                 return Refused(_unavailable);
             }
 
-            DocumentReceipt receipt = await TryAsync(new Attempt(operations, condition), cancellationToken)
+            DocumentReceipt receipt = await TryAsync(new Attempt(owner, operations, condition), cancellationToken)
                 .ConfigureAwait(false);
             _unavailable = receipt.Refusal.Code is RefusalCode.NoLeader or RefusalCode.NoQuorum or RefusalCode.Behind
                 ? receipt.Refusal
@@ -184,7 +189,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
     };
 
     /// <summary>One change, as it was worked out last.</summary>
-    private sealed class Attempt(byte[] operations, DocumentCondition? condition)
+    private sealed class Attempt(Document owner, byte[] operations, DocumentCondition? condition)
     {
         internal OrderedChange? Change { get; private set; }
 
@@ -201,7 +206,12 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         /// <summary>Runs as a query.</summary>
         internal Refusal WorkOut(DocumentState state, DocumentReplication document)
         {
-            if (condition is not null && !condition(new DocumentView(state, document.Identity)))
+            if (owner.Ended is { Code: not RefusalCode.None } ended)
+            {
+                return ended;
+            }
+
+            if (condition is not null && !condition(new DocumentView(state, owner.Identity)))
             {
                 return new Refusal(RefusalCode.ConditionFailed);
             }

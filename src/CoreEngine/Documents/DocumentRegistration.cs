@@ -25,20 +25,29 @@ internal static class DocumentRegistration
     {
         byte[] command = ControlCommand.Document(document.Number, Encoding.UTF8.GetBytes(document.Name));
         int generation = 0;
+
+        // Registrations are permanent, so one that this replica has already applied needs no majority.
+        bool isLocal = true;
         while (control.Fault is null)
         {
             QueryResult<(bool IsDecided, string? Error)> known = await control.QueryAsync(
                 static (ControlMachine machine, DocumentIdentity wanted) => Check(machine.State, wanted),
                 document,
-                Read.Linearizable,
+                isLocal ? Read.Local : Read.Linearizable,
                 cancellationToken).ConfigureAwait(false);
+            if (known.Point.IsGranted && known.Value.IsDecided)
+            {
+                return known.Value.Error;
+            }
+
+            if (known.Point.IsGranted && isLocal)
+            {
+                isLocal = false;
+                continue;
+            }
+
             if (known.Point.IsGranted)
             {
-                if (known.Value.IsDecided)
-                {
-                    return known.Value.Error;
-                }
-
                 var key = IdempotencyKey.Of(Encoding.UTF8.GetBytes($"{generation}:{document.Name}"), KeyRetention);
                 Receipt receipt = await control.ProposeAsync(command, key, Memory<byte>.Empty, cancellationToken)
                     .ConfigureAwait(false);
@@ -69,7 +78,7 @@ internal static class DocumentRegistration
 
         return state.Documents < ControlState.DocumentsMax
             ? (false, null)
-            : (true, $"the cluster has reached its limit of {ControlState.DocumentsMax} documents. Store the data in "
-                + "a map of an existing document.");
+            : (true, $"the cluster has reached its limit of {ControlState.DocumentsMax} documents. Use "
+                + "Engine.Documents, which has no such limit.");
     }
 }

@@ -35,13 +35,19 @@ internal sealed class DocumentReplication : ISyncPort
     private byte[] _batch = new byte[4096];
     private bool _hasMoved = true;
     private int _members = 1;
-    private ulong _controlSeen;
-    private (ControlState? State, ControlDocument? Document) _idle;
+
+    /// <summary>A partition is written before the control group knows it, but not shared: the control group takes every
+    /// actor that was retired before the registration to have written nothing.</summary>
+    private bool _isShared;
     private ulong _membersEpoch;
     private (RejectReason Reason, long UntilNs) _warned;
 
-    internal DocumentReplication(EngineLoop loop, GroupRuntime log, SyncOptions options)
+    /// <summary>Belongs to <see cref="DocumentTurns"/>.</summary>
+    internal DocumentSchedule Schedule;
+
+    internal DocumentReplication(EngineLoop loop, GroupRuntime log, GroupRuntime control, SyncOptions options)
     {
+        Control = control;
         _loop = loop;
         _turns = loop.Service<DocumentTurns>();
         _log = log;
@@ -51,6 +57,8 @@ internal sealed class DocumentReplication : ISyncPort
         _waits = new DocumentWaits(this, _machine, _sync);
         Watches = new DocumentWatches(_machine.State);
         Identity = new DocumentIdentity(loop.Log.Identity.Cluster, log.Number, log.Name);
+        _machine.Directory?.Deleted = Watches.EndStale;
+        _isShared = _machine.Directory is null || _machine.State.Seen > 0;
     }
 
     internal DocumentIdentity Identity { get; }
@@ -79,8 +87,13 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>Ends when this replica may write: with null, or with the reason why it never will.</summary>
     internal TaskCompletionSource<string?> Begun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The control group's part here; set before the first turn.</summary>
-    internal GroupRuntime? Control { get; set; }
+    /// <summary>The control group's part here, which may run in another shard.</summary>
+    internal GroupRuntime Control { get; }
+
+    /// <summary>Any command of the control group may matter, not only those about this document.</summary>
+    internal bool AwaitsControl => _log.Fault is null && Keeper is { IsIdle: false };
+
+    private ControlMachine ControlMachine => (ControlMachine)Control.Machine;
 
     /// <summary>Any thread. Replicas that have the document, this one included.</summary>
     internal int Members => Volatile.Read(ref _members);
@@ -136,11 +149,9 @@ internal sealed class DocumentReplication : ISyncPort
             return false;
         }
 
-        ControlState? control = ((ControlMachine?)Control?.Machine)?.State;
-        FollowMembers(control);
-        if (!_hasMoved && _loop.Now < DeadlineNs && !IsControlNew(control))
+        if (!_isShared || ControlMachine.State.Epoch != _membersEpoch)
         {
-            return false;
+            FollowControl();
         }
 
         if (_hasMoved)
@@ -151,10 +162,16 @@ internal sealed class DocumentReplication : ISyncPort
 
         _sync.Tick(_loop.Now, _loop.WallNs);
         _waits.Look(_loop.Now);
-        Keeper?.Turn();
+        lock (ControlMachine.Gate)
+        {
+            Keeper?.Turn();
+        }
+
         Rights.Turn();
         _machine.ReplayGuard.Record(this);
-        Schedule(control);
+        DeadlineNs = long.Min(
+            long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
+            long.Min(Rights.DeadlineNs, Keeper?.DeadlineNs ?? long.MaxValue));
         if (Keeper is { } keeper && (keeper.MayWrite || keeper.Refusal is not null))
         {
             _ = Begun.TrySetResult(keeper.Refusal);
@@ -171,36 +188,39 @@ internal sealed class DocumentReplication : ISyncPort
         return isDrained;
     }
 
-    /// <summary>Makes the next turn a full one.</summary>
-    internal void Wake() => DeadlineNs = 0;
+    /// <summary>Gives the document a turn. Without one, an idle document costs the shard nothing.</summary>
+    internal void Wake() => _turns.Wake(this);
 
-    /// <summary>Whether the control group has applied something for this document since its last full turn.</summary>
-    private bool IsControlNew(ControlState? control) => control is not null && control.Index != _controlSeen
-        && (control != _idle.State || _idle.Document is null || _idle.Document.ChangedAt > _controlSeen);
-
-    private void Schedule(ControlState? control)
+    private void FollowControl()
     {
-        _controlSeen = control?.Index ?? 0;
-        _idle = Keeper is { IsIdle: true } ? (control, control?.Find(Number)) : default;
-        DeadlineNs = long.Min(
-            long.Min(long.Min(_sync.DeadlineNs, _waits.DeadlineNs), _machine.ReplayGuard.DeadlineNs),
-            long.Min(Rights.DeadlineNs, Keeper?.DeadlineNs ?? long.MaxValue));
+        lock (ControlMachine.Gate)
+        {
+            FollowMembers(ControlMachine.State);
+            if (!_isShared && ControlMachine.State.Find(Number)?.Name == Name)
+            {
+                _isShared = true;
+                foreach (SyncPeer peer in _sync.Peers)
+                {
+                    LinkChanged(peer.Id, _loop.Peers.IsLinked(peer.Id));
+                }
+            }
+        }
     }
 
     /// <summary>A replica takes part.</summary>
     internal void Add(uint peer)
     {
         _sync.Add(peer);
-        _sync.LinkChanged(peer, _loop.Peers.IsLinked(peer));
+        _sync.LinkChanged(peer, _isShared && _loop.Peers.IsLinked(peer));
         Volatile.Write(ref _members, _sync.Peers.Count + 1);
         _hasMoved = true;
     }
 
     /// <summary>Who has the document the control group's members decide; before it has named any, the engine's
     /// options.</summary>
-    private void FollowMembers(ControlState? control)
+    private void FollowMembers(ControlState control)
     {
-        if (control is null || control.Epoch == _membersEpoch)
+        if (control.Epoch == _membersEpoch)
         {
             return;
         }
@@ -242,6 +262,8 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>A link came up or went down.</summary>
     internal void LinkChanged(uint peer, bool isUp)
     {
+        isUp &= _isShared;
+        Wake();
         if (_log.Fault is null && (IsBusy || _backlog is { IsEmpty: false }))
         {
             DeferLinkChange(peer, isUp);
@@ -257,12 +279,13 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>A message of another replica.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (_log.Fault is not null)
+        if (_log.Fault is not null || !_isShared)
         {
             return;
         }
 
         _hasMoved = true;
+        Wake();
         if (IsBusy || _backlog is { IsEmpty: false } || (DocumentBacklog.ScansState(header) && _machine.NeedsWorker))
         {
             Backlog.Add(header, body);
@@ -410,9 +433,17 @@ internal sealed class DocumentReplication : ISyncPort
     {
         if (IsOffloaded)
         {
-            Backlog.Emit(() => Keeper?.Reopen(actor));
+            Backlog.Emit(() => Reopen(actor));
         }
         else
+        {
+            Reopen(actor);
+        }
+    }
+
+    private void Reopen(int actor)
+    {
+        lock (ControlMachine.Gate)
         {
             Keeper?.Reopen(actor);
         }
@@ -427,5 +458,6 @@ internal sealed class DocumentReplication : ISyncPort
     {
         _hasMoved = true;
         _loop.TurnAgain = true;
+        Wake();
     }
 }

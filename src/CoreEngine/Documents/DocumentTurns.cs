@@ -1,65 +1,148 @@
 using System;
 using System.Collections.Generic;
 using System.Threading;
-using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Protocol;
 
 namespace CoreEngine.Documents;
 
-/// <summary>The documents of a shard, and their part of its turns.</summary>
+/// <summary>Schedules a shard's documents. A turn visits only those that were woken or whose deadline has passed.
+/// </summary>
 /// <remarks>Shard's thread only.</remarks>
-internal sealed class DocumentTurns(LoopCounters counters) : IShardService
+internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 {
     private readonly List<DocumentReplication> _all = [];
-    private ControlMembers? _members;
+    private readonly Dictionary<uint, DocumentReplication> _byNumber = [];
+    private readonly Queue<DocumentReplication> _ready = new();
+
+    /// <summary>An entry counts only while it equals its document's <see cref="DocumentSchedule.TimerNs"/>.</summary>
+    private readonly PriorityQueue<DocumentReplication, long> _timers = new();
+
+    /// <summary>Documents that wait for an answer of the control group, or for an actor ID.</summary>
+    private readonly List<DocumentReplication> _awaitingControl = [];
     private long _wallOffsetNs;
-    private bool _isClosing;
 
     /// <summary>Any thread: the wall clock minus the monotonic clock, as of the last turn.</summary>
     internal long WallOffsetNs => Volatile.Read(ref _wallOffsetNs);
 
     /// <summary>When some document wants to turn. Monotonic nanoseconds.</summary>
-    public long NextDeadline { get; private set; } = long.MaxValue;
+    public long NextDeadline => _ready.Count > 0 ? loop.Now : long.Min(
+        _timers.TryPeek(out _, out long timerNs) ? timerNs : long.MaxValue,
+        long.Min(Feed?.DeadlineNs ?? long.MaxValue, Link?.DeadlineNs ?? long.MaxValue));
 
     /// <summary>The documents.</summary>
     internal IReadOnlyList<DocumentReplication> All => _all;
 
-    /// <summary>A document takes part from the next turn on.</summary>
-    internal void Add(DocumentReplication document) => _all.Add(document);
+    /// <summary>Null unless the control group runs in this shard.</summary>
+    internal ControlFeed? Feed { get; private set; }
 
-    /// <summary>The control group has opened here.</summary>
-    internal void Serve(EngineLoop loop, GroupRuntime control) => _members = new ControlMembers(loop, control);
+    /// <summary>Null until the shard's documents have a control group.</summary>
+    internal ControlLink? Link { get; private set; }
+
+    /// <summary>How often a document has been visited.</summary>
+    internal long Visits { get; private set; }
+
+    /// <summary>A document takes part from the next turn on.</summary>
+    internal void Add(DocumentReplication document)
+    {
+        _all.Add(document);
+        _byNumber.Add(document.Number, document);
+        Wake(document);
+    }
+
+    /// <summary>The control group has opened, in this shard or in the first. Repeating the call is harmless.</summary>
+    internal void Serve(GroupRuntime control)
+    {
+        bool isHere = loop.Find(control.Number) == control;
+        Link ??= new ControlLink(loop, control, isHere);
+        Feed ??= isHere ? new ControlFeed(loop, control, this) : null;
+    }
+
+    /// <summary>Visits a document in the next turn.</summary>
+    internal void Wake(DocumentReplication document)
+    {
+        if (!document.Schedule.IsReady)
+        {
+            document.Schedule.IsReady = true;
+            _ready.Enqueue(document);
+        }
+    }
+
+    /// <summary>The same by ID, if the document is open in this shard.</summary>
+    internal void Wake(uint number)
+    {
+        if (_byNumber.TryGetValue(number, out DocumentReplication? document))
+        {
+            Wake(document);
+        }
+    }
+
+    internal void WakeAll()
+    {
+        foreach (DocumentReplication document in _all)
+        {
+            Wake(document);
+        }
+    }
+
+    /// <summary>The control group has applied a command.</summary>
+    internal void WakeAwaitingControl()
+    {
+        foreach (DocumentReplication document in _awaitingControl)
+        {
+            document.Schedule.AwaitsControl = false;
+            Wake(document);
+        }
+
+        _awaitingControl.Clear();
+    }
 
     /// <summary>Tells others what is new, and takes in what they told.</summary>
     public bool Turn()
     {
-        bool any = false;
-        if (_all is [var first, ..])
+        if (Link is null)
         {
-            Volatile.Write(ref _wallOffsetNs, first.Loop.WallNs - first.Loop.Now);
-            if (first.Log.IsClosing && !_isClosing)
+            return false;
+        }
+
+        Volatile.Write(ref _wallOffsetNs, loop.WallNs - loop.Now);
+        Feed?.Turn();
+        Link.Turn();
+        WakeDue();
+        bool any = false;
+        for (int left = _ready.Count; left > 0; left--)
+        {
+            DocumentReplication document = _ready.Dequeue();
+            document.Schedule.IsReady = false;
+            Visits++;
+            any |= document.Turn();
+            SetTimer(document);
+            if (document.AwaitsControl && !document.Schedule.AwaitsControl)
             {
-                _isClosing = true;
-                _all.ForEach(static document => document.Wake());
+                document.Schedule.AwaitsControl = true;
+                _awaitingControl.Add(document);
             }
         }
 
-        _members?.Turn();
-        long next = _members?.DeadlineNs ?? long.MaxValue;
-        foreach (DocumentReplication document in _all)
-        {
-            any |= document.Turn();
-            next = long.Min(next, document.DeadlineNs);
-        }
-
-        NextDeadline = next;
         return any;
     }
 
     /// <summary>All groups of the shard have stopped: hosts that wait for a document hear of that.</summary>
     internal void End() => _all.ForEach(static document => document.Turn());
+
+    public void GroupStopping(GroupRuntime group) => Wake(group.Number);
+
+    public void GroupRemoved(GroupRuntime group, int position)
+    {
+        if (_byNumber.Remove(group.Number, out DocumentReplication? document))
+        {
+            _ = _all.Remove(document);
+            document.Schedule.TimerNs = null;
+            Wake(document);
+            RebuildTimers();
+        }
+    }
 
     /// <summary>A link came up or went down.</summary>
     public void LinkChanged(in LinkEvent change)
@@ -74,16 +157,73 @@ internal sealed class DocumentTurns(LoopCounters counters) : IShardService
 
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        foreach (DocumentReplication document in _all)
+        if (_byNumber.TryGetValue(header.Group, out DocumentReplication? document))
         {
-            if (document.Number == header.Group)
-            {
-                document.Receive(header, body);
-                return ReceiveResult.Accepted;
-            }
+            document.Receive(header, body);
+        }
+        else
+        {
+            loop.Counters.FramesForUnknownGroup++;
         }
 
-        counters.FramesForUnknownGroup++;
         return ReceiveResult.Accepted;
     }
+
+    private void WakeDue()
+    {
+        while (_timers.TryPeek(out DocumentReplication? document, out long timerNs) && timerNs <= loop.Now)
+        {
+            _ = _timers.Dequeue();
+            if (timerNs != document.Schedule.TimerNs)
+            {
+                continue;
+            }
+
+            document.Schedule.TimerNs = null;
+            if (document.DeadlineNs <= loop.Now)
+            {
+                Wake(document);
+            }
+            else
+            {
+                SetTimer(document);
+            }
+        }
+    }
+
+    /// <summary>A timer only moves earlier, so a deadline that every write postpones costs nothing.</summary>
+    private void SetTimer(DocumentReplication document)
+    {
+        if (document.DeadlineNs >= (document.Schedule.TimerNs ?? long.MaxValue))
+        {
+            return;
+        }
+
+        document.Schedule.TimerNs = document.DeadlineNs;
+        _timers.Enqueue(document, document.DeadlineNs);
+        if (_timers.Count > 2 * (_all.Count + 1))
+        {
+            RebuildTimers();
+        }
+    }
+
+    private void RebuildTimers()
+    {
+        _timers.Clear();
+        foreach (DocumentReplication document in _all)
+        {
+            if (document.Schedule.TimerNs is { } timerNs)
+            {
+                _timers.Enqueue(document, timerNs);
+            }
+        }
+    }
+}
+
+/// <summary>A document's position in the queues of <see cref="DocumentTurns"/>, which alone uses it.</summary>
+internal struct DocumentSchedule
+{
+    internal bool IsReady;
+    internal bool AwaitsControl;
+    internal long? TimerNs;
 }

@@ -3,31 +3,40 @@ using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Channels;
+using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 
 namespace CoreEngine.Documents;
 
-/// <summary>A document's watchers. Thread-safe; costs nothing while there are none.</summary>
-/// <remarks>A slow watcher never delays the shard: it loses notices and is told so.</remarks>
+/// <summary>The watchers of a numbered document, or of all named documents in a partition. Thread-safe.</summary>
+/// <remarks>A change visits only the watchers of its own objects. A slow watcher never delays the shard: it loses
+/// notices and is told so.</remarks>
 internal sealed class DocumentWatches(DocumentState state)
 {
     private const int NoticesMax = 1024;
+    private const int SweepMin = 16;
 
     private readonly Lock _gate = new();
-    private readonly List<Watcher> _watchers = [];
-    private readonly HashSet<DocumentNotice> _sent = [];
+    private readonly WatchIndex<Watcher> _index = new();
+    private readonly List<Watcher> _found = [];
+    private readonly HashSet<(Watcher, DocumentNotice)> _sent = [];
+
+    /// <summary>At this many watchers, those that the application has dropped are removed.</summary>
+    private int _sweepAt = SweepMin;
     private bool _hasEnded;
 
     /// <summary>The number of registered watchers.</summary>
-    internal int Count => _watchers.Count;
+    internal int Count => _index.Count;
 
     /// <summary>Registers a watcher before it returns, not when enumeration starts.</summary>
-    /// <param name="path">Empty for the whole document.</param>
-    internal IAsyncEnumerable<DocumentNotice> WatchAsync(byte[] path, CancellationToken cancellationToken)
+    /// <param name="path">Empty for the whole state.</param>
+    /// <param name="scope">Null for a numbered document.</param>
+    internal IAsyncEnumerable<DocumentNotice> WatchAsync(
+        byte[] path, DocumentScope? scope, CancellationToken cancellationToken)
     {
         var first = new StrongBox<Watcher?>();
-        first.Value = Add(new Watcher(path, first, cancellationToken));
-        return EnumerateAsync(first, path, cancellationToken);
+        first.Value = Add(new Watcher(path, scope, first, cancellationToken));
+        return EnumerateAsync(first, path, scope, cancellationToken);
     }
 
     /// <summary>The document has stopped: all watches end after their buffered notices.</summary>
@@ -36,18 +45,44 @@ internal sealed class DocumentWatches(DocumentState state)
         lock (_gate)
         {
             _hasEnded = true;
-            _watchers.ForEach(static watcher => watcher.Notices.Writer.TryComplete());
-            _watchers.Clear();
+            EndStale([]);
+        }
+    }
+
+    /// <summary>Ends the watches at and below a path that were dropped, or whose document is closed or deleted.
+    /// </summary>
+    internal void EndStale(byte[] path)
+    {
+        lock (_gate)
+        {
+            _index.CollectUnder(path, _found);
+            foreach (Watcher watcher in _found)
+            {
+                if (HasEnded(watcher))
+                {
+                    _ = watcher.Notices.Writer.TryComplete();
+                }
+
+                if (HasEnded(watcher) || watcher.IsAbandoned)
+                {
+                    Remove(watcher);
+                }
+            }
+
+            _found.Clear();
         }
     }
 
     /// <param name="first">The watcher for the first enumeration. Only the sequence and its enumerators keep this box
     /// alive, so its collection shows that the application has dropped them.</param>
     private async IAsyncEnumerable<DocumentNotice> EnumerateAsync(
-        StrongBox<Watcher?> first, byte[] path, [EnumeratorCancellation] CancellationToken cancellationToken)
+        StrongBox<Watcher?> first,
+        byte[] path,
+        DocumentScope? scope,
+        [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         Watcher watcher = Interlocked.Exchange(ref first.Value, null)
-            ?? Add(new Watcher(path, first, cancellationToken));
+            ?? Add(new Watcher(path, scope, first, cancellationToken));
         try
         {
             while (await watcher.Notices.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
@@ -63,40 +98,57 @@ internal sealed class DocumentWatches(DocumentState state)
             GC.KeepAlive(first);
             lock (_gate)
             {
-                _ = _watchers.Remove(watcher);
+                Remove(watcher);
             }
         }
     }
+
+    private bool HasEnded(Watcher watcher) => _hasEnded || watcher.Scope is { Ended.Code: not RefusalCode.None };
 
     private Watcher Add(Watcher watcher)
     {
         lock (_gate)
         {
-            if (_hasEnded)
+            if (HasEnded(watcher))
             {
                 watcher.Notices.Writer.Complete();
                 return watcher;
             }
 
-            if (_watchers.Count == _watchers.Capacity)
+            if (Count >= _sweepAt)
             {
-                RemoveAbandoned();
+                EndStale([]);
+                _sweepAt = int.Max(SweepMin, 2 * Count);
             }
 
-            _watchers.Add(watcher);
-            state.Changing ??= OnChanging;
-            state.Replaced ??= OnReplaced;
+            if (Count == 0)
+            {
+                state.Changing += OnChanging;
+                state.Replaced += OnReplaced;
+            }
+
+            _index.Add(watcher.Path, watcher);
             return watcher;
         }
     }
 
-    private void RemoveAbandoned() => _watchers.RemoveAll(static watcher => watcher.IsAbandoned);
+    private void Remove(Watcher watcher)
+    {
+        _index.Remove(watcher.Path, watcher);
+        if (Count == 0)
+        {
+            state.Changing -= OnChanging;
+            state.Replaced -= OnReplaced;
+        }
+    }
 
     private void OnReplaced()
     {
         lock (_gate)
         {
-            _watchers.ForEach(static watcher => watcher.Send(new DocumentNotice("", "", IsMissed: true)));
+            _index.CollectUnder([], _found);
+            _found.ForEach(static watcher => watcher.Send(new DocumentNotice("", "", IsMissed: true)));
+            _found.Clear();
         }
     }
 
@@ -104,39 +156,47 @@ internal sealed class DocumentWatches(DocumentState state)
     {
         lock (_gate)
         {
-            RemoveAbandoned();
-            state.Changing = _watchers.Count == 0 ? null : state.Changing;
-            foreach (Watcher watcher in _watchers)
+            DotStore store = state.Store;
+            for (int i = 0; i < store.Changes.Count; i++)
             {
-                Notify(watcher, state.Store);
+                int slot = store.Changes[i] < 0 ? ~store.Changes[i] : store.Changes[i];
+                _index.Collect(store, slot, _found);
+                foreach (Watcher watcher in _found)
+                {
+                    Notify(watcher, store, slot);
+                }
+
+                _found.Clear();
             }
+
+            _sent.Clear();
         }
     }
 
-    private void Notify(Watcher watcher, DotStore store)
+    private void Notify(Watcher watcher, DotStore store, int slot)
     {
-        int row = watcher.Path.Length == 0 ? 0 : store.Objects.Find(watcher.Path);
-        if (row < 0)
+        if (watcher.IsAbandoned)
         {
+            Remove(watcher);
             return;
         }
 
-        _sent.Clear();
-        foreach (int change in store.Changes)
+        int row = watcher.Path.Length == 0 ? 0 : store.Objects.Find(watcher.Path);
+        int root = watcher.Scope is { } scope ? store.Objects.Find(scope.Root) : 0;
+        if (row >= 0 && ChangeNotices.Of(store, slot, row, root) is { } notice && _sent.Add((watcher, notice)))
         {
-            if (ChangeNotices.Of(store, change < 0 ? ~change : change, row) is { } notice && _sent.Add(notice))
-            {
-                watcher.Send(notice);
-            }
+            watcher.Send(notice);
         }
     }
 
-    private sealed class Watcher(byte[] path, object owner, CancellationToken cancellationToken)
+    private sealed class Watcher(byte[] path, DocumentScope? scope, object owner, CancellationToken cancellationToken)
     {
         private readonly WeakReference _owner = new(owner);
         private bool _hasOverflowed;
 
         internal byte[] Path => path;
+
+        internal DocumentScope? Scope => scope;
 
         internal bool IsAbandoned => !_owner.IsAlive || cancellationToken.IsCancellationRequested;
 

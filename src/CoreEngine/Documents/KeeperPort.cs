@@ -22,6 +22,8 @@ internal sealed class KeeperPort(EngineLoop loop, GroupRuntime control, Document
 
     public ulong Applied => document.Log.Frontiers.Applied;
 
+    public bool MayAnswer() => loop.Service<DocumentTurns>().Link!.MayAnswer();
+
     public bool IsAsking => _question.IsOpen;
 
     public long AnswerByNs => _question.DeadlineNs;

@@ -20,6 +20,9 @@ internal readonly record struct ObjectRead<TArgument, T>(
     DocumentRead Level,
     CancellationToken CancellationToken) : ICallStep<QueryResult<Reading<T>>, Reading<T>>
 {
+    /// <summary>Null for a numbered document.</summary>
+    internal DocumentScope? Scope { get; init; }
+
     /// <summary>The wait for <see cref="Level"/> is over.</summary>
     private bool HasWaited { get; init; }
 
@@ -51,14 +54,14 @@ internal readonly record struct ObjectRead<TArgument, T>(
             machine.Gate.ExitRead();
         }
 
-        if (!reading.IsGranted)
+        if (reading.Refusal.Code == RefusalCode.Behind)
         {
             return WaitAsync();
         }
 
         if (start.IsSampled)
         {
-            context.Monitor!.EndRead(Log.Name, start, ReadLevel.Local, RefusalCode.None, Log.Frontiers.Applied);
+            context.Monitor!.EndRead(Log.Name, start, ReadLevel.Local, reading.Refusal.Code, Log.Frontiers.Applied);
         }
 
         return new ValueTask<Reading<T>>(reading);
@@ -79,7 +82,7 @@ internal readonly record struct ObjectRead<TArgument, T>(
     {
         if (first.Point.IsGranted)
         {
-            return first.Value.IsGranted ? new ValueTask<Reading<T>>(first.Value) : WaitAsync();
+            return first.Value.Refusal.Code == RefusalCode.Behind ? WaitAsync() : new(first.Value);
         }
 
         bool isServed = first.Point.Refusal.Code == RefusalCode.GroupFaulted && Document.IsReadOnly && !IsSession;
@@ -89,7 +92,8 @@ internal readonly record struct ObjectRead<TArgument, T>(
     private static Reading<T> Refused(Refusal refusal) => new(default, default, Guarantee.Floor, refusal);
 
     private Reading<T> Evaluate(DocumentMachine machine) =>
-        !Level.Token.IsValid || HasWaited || Level.Token.IsCoveredBy(machine.State.Vector)
+        Scope?.Ended is { Code: not RefusalCode.None } ended ? Refused(ended)
+        : !Level.Token.IsValid || HasWaited || Level.Token.IsCoveredBy(machine.State.Vector)
             ? new Reading<T>(
                 ValueIn(machine.State.Store),
                 new DocumentToken(Log.Number, machine.FreezeVector()),

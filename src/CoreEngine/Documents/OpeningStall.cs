@@ -30,7 +30,7 @@ internal static class OpeningStall
             ? "The cluster's first document needs every initial member to be running and to open a document."
             : document is { Keeper.AwaitsAllMembers: true }
             ? "This replica needs a new actor ID, for which every member must have the document open."
-            : "The first opening at a replica needs a majority of the members, and one that has the document's data.";
+            : "This opening needs a majority of the members, and one that has the document's data.";
         string stall = control.ExplainProgress().Statement;
         return need + (down.Length > 0 ? $" Unreachable: {List(down)}." : $" Connected: {List(peers)}.")
             + (stall.Length > 0 ? $" Control group: {stall.TrimEnd('.')}." : "");

@@ -17,6 +17,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
 
     private readonly Dictionary<uint, GroupRemoval> _removals = [];
     private readonly HashSet<uint> _knownGroups = [];
+    private readonly HashSet<uint> _closedDocuments = [];
     private bool _hasStarted;
 
     public long NextDeadline => _removals.Count == 0 ? long.MaxValue : loop.Now + PollNs;
@@ -52,8 +53,8 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     }
 
     internal static ArgumentException NotFound(uint id) => new(
-        $"This engine has no group with ID {id}; ListGroupsAsync lists the groups. Documents cannot be closed or "
-        + "deleted.",
+        $"This engine has no group with ID {id}; ListGroupsAsync lists the groups. Documents are closed with "
+        + "Document.CloseAsync.",
         nameof(id));
 
     internal StoredGroup[] List() =>
@@ -77,6 +78,13 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
 
         removal.Deletes |= deletes;
         return removal.Done.Task;
+    }
+
+    /// <summary>Starts to close the log of an open document.</summary>
+    internal Task CloseDocumentAsync(uint id)
+    {
+        _ = _closedDocuments.Add(id);
+        return (_removals[id] = new GroupRemoval(loop, recovery, id)).Done.Task;
     }
 
     private bool TryClose(uint id, GroupRemoval removal)
@@ -103,7 +111,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
         GroupRuntime? open = loop.Find(id);
         string? name = open?.Name ?? recovery.Closed.Names.GetValueOrDefault(id) ?? recovery.Peek(id)?.Descriptor?.Name;
         name ??= RestorePoint.Of(recovery.Peek(id)?.Snapshot) is { IsDocument: false } restored ? restored.Name : null;
-        return name is null || id == 0 || (open?.Options.IsLocal ?? MayBeDocument(id))
+        return name is null || id == 0 || _closedDocuments.Contains(id) || (open?.Options.IsLocal ?? MayBeDocument(id))
             ? null
             : new StoredGroup(id, name, open is not null);
     }

@@ -267,6 +267,7 @@ internal sealed class EngineLoop
         Drain(group);
         group.Snapshots.Stop();
         group.Waiters.Fail(fault);
+        Services.GroupStopping(group);
         group.PublishEvents();
     }
 

@@ -175,6 +175,7 @@ internal sealed class GroupRuntime : IGroupControl
     internal void BeginClose()
     {
         Context.IsClosing = true;
+        _loop.Services.GroupStopping(this);
         PublishEvents();
         if (Fault is null)
         {

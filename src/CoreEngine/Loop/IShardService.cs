@@ -27,6 +27,11 @@ internal interface IShardService
     {
     }
 
+    /// <summary>A group has begun to close, or has stopped.</summary>
+    void GroupStopping(GroupRuntime group)
+    {
+    }
+
     /// <summary>A group has left the shard from this position in <see cref="EngineLoop.Groups"/>.</summary>
     void GroupRemoved(GroupRuntime group, int position)
     {

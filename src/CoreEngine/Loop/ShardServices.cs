@@ -73,6 +73,8 @@ internal sealed class ShardServices : IPeerObserver
         }
     }
 
+    internal void GroupStopping(GroupRuntime group) => Array.ForEach(_all, service => service.GroupStopping(group));
+
     internal void GroupRemoved(GroupRuntime group, int position) =>
         Array.ForEach(_all, service => service.GroupRemoved(group, position));
 

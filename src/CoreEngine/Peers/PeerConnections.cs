@@ -20,6 +20,22 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
     private readonly HashSet<uint> _missing = [];
     private readonly List<uint> _leaving = [];
     private long _nextCallNs;
+    private Configuration? _inherited;
+
+    /// <summary>The shard also serves the members of a group that runs in another shard.</summary>
+    internal void Inherit(Configuration configuration)
+    {
+        if (_inherited is null or { Epoch: 0 } && configuration.Epoch != 0)
+        {
+            Opened(configuration);
+        }
+        else if (_inherited is not null && _inherited != configuration)
+        {
+            Changed(_inherited, configuration);
+        }
+
+        _inherited = configuration;
+    }
 
     /// <summary>A group takes part from now on.</summary>
     internal void Opened(Configuration configuration)
@@ -132,8 +148,9 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
     /// <param name="isMember">The newest configuration of a group names it: it stays.</param>
     private bool IsNamed(uint replica, out bool isMember)
     {
-        isMember = false;
-        bool isNamed = shard.Groups.Count == 0;
+        isMember = _inherited?.Find(replica) is not null;
+        bool isNamed = isMember || shard.Groups.Count == 0
+            || (_inherited is { Epoch: 0 } && shard.AddressOf(replica) is not null);
         foreach (GroupContext group in shard.Groups)
         {
             ConfigurationLog known = group.Suffix.Configurations;

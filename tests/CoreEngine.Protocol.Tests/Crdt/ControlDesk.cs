@@ -108,6 +108,8 @@ internal sealed class ControlDesk
 
         public long AnswerByNs => IsAsking ? desk._world.Now + (5 * SyncWorld.Ms) : long.MaxValue;
 
+        public bool MayAnswer() => desk.IsReached(node);
+
         public void Ask(byte[] command)
         {
             _asked = command;

@@ -93,6 +93,62 @@ public sealed class DocumentOpeningTests
     }
 
     [Fact]
+    public async Task A_restarted_replica_opens_alone_what_only_others_have_opened()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);
+        Document second = (await OpenAsync(cluster, 2, default))[1];
+        Document known = await Open(cluster, 1, "known", 20);
+        _ = await known.Counter("n").AddAsync(1);
+        await UntilAsync(() => second.Replication.InspectAsync(
+            () => ((ControlMachine)second.Control.Runtime.Machine).State.Documents == 2
+                && second.Replication.Loop.Service<DocumentTurns>().Feed!.IsSaved,
+            default));
+        await Task.WhenAll(cluster.StopAsync(1), cluster.StopAsync(2));
+
+        await cluster.StartAsync(2);
+        _ = await Assert.ThrowsAsync<EngineOpenException>(() => Open(cluster, 2, "mistyped", 20));
+        Document alone = await Open(cluster, 2, "known", 20);
+        Assert.Equal(Outcome.Acknowledged, (await alone.Counter("n").AddAsync(10)).Outcome);
+        await cluster.StartAsync(1);
+        known = await Open(cluster, 1, "known", 20);
+        Assert.Equal(11, (await known.Counter("n").ReadAsync(DocumentRead.Quorum(2))).Value);
+        Assert.Equal(0, (await alone.StatusAsync()).ChangesReturned);
+    }
+
+    [Fact]
+    public async Task A_closed_document_refuses_calls_and_can_be_reopened()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        for (int round = 1; round <= 3; round++)
+        {
+            Document document = await Open(cluster, 1, "closed", 20);
+            Task<List<DocumentNotice>> watch = document.WatchAsync().ToListAsync().AsTask();
+            Assert.Equal(round, (await document.Counter("n").AddAsync(1)).Result);
+            await Task.WhenAll(document.CloseAsync(), document.CloseAsync());
+            Assert.Single(await watch.WaitAsync(Cluster.Patience));
+            Assert.Equal(RefusalCode.Closing, (await document.Counter("n").AddAsync(1)).Refusal.Code);
+            Assert.Equal(["test"], (await cluster.Engine(1).ListGroupsAsync()).Select(static group => group.Name));
+        }
+    }
+
+    [Fact]
+    public async Task A_write_gives_idle_documents_no_turn()
+    {
+        const int Idle = 50;
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document[] all = await Task.WhenAll(
+            Enumerable.Range(20, Idle + 1).Select(number => Open(cluster, 1, $"d{number}", (uint)number)));
+        DocumentTurns turns = cluster.Engine(1).Host.Loop.Service<DocumentTurns>();
+        await UntilAsync(async () =>
+        {
+            long before = turns.Visits;
+            _ = await all[0].Counter("n").AddAsync(1);
+            _ = await all[0].Counter("n").AddAsync(1);
+            return turns.Visits - before is > 0 and < Idle;
+        });
+    }
+
+    [Fact]
     public async Task A_document_beyond_the_limit_is_refused_with_the_limit()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

@@ -26,6 +26,9 @@ internal sealed class ControlActors
     /// <summary>The newest number; all below were given too.</summary>
     internal int Count => _actors.Count;
 
+    /// <summary>How many of them are retired.</summary>
+    internal int Retired => _actors.Count - _live.Count;
+
     internal ControlActor this[int number] => _actors[number - 1];
 
     /// <summary>The number of an incarnation; 0 when it has none.</summary>

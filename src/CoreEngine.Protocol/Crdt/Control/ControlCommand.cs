@@ -128,6 +128,13 @@ internal static class ControlCommand
         return target.Written.ToArray();
     }
 
+    /// <summary>The document that a command is about; 0 if it is about members or actors.</summary>
+    internal static uint DocumentOf(ReadOnlySpan<byte> command)
+    {
+        var reader = new ControlReader(command);
+        return (ControlKind)reader.Next(byte.MaxValue) >= ControlKind.Document ? reader.NextNumber() : 0;
+    }
+
     internal static void Write(ByteBuffer target, in ControlReport report)
     {
         target.Varint(report.Document);

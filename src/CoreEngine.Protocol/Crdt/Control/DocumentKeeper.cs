@@ -38,6 +38,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private long _returnAgainNs;
     private bool _hasForgotten;
 
+    /// <summary>The actor ID that it took up without asking; 0 if it did not.</summary>
+    private ushort _assumed;
+
     /// <summary>This replica may write.</summary>
     internal bool MayWrite => _hasBegun && State.Actor != 0 && !IsEnding;
 
@@ -148,6 +151,12 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// takes a majority of the control group; without one the document does not wait for long.</summary>
     private bool IsStarting => !_hasBegun && !_isNewest && !_isOlder && State.Actor != 0 && !IsEnding;
 
+    /// <summary>No report has been answered since the start. The answer counts even if writing began without it.
+    /// </summary>
+    private bool IsUnchecked => !_isNewest && !_isOlder && _given == 0 && State.Actor != 0 && !IsEnding;
+
+    private bool NeedsRegistration => (NeedsNumber || (options.IsReserved && State.Seen == 0)) && !IsRegistered;
+
     private bool IsRegistered => _isRegistered || Control.Find(options.Document)?.Name == options.Name;
 
     private bool NeedsNumber => (State.Actor == 0 || IsEnding) && _toRetire == 0 && !IsBeginning;
@@ -155,7 +164,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// <summary>What is missing most, if anything is.</summary>
     private void Ask()
     {
-        if (NeedsNumber && !IsRegistered)
+        if (NeedsRegistration)
         {
             byte[] name = Encoding.UTF8.GetBytes(options.Name);
             Ask(ControlKind.Document, ControlCommand.Document(options.Document, name));
@@ -167,7 +176,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         else if (NeedsNumber && _given == 0)
         {
             // A number that was retired is never given again: another incarnation asks for another one.
-            ulong incarnation = unchecked(options.Incarnation + ((ulong)_numbersTried * 0x9E3779B97F4A7C15));
+            ulong incarnation = OfflineStart.IncarnationOf(options, _numbersTried);
             Ask(ControlKind.Assign, ControlCommand.Assign(options.Replica, incarnation));
         }
         else if (_toRetire != 0)
@@ -214,12 +223,18 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private void Take(in ControlReply reply, ulong index)
     {
         Refusal ??= RefusalOf(reply);
+        if (_asked == ControlKind.Report)
+        {
+            TakeReport(reply);
+            return;
+        }
+
         switch (_asked)
         {
             case ControlKind.Document:
-                _isRegistered = reply.Verdict == ControlVerdict.Done;
+                TakeRegistration(reply.Verdict);
                 break;
-            case ControlKind.Assign when reply.Verdict == ControlVerdict.Done:
+            case ControlKind.Assign when reply.Verdict == ControlVerdict.Done && reply.Value != _assumed:
                 (_given, _givenAt, _isVetted) = (reply.Value, index, false);
                 (_reported, _reportAtNs) = (0, 0);
                 break;
@@ -232,27 +247,43 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             case ControlKind.Retire:
                 _toRetire = 0;
                 break;
-            case ControlKind.Report
-                when IsStarting && reply.Verdict == ControlVerdict.Stale && reply.Value > _toldVersion:
-                (_isOlder, _toRetire) = (true, State.Actor);
-                port.Say(
-                    $"{Label}: this replica has less data than it reported earlier, so its directory is an older copy "
-                    + "or has lost data. It continues under a new actor ID.");
-                break;
-            case ControlKind.Report when reply.Verdict
-                is ControlVerdict.Forgotten or ControlVerdict.UnknownDocument or ControlVerdict.Malformed:
-                // It has given the number and registered the document, and does not know them any more; or their order.
-                TellForgotten(reply.Verdict == ControlVerdict.Forgotten ? reply.Value : 0);
-                (_reported, _reportAtNs) = (_toldVersion, port.Now + options.ReportNs);
-                break;
-            case ControlKind.Report:
-                _isNewest |= reply.Verdict is ControlVerdict.Done or ControlVerdict.Stale;
-                _reported = reply.Verdict is ControlVerdict.Done or ControlVerdict.Stale ? _toldVersion : _reported;
-                _reportAtNs = port.Now + options.ReportNs;
-                break;
             default:
                 break;
         }
+    }
+
+    private void TakeRegistration(ControlVerdict verdict)
+    {
+        _isRegistered = verdict == ControlVerdict.Done;
+        if (Refusal is not null && State.Actor != 0 && options.IsReserved)
+        {
+            port.Stop($"{Label} stopped, and was never replicated: {Refusal} Open documents still serve local reads.");
+        }
+    }
+
+    private void TakeReport(in ControlReply reply)
+    {
+        if (IsUnchecked && reply.Verdict == ControlVerdict.Stale && reply.Value > _toldVersion)
+        {
+            (_isOlder, _toRetire) = (true, State.Actor);
+            port.Say(
+                $"{Label}: this replica has less data than it reported earlier, so its directory is an older copy "
+                + "or has lost data. It continues under a new actor ID.");
+            return;
+        }
+
+        bool isTaken = reply.Verdict is ControlVerdict.Done or ControlVerdict.Stale;
+        bool isForgotten =
+            reply.Verdict is ControlVerdict.Forgotten or ControlVerdict.UnknownDocument or ControlVerdict.Malformed;
+        if (isForgotten)
+        {
+            // It has given the number and registered the document, and does not know them any more; or their order.
+            TellForgotten(reply.Verdict == ControlVerdict.Forgotten ? reply.Value : 0);
+        }
+
+        _isNewest |= isTaken;
+        _reported = isTaken || isForgotten ? _toldVersion : _reported;
+        _reportAtNs = port.Now + options.ReportNs;
     }
 
     /// <summary>Why a reply means that the document can never open; null if it does not.</summary>
@@ -299,7 +330,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         {
             actor = (int)_given;
         }
-        else if (actor == 0 || IsEnding || _hasBegun || !MayBegin())
+        else if (!TryBeginUnasked(ref actor))
         {
             return;
         }
@@ -317,11 +348,27 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
-    /// <summary>It is known that this replica has all that it ever told of, or nobody is there who could say.</summary>
-    private bool MayBegin()
+    /// <summary>Goes on under the stored actor ID, or starts under the replica's, if it is known that this replica has
+    /// all that it ever told of or nobody is there who could say.</summary>
+    private bool TryBeginUnasked(ref int actor)
     {
+        if (_hasBegun || IsEnding)
+        {
+            return false;
+        }
+
         _beginAtNs = _beginAtNs == 0 ? port.Now + (2 * options.ElectionMaxNs) : _beginAtNs;
-        return _isNewest || (!_isOlder && port.Now >= _beginAtNs);
+        bool isAlone = !_isOlder && (!port.MayAnswer() || port.Now >= _beginAtNs);
+        if (actor != 0)
+        {
+            return _isNewest || isAlone;
+        }
+
+        ushort own = isAlone && _toRetire == 0 && Refusal is null
+            ? OfflineStart.ActorOf(Control, State, options, _isVetted ? _given : 0)
+            : default;
+        actor = _assumed = _given == 0 || _given == own ? own : default;
+        return actor != 0;
     }
 
     /// <summary>What nobody took from here, since the number was retired before, is written again under the new one.

@@ -20,7 +20,14 @@ internal sealed record KeeperOptions(
     uint Life,
     long ReportNs,
     long HeartbeatNs,
-    long ElectionMaxNs);
+    long ElectionMaxNs)
+{
+    /// <summary>The document's ID is reserved, so it may be written before it is registered.</summary>
+    internal bool IsReserved { get; init; }
+
+    /// <summary>An earlier copy of the document was discarded when it was opened.</summary>
+    internal bool WasDiscarded { get; init; }
+}
 
 /// <summary>What a <see cref="DocumentKeeper"/> needs of the replica that it is a part of. Called within its turn.
 /// </summary>
@@ -46,6 +53,9 @@ internal interface IKeeperPort
 
     /// <summary>When to look for the answer, at the latest; <see cref="long.MaxValue"/>: none is waited for.</summary>
     long AnswerByNs { get; }
+
+    /// <summary>False if no majority is reachable, so that waiting for an answer is pointless.</summary>
+    bool MayAnswer();
 
     /// <summary>Puts a command to the control group, again and again until it is decided.</summary>
     void Ask(byte[] command);

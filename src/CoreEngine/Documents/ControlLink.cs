@@ -1,0 +1,133 @@
+using System;
+using System.Threading;
+using CoreEngine.Context;
+using CoreEngine.IO.Transport;
+using CoreEngine.Loop;
+using CoreEngine.Protocol.Membership;
+
+namespace CoreEngine.Documents;
+
+/// <summary>One shard's view of the control group: whether it can answer, and who its members are.</summary>
+/// <remarks>Shard's thread only, except for <see cref="Signal"/>.</remarks>
+internal sealed class ControlLink
+{
+    /// <summary>After a start, peers that have not connected are dialed after this many heartbeats.</summary>
+    private const int DialHeartbeats = 1;
+
+    /// <summary>After this many, they count as unreachable.</summary>
+    private const int ConnectHeartbeats = 5;
+
+    private readonly EngineLoop _loop;
+    private readonly GroupRuntime _control;
+    private readonly bool _isHere;
+    private readonly long _connectByNs;
+    private readonly Action _follow;
+    private int _isSignalled;
+    private long _dialAtNs;
+    private bool _isAnswerWanted;
+
+    /// <param name="isHere">The control group runs in this shard, which already connects to its members.</param>
+    internal ControlLink(EngineLoop loop, GroupRuntime control, bool isHere)
+    {
+        (_loop, _control, _isHere, _follow) = (loop, control, isHere, Follow);
+        long heartbeatNs = ShardContext.Nanoseconds(loop.Options.Heartbeat);
+        _dialAtNs = loop.FreshNow() + (DialHeartbeats * heartbeatNs);
+        _connectByNs = loop.FreshNow() + (ConnectHeartbeats * heartbeatNs);
+        if (!isHere)
+        {
+            Follow();
+        }
+    }
+
+    /// <summary>Monotonic nanoseconds.</summary>
+    internal long DeadlineNs => _isAnswerWanted ? _dialAtNs : long.MaxValue;
+
+    /// <summary>Whether a question is worth waiting for: a majority is connected and has a leader or is electing one,
+    /// or the engine has only just started to connect.</summary>
+    internal bool MayAnswer()
+    {
+        _isAnswerWanted = true;
+        if (!IsMajorityLinked())
+        {
+            return _loop.Now < _connectByNs;
+        }
+
+        return _control.View.Read().Status.Leader != 0
+            || _loop.Now < _loop.Shard.LinksChangedNs + _loop.LeaderlessPatienceNs;
+    }
+
+    /// <summary>Any thread: the control group has applied commands in another shard.</summary>
+    internal void Signal()
+    {
+        if (Interlocked.Exchange(ref _isSignalled, 1) == 0)
+        {
+            _loop.Post(_follow);
+        }
+    }
+
+    internal void Turn()
+    {
+        if (_loop.Now >= DeadlineNs)
+        {
+            _dialAtNs = long.MaxValue;
+            DialMembers();
+        }
+
+        if (!_isHere && _loop.Peers.HasRefused)
+        {
+            AcceptReplacedMembers();
+        }
+    }
+
+    private void Follow()
+    {
+        _ = Interlocked.Exchange(ref _isSignalled, 0);
+        _loop.PeerConnections.Inherit(_control.Configuration);
+        _loop.Service<DocumentTurns>().WakeAll();
+    }
+
+    private bool IsMajorityLinked()
+    {
+        (int voters, int linked) = (0, 0);
+        foreach (ConfigurationMember member in _control.Configuration.Members)
+        {
+            voters += member.IsVoter ? 1 : 0;
+            linked += member.IsVoter && (member.Replica == _loop.Replica || _loop.Peers.IsLinked(member.Replica))
+                ? 1
+                : 0;
+        }
+
+        return 2 * linked > voters;
+    }
+
+    /// <summary>The lower ID dials, and after an outage it may be backing off for longer than a document waits.
+    /// </summary>
+    private void DialMembers()
+    {
+        foreach (ConfigurationMember member in IsMajorityLinked() ? default : _control.Configuration.Members)
+        {
+            if (member.Replica < _loop.Replica && !_loop.Peers.IsLinked(member.Replica))
+            {
+                _loop.Transport.CallPeer(member.Replica);
+            }
+        }
+    }
+
+    /// <summary>A reformatted replica that the control group has added again must be accepted in every shard.</summary>
+    private void AcceptReplacedMembers()
+    {
+        foreach (ConfigurationMember member in _control.Configuration.Members)
+        {
+            if (!_loop.Peers.IsRefused(member.Replica, member.Incarnation))
+            {
+                continue;
+            }
+
+            _loop.Peers.Readmit(member.Replica, member.Incarnation);
+            if (_loop.Peers.LinkedLife(member.Replica) == member.Incarnation)
+            {
+                Ingress.LinkChanged(_loop, new LinkEvent(member.Replica, true, member.Incarnation));
+            }
+        }
+    }
+}

@@ -1,0 +1,151 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Documents;
+using CoreEngine.Model;
+
+namespace CoreEngine;
+
+/// <summary>Creates, opens, lists and deletes documents by name. All members are thread-safe.</summary>
+/// <remarks>A replica's first call needs a majority, and the cluster's first needs every initial member, unless the
+/// replica has already opened a document of either kind. After that no call needs another replica. Every member stores
+/// every named document, whether it opens it or not.</remarks>
+public sealed class DocumentCatalog
+{
+    private readonly EngineHost _host;
+    private readonly DocumentOpenings _openings;
+    private readonly DocumentOptions _options;
+    private readonly Lock _gate = new();
+    private Task<DocumentOpening[]>? _partitions;
+
+    internal DocumentCatalog(EngineHost host, DocumentOpenings openings)
+    {
+        (_host, _openings) = (host, openings);
+        DocumentOptions options = host.Options.NamedDocuments.ToOptions(DocumentPartitions.NumberOf(0));
+        _options = options with { Types = [.. options.Types], Snapshots = DurationLimits.Apply(options.Snapshots) };
+    }
+
+    /// <summary>Opens the document with this name, and creates it if it does not exist on this replica.</summary>
+    /// <remarks>Replicas that create the same name apart get the same document. Each call returns a new handle, which
+    /// is cheap and need not be closed.</remarks>
+    /// <param name="name">From 1 to 128 bytes of UTF-8.</param>
+    /// <param name="cancellationToken">Cancels the wait. The document may still be created.</param>
+    /// <exception cref="ArgumentException">The name is invalid.</exception>
+    /// <exception cref="EngineOpenException">The replica has not joined the cluster or cannot write within
+    /// <see cref="NamedDocumentOptions.OpenTimeout"/>, or a numbered document has the name.</exception>
+    public async ValueTask<Document> OpenAsync(string name, CancellationToken cancellationToken = default)
+    {
+        byte[] key = KeyOf(name);
+        Document partition = await PartitionAsync(ShardOf(key), cancellationToken).ConfigureAwait(false);
+        return await NamedDocuments.OpenAsync(partition, name, key, _options.OpenTimeout, cancellationToken)
+            .ConfigureAwait(false);
+    }
+
+    /// <summary>Whether a document exists, as far as this replica knows.</summary>
+    /// <exception cref="ArgumentException">The name is invalid.</exception>
+    /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
+    public async ValueTask<bool> ExistsAsync(string name, CancellationToken cancellationToken = default)
+    {
+        Document partition = await PartitionAsync(ShardOf(KeyOf(name)), cancellationToken).ConfigureAwait(false);
+        return NamedDocuments.Exists(partition, name);
+    }
+
+    /// <summary>Lists the named documents that exist on this replica, sorted by their UTF-8 bytes.</summary>
+    /// <remarks>It takes time in proportion to all names, but does not delay writes. A document that is created or
+    /// deleted during the call may or may not be listed.</remarks>
+    /// <param name="prefix">Only names that start with it are listed.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
+    public async ValueTask<IReadOnlyList<string>> ListAsync(
+        string prefix = "", CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(prefix);
+        List<string> names = [];
+        for (int shard = 0; shard < _host.Options.Shards; shard++)
+        {
+            Document partition = await PartitionAsync(shard, cancellationToken).ConfigureAwait(false);
+            names.AddRange(NamedDocuments.List(partition, prefix));
+        }
+
+        names.Sort(StrictUtf8.ByteOrder);
+        return names;
+    }
+
+    /// <summary>Deletes a document on all replicas, with every change that was made to it concurrently.</summary>
+    /// <remarks>Its handles then refuse calls with <see cref="RefusalCode.DocumentDeleted"/>. Opening the name at a
+    /// replica that has seen the deletion creates a new, empty document.</remarks>
+    /// <param name="name">The document's name.</param>
+    /// <param name="copies">How many replicas, including this one, must have the deletion on disk.</param>
+    /// <param name="cancellationToken">Cancels the wait. The deletion may still take effect.</param>
+    /// <returns>A receipt whose result is 1, or 0 if this replica has no such document.</returns>
+    /// <exception cref="ArgumentException">The name is invalid, or the number of copies is out of range.</exception>
+    /// <exception cref="EngineOpenException">The replica has not joined the cluster in time.</exception>
+    public async ValueTask<DocumentReceipt> DeleteAsync(
+        string name, int copies = 1, CancellationToken cancellationToken = default)
+    {
+        byte[] key = KeyOf(name);
+        Document partition = await PartitionAsync(ShardOf(key), cancellationToken).ConfigureAwait(false);
+        return await NamedDocuments.DeleteAsync(partition, name, key, copies, cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Starts opening the partitions, once. They keep opening when no caller waits.</summary>
+    internal Task<DocumentOpening[]> StartAsync()
+    {
+        lock (_gate)
+        {
+            return _partitions = _partitions is { IsFaulted: false } ? _partitions : OpenPartitionsAsync();
+        }
+    }
+
+    /// <summary>Waits for partitions that are being opened, until they are open, fail or time out.</summary>
+    internal async Task SettleAsync(CancellationToken cancellationToken)
+    {
+        for (int shard = 0; shard < _host.Options.Shards && Volatile.Read(ref _partitions) is not null; shard++)
+        {
+            Task opened = PartitionAsync(shard, cancellationToken).AsTask();
+            await opened.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private static byte[] KeyOf(string name)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        byte[] key = StrictUtf8.GetBytes(name);
+        return key.Length <= Limits.GroupNameBytesMax ? key : throw new ArgumentException(
+            $"A document name can have at most {Limits.GroupNameBytesMax} bytes of UTF-8; this one has {key.Length}.",
+            nameof(name));
+    }
+
+    private int ShardOf(byte[] key) => DocumentPartitions.ShardOf(key, _host.Options.Shards);
+
+    private async Task<DocumentOpening[]> OpenPartitionsAsync()
+    {
+        ControlGroup control = await _host.ControlAsync(CancellationToken.None).ConfigureAwait(false);
+        DocumentOpening[] partitions =
+        [
+            .. Enumerable.Range(0, _host.Options.Shards).Select(shard => new DocumentOpening(
+                _host,
+                control,
+                DocumentPartitions.NameOf(shard),
+                _options with { Number = DocumentPartitions.NumberOf(shard) },
+                shard)),
+        ];
+        Array.ForEach(partitions, static partition => _ = partition.StartAsync());
+        return partitions;
+    }
+
+    private async ValueTask<Document> PartitionAsync(int shard, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        DocumentOpening opening = (await StartAsync().WaitAsync(cancellationToken).ConfigureAwait(false))[shard];
+        Task<Document> started = opening.StartAsync();
+        if (!started.IsCompleted)
+        {
+            await _openings.WaitAsync(opening, started.WaitAsync, _options, cancellationToken).ConfigureAwait(false);
+        }
+
+        return await started.ConfigureAwait(false);
+    }
+}

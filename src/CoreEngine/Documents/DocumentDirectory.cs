@@ -1,0 +1,239 @@
+using System;
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Text;
+using System.Threading;
+using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Types;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Documents;
+
+/// <summary>Tracks the named documents in a partition's state, and drops the contents of deleted ones.</summary>
+/// <remarks>
+/// Each name has a generation in a top-level max-register: odd while the document exists, even otherwise. Creating and
+/// deleting add one, so replicas that do the same apart agree. A generation's objects are in a top-level map of their
+/// own. After each command, every map whose generation is below its register is dropped. That depends only on which
+/// events were applied, so it needs no events of its own and late writes cannot bring a document back.
+/// Used by whoever applies commands, unless a member says otherwise.
+/// </remarks>
+internal sealed class DocumentDirectory
+{
+    private const int GenerationBytes = sizeof(ulong);
+
+    private readonly ConcurrentDictionary<string, Entry> _entries = new(StringComparer.Ordinal);
+
+    /// <summary>The names whose register, and the maps whose entries, the current command has written.</summary>
+    private readonly List<byte[]> _changedNames = [];
+    private readonly List<byte[]> _lateRoots = [];
+    private DocumentState _state = null!;
+    private bool _isReplaced;
+    private int _scan;
+
+    /// <summary>Called with the root of a generation that has ended.</summary>
+    internal Action<byte[]>? Deleted { get; set; }
+
+    /// <summary>Any thread: every name that was ever used.</summary>
+    internal IEnumerable<KeyValuePair<string, Entry>> Entries => _entries;
+
+    /// <summary>The path of the map that holds one generation's objects.</summary>
+    internal static byte[] RootOf(ReadOnlySpan<byte> name, ulong generation)
+    {
+        var key = new ByteBuffer(name.Length + Varint.BytesMax);
+        key.Varint(generation);
+        key.Raw(name);
+        return PathOf(ObjectKind.Map, key.Written);
+    }
+
+    /// <summary>The change that raises a name's generation, or does nothing if it is that high already.</summary>
+    internal static DocumentChange Raise(ReadOnlySpan<byte> name, ulong generation)
+    {
+        Span<byte> value = stackalloc byte[GenerationBytes];
+        BinaryPrimitives.WriteUInt64BigEndian(value, generation);
+        return new DocumentChange().Write(OperationCode.Assign, PathOf(ObjectKind.MaxRegister, name), default, value);
+    }
+
+    internal static bool Exists(ulong generation) => (generation & 1) != 0;
+
+    /// <summary>Any thread. Null if the name was never used.</summary>
+    internal Entry? Find(string name) => _entries.GetValueOrDefault(name);
+
+    /// <summary>Follows a new or restored state.</summary>
+    internal void Attach(DocumentState state)
+    {
+        _state = state;
+        state.Changing += Observe;
+        state.Replaced += () => _isReplaced = true;
+        Scan();
+    }
+
+    /// <summary>Call after each command.</summary>
+    internal void Settle()
+    {
+        if (_isReplaced)
+        {
+            _isReplaced = false;
+            Scan();
+        }
+
+        foreach (byte[] name in _changedNames)
+        {
+            _ = Update(name);
+        }
+
+        foreach (byte[] root in _lateRoots)
+        {
+            Drop(root);
+        }
+
+        _changedNames.Clear();
+        _lateRoots.Clear();
+    }
+
+    private static byte[] PathOf(ObjectKind kind, ReadOnlySpan<byte> name)
+    {
+        var path = new ByteBuffer(name.Length + 4);
+        path.Byte(1);
+        path.Byte((byte)kind);
+        path.Bytes(name);
+        return path.Written.ToArray();
+    }
+
+    private void Observe()
+    {
+        DotStore store = _state.Store;
+        ObjectTable objects = store.Objects;
+        int last = 0;
+        for (int i = 0; i < store.Changes.Count; i++)
+        {
+            int top = store.Changes[i] < 0 ? last : store[store.Changes[i]].Object;
+            while (objects[top].Parent != 0)
+            {
+                top = objects[top].Parent;
+            }
+
+            if (top != last && objects[top].Kind == ObjectKind.MaxRegister)
+            {
+                _changedNames.Add(objects.NameOf(top).ToArray());
+            }
+            else if (top != last)
+            {
+                NoteIfDeleted(top);
+            }
+
+            last = top;
+        }
+    }
+
+    private void NoteIfDeleted(int top)
+    {
+        ObjectTable objects = _state.Store.Objects;
+        var key = new ByteReader(objects.NameOf(top));
+        if (objects[top].Kind == ObjectKind.Map && key.TryVarint(out ulong generation)
+            && generation < GenerationOf(key.Rest))
+        {
+            _lateRoots.Add(RootOf(key.Rest, generation));
+        }
+    }
+
+    private ulong GenerationOf(ReadOnlySpan<byte> name)
+    {
+        DotStore store = _state.Store;
+        int slot = RegisterRule.Best(store, store.Objects.Find(0, ObjectKind.MaxRegister, name));
+        return slot >= 0 && BinaryPrimitives.TryReadUInt64BigEndian(store.ValueOf(slot), out ulong value) ? value : 0;
+    }
+
+    private Entry Update(ReadOnlySpan<byte> name)
+    {
+        Entry entry = _entries.GetOrAdd(Encoding.UTF8.GetString(name), static _ => new Entry());
+        ulong first = entry.Generation | 1;
+
+        // Published first: a read that finds the objects gone must also find the document deleted.
+        entry.Generation = GenerationOf(name);
+        for (ulong ended = first; ended < entry.Generation; ended += 2)
+        {
+            byte[] root = RootOf(name, ended);
+            Deleted?.Invoke(root);
+            Drop(root);
+        }
+
+        return entry;
+    }
+
+    /// <summary>The state has changed without events: looks at all of it.</summary>
+    private void Scan()
+    {
+        _scan++;
+        ObjectTable objects = _state.Store.Objects;
+        var registers = new List<int>();
+        for (int top = objects[0].FirstChild; top != 0; top = objects[top].NextSibling)
+        {
+            NoteIfDeleted(top);
+            if (objects[top].Kind == ObjectKind.MaxRegister)
+            {
+                registers.Add(top);
+            }
+        }
+
+        foreach (int register in registers)
+        {
+            Update(objects.NameOf(register).ToArray()).Scan = _scan;
+        }
+
+        // A retired actor's events can be withdrawn, and with them a name.
+        foreach ((_, Entry entry) in _entries)
+        {
+            entry.Generation = entry.Scan == _scan ? entry.Generation : 0;
+        }
+    }
+
+    private void Drop(byte[] root)
+    {
+        DotStore store = _state.Store;
+        int row = store.Objects.Find(root);
+        if (row < 0)
+        {
+            return;
+        }
+
+        var dots = new List<ulong>();
+        Gather(store, row, dots);
+        dots.Sort();
+        foreach (ulong dot in dots)
+        {
+            _ = store.Remove(dot);
+        }
+
+        store.Keep();
+    }
+
+    private static void Gather(DotStore store, int row, List<ulong> dots)
+    {
+        for (int slot = store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
+        {
+            dots.Add(store[slot].Dot);
+        }
+
+        for (int child = store.Objects[row].FirstChild; child != 0; child = store.Objects[child].NextSibling)
+        {
+            Gather(store, child, dots);
+        }
+    }
+
+    /// <summary>One name.</summary>
+    internal sealed class Entry
+    {
+        private ulong _generation;
+
+        /// <summary>Any thread may read it.</summary>
+        internal ulong Generation
+        {
+            get => Volatile.Read(ref _generation);
+            set => Volatile.Write(ref _generation, value);
+        }
+
+        /// <summary>The last scan that found it.</summary>
+        internal int Scan { get; set; }
+    }
+}

@@ -1,0 +1,95 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+
+namespace CoreEngine.Documents;
+
+/// <summary>Creates, finds and deletes the named documents of an open partition. Any thread.</summary>
+internal static class NamedDocuments
+{
+    /// <param name="key">The name in UTF-8.</param>
+    /// <param name="timeout">How long a creation is retried while the log is overloaded or full.</param>
+    internal static async ValueTask<Document> OpenAsync(
+        Document partition, string name, byte[] key, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        TimeSpan pause = partition.Replication.Loop.Options.Heartbeat;
+        TimeSpan waited = TimeSpan.Zero;
+        while (true)
+        {
+            if (partition.Fault is { } fault)
+            {
+                throw CannotOpen(name, fault.Reason);
+            }
+
+            DocumentDirectory.Entry? entry = DirectoryOf(partition).Find(name);
+            ulong generation = entry?.Generation ?? 0;
+            if (DocumentDirectory.Exists(generation))
+            {
+                var scope = new DocumentScope(entry!, generation, DocumentDirectory.RootOf(key, generation));
+                return new Document(partition, name, scope);
+            }
+
+            RequireUnregistered(partition, name);
+            DocumentReceipt receipt = await partition
+                .CommitAsync(DocumentDirectory.Raise(key, generation + 1), 1, cancellationToken).ConfigureAwait(false);
+            if (receipt.Outcome == Outcome.Acknowledged)
+            {
+                continue;
+            }
+
+            if (!receipt.Refusal.IsTransient || (waited >= timeout && timeout != Timeout.InfiniteTimeSpan))
+            {
+                throw CannotOpen(name, $"{receipt.Refusal}", receipt.Refusal.IsTransient);
+            }
+
+            await Task.Delay(pause, cancellationToken).ConfigureAwait(false);
+            waited += pause;
+        }
+    }
+
+    internal static bool Exists(Document partition, string name) =>
+        DocumentDirectory.Exists(DirectoryOf(partition).Find(name)?.Generation ?? 0);
+
+    internal static IEnumerable<string> List(Document partition, string prefix) =>
+        from pair in DirectoryOf(partition).Entries
+        where DocumentDirectory.Exists(pair.Value.Generation) && pair.Key.StartsWith(prefix, StringComparison.Ordinal)
+        select pair.Key;
+
+    /// <summary>If there is nothing to delete, an empty change still gives the caller a token and its copies.</summary>
+    internal static ValueTask<DocumentReceipt> DeleteAsync(
+        Document partition, string name, byte[] key, int copies, CancellationToken cancellationToken)
+    {
+        ulong generation = DirectoryOf(partition).Find(name)?.Generation ?? 0;
+        DocumentChange change = DocumentDirectory.Exists(generation)
+            ? DocumentDirectory.Raise(key, generation + 1)
+            : new DocumentChange();
+        return partition.CommitAsync(change, copies, cancellationToken);
+    }
+
+    private static DocumentDirectory DirectoryOf(Document partition) => partition.Replication.Machine.Directory!;
+
+    /// <summary>Catches a caller who forgot the number, and would otherwise find the document empty.</summary>
+    private static void RequireUnregistered(Document partition, string name)
+    {
+        var control = (ControlMachine)partition.Control.Runtime.Machine;
+        lock (control.Gate)
+        {
+            if (control.State.NumberOf(name) is not 0 and var number)
+            {
+                throw CannotOpen(
+                    name,
+                    $"numbered document {number} has this name. Open it with Engine.OpenDocumentAsync, or choose "
+                    + "another name.");
+            }
+        }
+    }
+
+    private static EngineOpenException CannotOpen(string name, string reason, bool isTimeout = false)
+    {
+        string message = $"Cannot open {Protocol.Crdt.DocumentLabel.Of(name)}: {reason}";
+        return isTimeout ? new(message, new TimeoutException()) : new(message);
+    }
+}

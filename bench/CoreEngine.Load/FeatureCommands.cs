@@ -97,7 +97,7 @@ internal static class FeatureCommands
         Of(
             "documents",
             "CRDT documents: throughput, replication latency and anti-entropy cost",
-            new Option<long>("--thousands") { Description = "thousands of keys that are compared" },
+            new Option<long>("--thousands") { Description = "thousands of compared keys, and of named documents" },
             100,
             DocumentRows.RunAsync),
     ];

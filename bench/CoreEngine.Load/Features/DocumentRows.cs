@@ -35,6 +35,8 @@ internal static class DocumentRows
 
             await SeeAsync(run, trio, cancellationToken);
         }
+
+        await NamedDocumentRows.RunAsync(run, cancellationToken);
     }
 
     private static async Task IncrementAsync(

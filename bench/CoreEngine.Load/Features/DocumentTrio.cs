@@ -30,6 +30,9 @@ internal sealed class DocumentTrio : IAsyncDisposable
     /// <summary>The document at the replicas, from 0.</summary>
     internal Document this[int place] => _documents[place]!;
 
+    /// <summary>A running replica's engine, from 0.</summary>
+    internal Engine EngineAt(int place) => _engines[place]!;
+
     /// <summary>Formats and opens all three.</summary>
     /// <param name="home">Belongs to these replicas alone.</param>
     /// <param name="eventBytes">Bytes of events kept for who was away.</param>

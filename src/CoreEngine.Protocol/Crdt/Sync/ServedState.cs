@@ -19,6 +19,9 @@ internal sealed class ServedState
     /// <summary>Places of the entries to send, ascending by dot.</summary>
     private readonly int[] _slots;
     private RangeSums? _sums;
+
+    /// <summary>The last block of symbols, which the peer asks for again if it was lost or came too early.</summary>
+    private CodedSymbol[] _symbols = [];
     private int _count;
     private int _next;
     private ulong _position;
@@ -147,16 +150,19 @@ internal sealed class ServedState
     /// <returns>False when they are out of reach: the peer must begin anew.</returns>
     internal bool TryWriteSymbols(ByteBuffer target, int first)
     {
-        if (first != _sketch.Produced)
+        if (first == _sketch.Produced)
+        {
+            _symbols = new CodedSymbol[SketchBlock.SymbolsAfter(first)];
+            _sketch.Produce(_symbols);
+        }
+        else if (first != _sketch.Produced - _symbols.Length)
         {
             return false;
         }
 
-        var symbols = new CodedSymbol[SketchBlock.SymbolsAfter(first)];
-        _sketch.Produce(symbols);
         int begin = target.Length;
         bool written = SketchBlock.TryWrite(
-            target.Take(SketchBlock.BytesMax(symbols.Length)), first, _sketch.ItemCount, symbols, out int length);
+            target.Take(SketchBlock.BytesMax(_symbols.Length)), first, _sketch.ItemCount, _symbols, out int length);
         Invariant.Holds(written);
         target.Truncate(begin + length);
         return true;

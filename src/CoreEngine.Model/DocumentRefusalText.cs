@@ -100,6 +100,56 @@ internal static class DocumentRefusalText
             "the requested durability",
             "only {0} of {1} copies were confirmed; the change is durable here and keeps replicating, so do not "
             + "repeat it"),
+        _ => OfItemsAndDeltas(code),
+    };
+
+    private static RefusalText OfItemsAndDeltas(RefusalCode code) => code switch
+    {
+        RefusalCode.ItemNotFound => new(
+            "the item, neighbour, parent or index that the operation names",
+            "where the caller wants the item",
+            "the order of the items",
+            "the list or tree has no such item or index here; read it again; nothing was changed"),
+        RefusalCode.MoveIntoItself => new(
+            "a parent outside the moved subtree",
+            "nothing: the tree is known",
+            "a tree without cycles",
+            "a node cannot be moved below itself; choose another parent; nothing was changed"),
+        RefusalCode.DeltaInvalid => new(
+            "intact bytes",
+            "what the sender changed",
+            "convergence",
+            "the delta or version is truncated, corrupt or of an unknown format; export and send it again; nothing "
+            + "was changed"),
+        RefusalCode.DeltaForeign => new(
+            "bytes of this document",
+            "nothing: the document is known",
+            "the separation of documents",
+            "the delta or version belongs to another document or cluster, or to a deleted document of this name; "
+            + "check the name, or start with a new LocalDocument; nothing was changed"),
+        RefusalCode.DeltaTooLarge => new(
+            "a delta within the size limit",
+            "nothing: the size is known",
+            "bounded memory",
+            "the delta has {0} bytes and the limit is {1}; send a replica only ExportPending, and split a document "
+            + "that is larger; nothing was changed"),
+        RefusalCode.DeltaOutOfOrder => new(
+            "the changes that the delta depends on",
+            "what they changed",
+            "causal order",
+            "the delta depends on changes that have not arrived here; import them first, or export again for the "
+            + "receiver's current version; nothing was changed"),
+        RefusalCode.DeltaExpired => new(
+            "a record of the client's session",
+            "whether the change was imported before",
+            "applying each change once",
+            "the delta has a change that is over 30 days old and may have been imported before; import it with "
+            + "DeltaOptions.AcceptExpired, or discard it; nothing was changed"),
+        RefusalCode.TooManyPendingChanges => new(
+            "a replica's confirmation of earlier changes",
+            "nothing: the size is known",
+            "bounded memory",
+            "the unconfirmed changes would exceed 24 MiB; exchange deltas with a replica first; nothing was changed"),
         _ => new(string.Empty, string.Empty, string.Empty, string.Empty),
     };
 }

@@ -252,6 +252,30 @@ public enum RefusalCode : byte
 
     /// <summary>No quorum wrote the same snapshot bytes as this replica. Argument: the index.</summary>
     SnapshotsDiffer = 154,
+
+    /// <summary>A list or tree has no such item or index.</summary>
+    ItemNotFound = 170,
+
+    /// <summary>A node of a tree would be moved below itself.</summary>
+    MoveIntoItself = 171,
+
+    /// <summary>A delta or version is truncated, corrupt or of an unknown format.</summary>
+    DeltaInvalid = 172,
+
+    /// <summary>A delta or version belongs to another document.</summary>
+    DeltaForeign = 173,
+
+    /// <summary>A delta exceeds the size limit. Arguments: its bytes, the limit.</summary>
+    DeltaTooLarge = 174,
+
+    /// <summary>A delta depends on changes that its receiver lacks.</summary>
+    DeltaOutOfOrder = 175,
+
+    /// <summary>A delta is older than the replica remembers, so it may have been imported before.</summary>
+    DeltaExpired = 176,
+
+    /// <summary>A local document has too many changes that no replica has confirmed.</summary>
+    TooManyPendingChanges = 177,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

@@ -18,7 +18,7 @@ internal sealed partial class DotStore
         ulong dot, ulong next, int row, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
         int slot = _views.Count > 0 || (dot ^ next) > Dot.SequenceMax ? -1 : Find(dot);
-        if (slot < 0)
+        if (slot < 0 || Sequences?.ContainsKey(row) == true)
         {
             return false;
         }

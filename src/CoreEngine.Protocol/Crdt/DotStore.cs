@@ -1,5 +1,7 @@
 using System;
+using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt.Sequences;
 using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine.Protocol.Crdt;
@@ -37,6 +39,9 @@ internal sealed partial class DotStore
 
     /// <summary>The objects that entries belong to.</summary>
     internal ObjectTable Objects { get; }
+
+    /// <summary>The indexes of the lists and trees that are in use, by row.</summary>
+    internal Dictionary<int, SequenceIndex>? Sequences { get; set; }
 
     /// <summary>Live entries.</summary>
     internal int Count { get; private set; }
@@ -282,6 +287,10 @@ internal sealed partial class DotStore
         ColumnOf((int)(entry.Dot >> Dot.SequenceBits)).Add(entry.Dot, slot);
         Digest = unchecked(Digest + entry.Weight);
         Count++;
+        if (Sequences is not null)
+        {
+            SequenceIndex.OnChanged(this, slot);
+        }
     }
 
     private void Unlink(int slot)
@@ -318,6 +327,10 @@ internal sealed partial class DotStore
         Invariant.Holds(removed == slot);
         Digest = unchecked(Digest - entry.Weight);
         Count--;
+        if (Sequences is not null)
+        {
+            SequenceIndex.OnChanged(this, slot);
+        }
     }
 
     /// <summary>1 if an entry's element is counted and is visible, judging by the entries that are linked.</summary>

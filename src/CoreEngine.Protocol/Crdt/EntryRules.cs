@@ -50,6 +50,8 @@ internal static class EntryRules
             case ObjectKind.LwwRegister:
             case ObjectKind.LwwMap:
                 return IsStamped(value, latestStamp);
+            case ObjectKind.List or ObjectKind.Tree:
+                return IsStamped(value, latestStamp) && Sequences.SequenceEntries.IsValid(kind, element, value);
             case ObjectKind.UpdateWinsMap:
                 return mark != 0 && UpdateWinsRule.IsRemoval(element, value);
             case ObjectKind.Text:

@@ -38,6 +38,15 @@ internal sealed class Mutation(DocumentState state)
     /// <summary>The highest timestamp that a rule has written into a value; 0 if none has.</summary>
     internal ulong UsedStamp { get; set; }
 
+    /// <summary>Distinguishes the positions that concurrent writers choose in a list or tree.</summary>
+    internal long WriterTag { get; set; }
+
+    /// <summary>The changes are a client's, and will be undone. They collect no garbage.</summary>
+    internal bool IsTentative { get; init; }
+
+    /// <inheritdoc cref="DocumentState.Closed"/>
+    internal VersionVector Closed => state.Closed;
+
     /// <summary>Row of the object that the operation at hand names.</summary>
     internal int Object { get; set; }
 
@@ -81,6 +90,7 @@ internal sealed class Mutation(DocumentState state)
     internal void Begin(int actor, ulong first, ulong stamp, ulong wallStamp = 0)
     {
         Actor = actor;
+        WriterTag = actor;
         Stamp = stamp;
         WriteStamp = wallStamp == 0 ? stamp : wallStamp;
         UsedStamp = 0;

@@ -58,6 +58,12 @@ internal enum ObjectKind : byte
     /// <summary>A text, stored as batches of edits and a snapshot.</summary>
     Text = 17,
 
+    /// <summary>Values in an order, which can be moved.</summary>
+    List = 18,
+
+    /// <summary>Values in a hierarchy with ordered children, which can be moved.</summary>
+    Tree = 19,
+
     /// <summary>From here on: types of hosts.</summary>
     Custom = 64,
 }

@@ -36,6 +36,10 @@ internal static class ObjectPath
         return true;
     }
 
+    /// <summary>A path below another, which may be empty.</summary>
+    internal static byte[] Join(ReadOnlySpan<byte> root, ReadOnlySpan<byte> path) =>
+        root.IsEmpty ? [.. path] : [(byte)(root[0] + path[0]), .. root[1..], .. path[1..]];
+
     /// <summary>Objects of this kind hold objects.</summary>
     internal static bool HoldsObjects(ObjectKind kind) =>
         kind is ObjectKind.Root or ObjectKind.Map or ObjectKind.UpdateWinsMap;

@@ -198,11 +198,12 @@ internal sealed class ObjectTable(ByteArena arena)
     }
 
     /// <summary>Writes <c>u8 depth</c>, then from the outermost on <c>u8 kind | name</c>.</summary>
-    internal void WritePath(int row, ByteBuffer target)
+    /// <param name="root">An ancestor, below which the path starts.</param>
+    internal void WritePath(int row, ByteBuffer target, int root = 0)
     {
         Span<int> path = stackalloc int[CrdtLimits.DepthMax];
         int depth = 0;
-        for (int at = row; at != 0; at = _rows[at].Parent)
+        for (int at = row; at != root; at = _rows[at].Parent)
         {
             path[depth++] = at;
         }

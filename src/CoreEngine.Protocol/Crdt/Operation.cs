@@ -35,6 +35,15 @@ internal enum OperationCode : byte
     /// <summary>Adds as much of the amount, a zig-zag varint, as the counter has room for.</summary>
     IncrementWithin = 9,
 
+    /// <summary>Applies the client's change in the value. The object is the document's client ledger.</summary>
+    Import = 20,
+
+    /// <summary>Inserts the value into a list or tree; see <see cref="Sequences.SequenceTarget"/>.</summary>
+    Insert = 21,
+
+    /// <summary>Moves an item of a list or tree.</summary>
+    Move = 22,
+
     /// <summary>From here on: operations of hosts' types.</summary>
     Custom = 64,
 }
@@ -127,4 +136,19 @@ internal enum OperationRefusal : byte
     /// <summary>The host's type is not known here. Who finds that in a log must not go on: the operation would be lost.
     /// </summary>
     TypeMissing,
+
+    /// <summary>A list or tree has no such item or index.</summary>
+    ItemNotFound,
+
+    /// <summary>A node would become its own descendant.</summary>
+    MoveIntoItself,
+
+    /// <summary>A client's change follows one that has not been applied.</summary>
+    OutOfOrder,
+
+    /// <summary>A client's change is older than the ledger remembers.</summary>
+    Expired,
+
+    /// <summary>A client has too many unconfirmed changes.</summary>
+    PendingFull,
 }

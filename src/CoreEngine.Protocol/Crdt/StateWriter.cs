@@ -9,7 +9,8 @@ namespace CoreEngine.Protocol.Crdt;
 /// <c>varint dot, zig-zag from the one before | varint object | [path, when the object is new] | u8 mark | element |
 /// value</c>. In the order of their dots the entries of equal states are equal bytes.
 /// </remarks>
-internal sealed class StateWriter(ObjectTable objects)
+/// <param name="root">The row below which paths start.</param>
+internal sealed class StateWriter(ObjectTable objects, int root = 0)
 {
     private readonly System.Collections.Generic.List<int> _written = [];
     private int[] _numbers = [];
@@ -45,7 +46,7 @@ internal sealed class StateWriter(ObjectTable objects)
             target.Varint((ulong)_objects);
             _numbers[entry.Object] = ++_objects;
             _written.Add(entry.Object);
-            objects.WritePath(entry.Object, target);
+            objects.WritePath(entry.Object, target, root);
         }
         else
         {

@@ -136,6 +136,12 @@ public sealed class Document
     public DocumentMap Map(string name, DocumentMapKind kind = DocumentMapKind.KeepsChange) =>
         new(this, DocumentMap.PathOf(Root, DocumentKinds.Of(kind), name));
 
+    /// <summary>Gets the list with this name.</summary>
+    public DocumentList List(string name) => new(this, DocumentMap.PathOf(Root, ObjectKind.List, name));
+
+    /// <summary>Gets the tree with this name.</summary>
+    public DocumentTree Tree(string name) => new(this, DocumentMap.PathOf(Root, ObjectKind.Tree, name));
+
     /// <summary>Gets the object of a custom type with this name.</summary>
     /// <param name="type">One of <see cref="DocumentOptions.Types"/>.</param>
     /// <param name="name">The object's name.</param>
@@ -226,6 +232,41 @@ public sealed class Document
         Check(change);
         return _order.CommitAsync(this, change.Operations.ToArray(), condition, cancellationToken);
     }
+
+    /// <summary>Applies the pending changes of a <see cref="LocalDocument"/>, skipping those that were imported before.
+    /// After an Unknown outcome the call can be repeated, at any replica.</summary>
+    /// <remarks>A delta that changes a counter or a custom object is ordered as by <see cref="CommitInOrderAsync"/>,
+    /// so that it counts once. An invalid delta is refused and changes nothing.</remarks>
+    /// <param name="delta">From <see cref="LocalDocument.ExportPending"/>; copied before the call returns.</param>
+    /// <param name="copies">How many replicas, including this one, must have the changes on disk.</param>
+    /// <param name="options">How to treat the changes.</param>
+    /// <param name="cancellationToken">Cancels the wait. Changes may still take effect.</param>
+    /// <returns>A receipt whose result is the number of new changes. If it is successful and has a refusal, a change
+    /// could not be applied for that reason and was dropped.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The number of copies is negative or exceeds the number of
+    /// members.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<DocumentReceipt> ImportAsync(
+        ReadOnlySpan<byte> delta,
+        int copies = 1,
+        DeltaOptions options = DeltaOptions.None,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(copies);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(copies, _replication.Members);
+        return new DeltaExchange(this, cancellationToken).ImportAsync(delta, copies, options);
+    }
+
+    /// <summary>Reads what a <see cref="LocalDocument"/> lacks, as a delta for <see cref="LocalDocument.Import"/>.
+    /// </summary>
+    /// <param name="version">From <see cref="LocalDocument.Version"/>, or empty for the whole document. It is refused
+    /// with DeltaInvalid or DeltaForeign if it is corrupt or belongs to another document.</param>
+    /// <param name="read">How fresh the state must be.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<Reading<byte[]>> ExportAsync(
+        ReadOnlySpan<byte> version, DocumentRead read = default, CancellationToken cancellationToken = default) =>
+        new DeltaExchange(this, cancellationToken).ExportAsync(version, read);
 
     /// <summary>A change of one operation, to be given to <see cref="CommitAsync"/> by the same thread.</summary>
     internal static DocumentChange Rent() => (_single ??= new DocumentChange()).Clear();

@@ -19,7 +19,7 @@ public readonly record struct BoundedValue(long Value, long Rights);
 /// prevent that, take with a majority as <c>copies</c>.</remarks>
 public readonly record struct DocumentBoundedCounter : IDocumentObject, IHasHandle
 {
-    internal DocumentBoundedCounter(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentBoundedCounter(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 

@@ -105,6 +105,11 @@ internal sealed class DocumentCall
         OperationRefusal.TooLarge => RefusalCode.ChangeTooLarge,
         OperationRefusal.NoActor => RefusalCode.NoActorNumber,
         OperationRefusal.RefusedByType => RefusalCode.RefusedByType,
+        OperationRefusal.ItemNotFound => RefusalCode.ItemNotFound,
+        OperationRefusal.MoveIntoItself => RefusalCode.MoveIntoItself,
+        OperationRefusal.OutOfOrder => RefusalCode.DeltaOutOfOrder,
+        OperationRefusal.Expired => RefusalCode.DeltaExpired,
+        OperationRefusal.PendingFull => RefusalCode.TooManyPendingChanges,
         _ => RefusalCode.OperationMalformed,
     };
 }

@@ -11,7 +11,7 @@ namespace CoreEngine;
 /// <remarks>Pass it to <see cref="Document.CommitAsync"/>. It is not thread-safe and can be reused after
 /// <see cref="Clear"/>. An object of a second document, an element above 32 KiB, a value above 256 KiB or an unpaired
 /// surrogate causes an <see cref="ArgumentException"/> and leaves the change as it was.</remarks>
-public sealed class DocumentChange
+public sealed partial class DocumentChange
 {
     private readonly ByteBuffer _operations = new(256);
     private readonly List<byte> _types = [];

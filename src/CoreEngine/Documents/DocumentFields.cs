@@ -14,7 +14,7 @@ namespace CoreEngine;
 /// <remarks>Use a <see cref="DocumentMap"/> for values that should merge.</remarks>
 public readonly record struct DocumentFields : IDocumentObject, IHasHandle
 {
-    internal DocumentFields(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentFields(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 

@@ -12,7 +12,7 @@ public readonly record struct DocumentGrowingSet : IDocumentObject, IHasHandle
 {
     private readonly DocumentSet _set;
 
-    internal DocumentGrowingSet(Document document, byte[] path) => _set = new DocumentSet(document, path);
+    internal DocumentGrowingSet(Document? document, byte[] path) => _set = new DocumentSet(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 

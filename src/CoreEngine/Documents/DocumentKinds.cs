@@ -74,6 +74,7 @@ internal static class DocumentKinds
         ObjectKind.DisableWinsFlag, ObjectKind.GrowSet, ObjectKind.TwoPhaseSet, ObjectKind.Set,
         ObjectKind.RemoveWinsSet, ObjectKind.LwwRegister, ObjectKind.MvRegister, ObjectKind.MaxRegister,
         ObjectKind.MinRegister, ObjectKind.LwwMap, ObjectKind.Map, ObjectKind.UpdateWinsMap, ObjectKind.Text,
+        ObjectKind.List, ObjectKind.Tree,
     ];
 
     /// <summary>The method that leads to an object of a kind, with what it is to be given where that is not the

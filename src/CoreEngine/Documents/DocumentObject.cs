@@ -10,7 +10,7 @@ namespace CoreEngine;
 /// <see cref="DocumentOptions.Types"/>.</summary>
 public readonly record struct DocumentObject : IDocumentObject, IHasHandle
 {
-    internal DocumentObject(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentObject(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 

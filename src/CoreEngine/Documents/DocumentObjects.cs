@@ -21,7 +21,7 @@ public interface IDocumentObject
 /// <summary>A 64-bit counter in which all concurrent changes count.</summary>
 public readonly record struct DocumentCounter : IDocumentObject, IHasHandle
 {
-    internal DocumentCounter(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentCounter(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
@@ -45,7 +45,7 @@ public readonly record struct DocumentCounter : IDocumentObject, IHasHandle
 /// <summary>A set. Its <see cref="DocumentSetKind"/> resolves concurrent additions and removals.</summary>
 public readonly record struct DocumentSet : IDocumentObject, IHasHandle
 {
-    internal DocumentSet(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentSet(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
@@ -137,7 +137,7 @@ public readonly record struct DocumentSet : IDocumentObject, IHasHandle
 /// <summary>A Boolean value, initially off. Its <see cref="DocumentFlagKind"/> resolves concurrent changes.</summary>
 public readonly record struct DocumentFlag : IDocumentObject, IHasHandle
 {
-    internal DocumentFlag(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentFlag(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
@@ -162,7 +162,7 @@ public readonly record struct DocumentFlag : IDocumentObject, IHasHandle
 /// changes.</summary>
 public readonly record struct DocumentMap : IDocumentObject, IHasHandle
 {
-    internal DocumentMap(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentMap(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
@@ -172,38 +172,48 @@ public readonly record struct DocumentMap : IDocumentObject, IHasHandle
 
     /// <summary>The counter at a key.</summary>
     public DocumentCounter Counter(string key, DocumentCounterKind kind = DocumentCounterKind.UpAndDown) =>
-        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Owner, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The set at a key.</summary>
     public DocumentSet Set(string key, DocumentSetKind kind = DocumentSetKind.AdditionWins) =>
-        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Owner, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The grow-only set at a key.</summary>
-    public DocumentGrowingSet GrowingSet(string key) => new(Handle.Document, Under(ObjectKind.GrowSet, key));
+    public DocumentGrowingSet GrowingSet(string key) => new(Handle.Owner, Under(ObjectKind.GrowSet, key));
 
     /// <summary>The register at a key.</summary>
     public DocumentRegister Register(string key, DocumentRegisterKind kind = DocumentRegisterKind.Latest) =>
-        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Owner, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The fields at a key.</summary>
-    public DocumentFields Fields(string key) => new(Handle.Document, Under(ObjectKind.LwwMap, key));
+    public DocumentFields Fields(string key) => new(Handle.Owner, Under(ObjectKind.LwwMap, key));
 
     /// <summary>The flag at a key.</summary>
     public DocumentFlag Flag(string key, DocumentFlagKind kind = DocumentFlagKind.OnWins) =>
-        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Owner, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The text at a key.</summary>
-    public DocumentText Text(string key) => new(Handle.Document, Under(ObjectKind.Text, key));
+    public DocumentText Text(string key) => new(Handle.Owner, Under(ObjectKind.Text, key));
 
     /// <summary>The map at a key.</summary>
     public DocumentMap Map(string key, DocumentMapKind kind = DocumentMapKind.KeepsChange) =>
-        new(Handle.Document, Under(DocumentKinds.Of(kind), key));
+        new(Handle.Owner, Under(DocumentKinds.Of(kind), key));
 
     /// <summary>The object of a custom type at a key.</summary>
     /// <param name="type">One of <see cref="DocumentOptions.Types"/>.</param>
     /// <param name="key">The key.</param>
-    public DocumentObject Object(IObjectType type, string key) =>
-        new(Handle.Document, Under(Handle.Document.KindOf(type), key));
+    public DocumentObject Object(IObjectType type, string key)
+    {
+        ArgumentNullException.ThrowIfNull(type);
+        ArgumentOutOfRangeException.ThrowIfLessThan(type.Kind, (byte)ObjectKind.Custom, nameof(type));
+        return new(Handle.Owner, Under(Handle.Owner?.KindOf(type) ?? (ObjectKind)type.Kind, key));
+    }
+
+    /// <summary>The list at a key.</summary>
+    public DocumentList List(string key) => new(Handle.Owner, Under(ObjectKind.List, key));
+
+    /// <summary>The tree at a key.</summary>
+    public DocumentTree Tree(string key) => new(Handle.Owner, Under(ObjectKind.Tree, key));
 
     /// <summary>Removes a key, with everything that this replica has seen under it.</summary>
     /// <param name="copies">How many replicas, including this one, must have the change on disk.</param>

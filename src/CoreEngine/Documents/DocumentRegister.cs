@@ -13,7 +13,7 @@ namespace CoreEngine;
 /// <summary>A single value. Its <see cref="DocumentRegisterKind"/> resolves concurrent writes.</summary>
 public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
 {
-    internal DocumentRegister(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentRegister(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 
@@ -85,7 +85,7 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
         return slot >= 0;
     }
 
-    private static IReadOnlyList<byte[]> All(DotStore store, int row)
+    internal static IReadOnlyList<byte[]> All(DotStore store, int row)
     {
         if (!TryRead(store, row, out ReadOnlySpan<byte> shown))
         {

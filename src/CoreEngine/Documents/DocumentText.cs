@@ -12,7 +12,7 @@ namespace CoreEngine;
 /// <summary>A text in a document. Concurrent insertions all remain and do not interleave. Thread-safe.</summary>
 public readonly record struct DocumentText : IDocumentObject, IHasHandle
 {
-    internal DocumentText(Document document, byte[] path) => Handle = new ObjectHandle(document, path);
+    internal DocumentText(Document? document, byte[] path) => Handle = new ObjectHandle(document, path);
 
     ReadOnlyMemory<byte> IDocumentObject.Path => Handle.Path;
 

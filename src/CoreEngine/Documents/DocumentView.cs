@@ -3,7 +3,6 @@ using System.Buffers;
 using System.Text;
 using CoreEngine.Documents;
 using CoreEngine.Protocol.Crdt;
-using CoreEngine.Protocol.Crdt.Custom;
 using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine;
@@ -15,16 +14,17 @@ namespace CoreEngine;
 /// on the shard thread, and the shard's other groups and documents pause until it returns.</remarks>
 public delegate bool DocumentCondition(DocumentView view);
 
-/// <summary>A read-only view of a document for a <see cref="DocumentCondition"/>. An object of another document causes
-/// an <see cref="ArgumentException"/>.</summary>
-public readonly ref struct DocumentView
+/// <summary>A read-only view of a document for a <see cref="DocumentCondition"/> or a <see cref="LocalDocument"/>. An
+/// object of another document causes an <see cref="ArgumentException"/>.</summary>
+public readonly ref partial struct DocumentView
 {
-    private readonly DotStore _store;
-    private readonly ObjectTypes _types;
-    private readonly DocumentIdentity _document;
+    private readonly DocumentState _state;
+    private readonly DocumentIdentity? _document;
 
-    internal DocumentView(DocumentState state, DocumentIdentity document) =>
-        (_store, _types, _document) = (state.Store, state.Types, document);
+    /// <param name="document">Null for a local document.</param>
+    internal DocumentView(DocumentState state, DocumentIdentity? document) => (_state, _document) = (state, document);
+
+    private DotStore Store => _state.Store;
 
     /// <summary>The row of an object; -1 when there is nothing in it, or it lies under a key that was removed.
     /// </summary>
@@ -36,24 +36,24 @@ public readonly ref struct DocumentView
 
     /// <summary>Whether an element is in a set.</summary>
     public bool Contains(DocumentSet set, string element) =>
-        TwoPhaseRule.Contains(_store, RowOf(set.Handle), StrictUtf8.GetBytes(element));
+        TwoPhaseRule.Contains(Store, RowOf(set.Handle), StrictUtf8.GetBytes(element));
 
     /// <summary>Whether an element is in a set that only grows.</summary>
     public bool Contains(DocumentGrowingSet set, string element) =>
-        TwoPhaseRule.Contains(_store, RowOf(set.Handle), StrictUtf8.GetBytes(element));
+        TwoPhaseRule.Contains(Store, RowOf(set.Handle), StrictUtf8.GetBytes(element));
 
     /// <summary>The value of a field; null when it has none.</summary>
     public string? Read(DocumentFields fields, string field)
     {
-        int slot = LwwRule.Latest(_store, RowOf(fields.Handle), StrictUtf8.GetBytes(field));
-        return slot < 0 ? null : Encoding.UTF8.GetString(LwwRule.ValueOf(_store, slot));
+        int slot = LwwRule.Latest(Store, RowOf(fields.Handle), StrictUtf8.GetBytes(field));
+        return slot < 0 ? null : Encoding.UTF8.GetString(LwwRule.ValueOf(Store, slot));
     }
 
     /// <summary>The value of an object of a custom type.</summary>
     public byte[] Read(DocumentObject target)
     {
         var value = new ArrayBufferWriter<byte>();
-        bool read = _types.TryRead(_store, RowOf(target.Handle), ObjectPath.KindOf(target.Handle.Path), value);
+        bool read = _state.Types.TryRead(Store, RowOf(target.Handle), ObjectPath.KindOf(target.Handle.Path), value);
         return read ? value.WrittenSpan.ToArray() : throw new ArgumentException(
             "The document was opened without the object's type. Add it to DocumentOptions.Types.", nameof(target));
     }
@@ -63,24 +63,26 @@ public readonly ref struct DocumentView
     {
         int row = RowOf(map.Handle);
         byte[] name = StrictUtf8.GetBytes(key);
-        return row >= 0 && !UpdateWinsRule.IsHidden(_store, row, name) && MapRule.KindsAt(_store, row, name) > 0;
+        return row >= 0 && !UpdateWinsRule.IsHidden(Store, row, name) && MapRule.KindsAt(Store, row, name) > 0;
     }
 
     /// <summary>A counter's value.</summary>
-    public long Read(DocumentCounter counter) => CounterRule.Value(_store, RowOf(counter.Handle));
+    public long Read(DocumentCounter counter) => CounterRule.Value(Store, RowOf(counter.Handle));
 
     /// <summary>A bounded counter's remaining amount, as far as this replica knows.</summary>
     public long Read(DocumentBoundedCounter counter) =>
-        BoundedCounterRule.Value(_store, RowOf(counter.Handle));
+        BoundedCounterRule.Value(Store, RowOf(counter.Handle));
 
     /// <summary>A register's value; null when nothing was written.</summary>
     public string? Read(DocumentRegister register) =>
-        DocumentRegister.TryRead(_store, RowOf(register.Handle), out ReadOnlySpan<byte> value)
+        DocumentRegister.TryRead(Store, RowOf(register.Handle), out ReadOnlySpan<byte> value)
             ? Encoding.UTF8.GetString(value)
             : null;
 
     /// <summary>Whether a flag is on.</summary>
-    public bool Read(DocumentFlag flag) => FlagRule.IsOn(_store, RowOf(flag.Handle));
+    public bool Read(DocumentFlag flag) => FlagRule.IsOn(Store, RowOf(flag.Handle));
 
-    private int RowOf(ObjectHandle target) => RowOf(_store, target.PathIn(_document));
+    private int RowOf(ObjectHandle target) => _document is null && target.Owner is not null
+        ? throw ObjectHandle.NotLocal()
+        : RowOf(Store, target.PathIn(_document));
 }

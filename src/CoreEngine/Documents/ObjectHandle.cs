@@ -11,7 +11,8 @@ internal interface IHasHandle
 }
 
 /// <summary>The document and path behind a public object type.</summary>
-/// <param name="Owner">Null for <c>default</c> and for an application's own <see cref="IDocumentObject"/>.</param>
+/// <param name="Owner">Null for <c>default</c>, for an object of a <see cref="LocalDocument"/>, and for an
+/// application's own <see cref="IDocumentObject"/>.</param>
 /// <param name="Path">Null for <c>default</c>.</param>
 internal readonly record struct ObjectHandle(Document? Owner, byte[] Path)
 {
@@ -41,6 +42,10 @@ internal readonly record struct ObjectHandle(Document? Owner, byte[] Path)
         return Path ?? throw NoDocument();
     }
 
-    private static ArgumentException NoDocument() =>
-        new("The object belongs to no document. Get it from a Document or a DocumentMap.");
+    internal static ArgumentException NotLocal() =>
+        new("The object belongs to a Document of an engine. Get it from the LocalDocument.");
+
+    private static ArgumentException NoDocument() => new(
+        "The object belongs to no document of an engine. Get it from a Document or a DocumentMap. For an object of a "
+        + "LocalDocument, use LocalDocument.Commit and LocalDocument.View.");
 }

@@ -115,7 +115,7 @@ internal sealed record TextFeed(List<TextEntry> Entries, bool IsComplete, TextPo
 
     /// <summary>No snapshot has arrived, nothing that the reader stored is gone again, and no batch comes after one
     /// that needed it, as can happen when a replica replays its changes under a new actor.</summary>
-    private static bool Continues(List<TextEntry> added, TextPosition since)
+    internal static bool Continues(List<TextEntry> added, TextPosition since)
     {
         int missing = since.Written;
         foreach (TextEntry entry in added)

@@ -1,4 +1,6 @@
+using CoreEngine.Protocol.Crdt.Clients;
 using CoreEngine.Protocol.Crdt.Custom;
+using CoreEngine.Protocol.Crdt.Sequences;
 using CoreEngine.Protocol.Crdt.Text;
 
 namespace CoreEngine.Protocol.Crdt.Types;
@@ -13,6 +15,11 @@ internal static class TypeRules
     internal static OperationRefusal Execute(
         Mutation mutation, ObjectTypes types, in Operation operation, out long result)
     {
+        if (operation.Code == OperationCode.Import)
+        {
+            return ClientChangeRule.Execute(mutation, types, operation, out result);
+        }
+
         int row = mutation.Object;
         if (mutation.Store.Objects[row].Parent == 0)
         {
@@ -41,7 +48,8 @@ internal static class TypeRules
         return refusal;
     }
 
-    private static OperationRefusal ExecuteHere(
+    /// <summary>The same without regard to the maps around the object.</summary>
+    internal static OperationRefusal ExecuteHere(
         Mutation mutation, ObjectTypes types, in Operation operation, out long result)
     {
         result = 0;
@@ -66,6 +74,8 @@ internal static class TypeRules
                 return UpdateWinsRule.Execute(mutation, operation, out result);
             case ObjectKind.Text:
                 return TextRule.Execute(mutation, operation, out result);
+            case ObjectKind.List or ObjectKind.Tree:
+                return SequenceRule.Execute(mutation, operation, out result);
             case >= ObjectKind.Custom:
                 return types.Execute(mutation, operation, out result);
             default:

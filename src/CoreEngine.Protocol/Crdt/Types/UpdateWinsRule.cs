@@ -22,21 +22,30 @@ internal static class UpdateWinsRule
     internal static OperationRefusal Execute(Mutation mutation, in Operation operation, out long result)
     {
         result = 0;
-        if (operation.Code != OperationCode.Remove || operation.Element.Length > CrdtLimits.NameBytesMax)
+        return operation.Code == OperationCode.Remove
+            ? Remove(mutation, operation.Element, out result)
+            : OperationRefusal.NotSupported;
+    }
+
+    /// <inheritdoc cref="Execute"/>
+    internal static OperationRefusal Remove(Mutation mutation, ReadOnlySpan<byte> key, out long result)
+    {
+        result = 0;
+        if (key.Length > CrdtLimits.NameBytesMax)
         {
             return OperationRefusal.NotSupported;
         }
 
         DotStore store = mutation.Store;
         int map = mutation.Object;
-        if (IsHidden(store, map, operation.Element))
+        if (IsHidden(store, map, key))
         {
             return OperationRefusal.None;
         }
 
         List<ulong> seen = mutation.Dots;
         seen.Clear();
-        for (int kind = 0; store.Objects.TryNext(map, operation.Element, ref kind, out int row);)
+        for (int kind = 0; store.Objects.TryNext(map, key, ref kind, out int row);)
         {
             OperationRefusal refusal = ResetRule.Judge(mutation, row, isHidden: true);
             if (refusal != OperationRefusal.None)
@@ -59,8 +68,8 @@ internal static class UpdateWinsRule
             return OperationRefusal.TooLarge;
         }
 
-        mutation.RemoveAll(map, operation.Element);
-        mutation.Add(map, operation.Element, mutation.Scratch.Written, RemovedMark);
+        mutation.RemoveAll(map, key);
+        mutation.Add(map, key, mutation.Scratch.Written, RemovedMark);
         result = seen.Count;
         return OperationRefusal.None;
     }

@@ -1,0 +1,128 @@
+using System;
+using System.Buffers.Binary;
+using System.Collections.Generic;
+using CoreEngine.Protocol.Time;
+
+namespace CoreEngine.Protocol.Crdt.Clients;
+
+/// <summary>What a document knows about a client's change.</summary>
+internal enum ChangeStatus : byte
+{
+    New,
+
+    Applied,
+
+    /// <summary>It is older than the ledger remembers, so it may have been applied.</summary>
+    Expired,
+}
+
+/// <summary>Records the last applied change of each client session, in a hidden object of the document.</summary>
+/// <remarks>
+/// The entries are marks of a two-phase set, which every version replicates, never folds and never shows. The element
+/// is the writer and the value its last timestamp. Writer 0 holds the latest timestamp that was forgotten.
+/// </remarks>
+internal static class ClientLedger
+{
+    /// <summary>A session is remembered for at least this long after its last change.</summary>
+    internal const ulong RetentionMs = 30UL * 24 * 60 * 60 * 1000;
+
+    /// <summary>Old sessions are looked for whenever the ledger has grown to a multiple of this.</summary>
+    internal const int SweepEvery = 1024;
+
+    private const int SweptMax = 4 * SweepEvery;
+    private const ObjectKind Kind = ObjectKind.TwoPhaseSet;
+
+    /// <summary>Not UTF-8, so that no application can name it.</summary>
+    private static ReadOnlySpan<byte> Name => [0xFF];
+
+    /// <summary>The ledger's path in the document with this path, which may be empty.</summary>
+    internal static byte[] PathUnder(ReadOnlySpan<byte> root) => ObjectPath.Join(root, [1, (byte)Kind, 1, .. Name]);
+
+    /// <summary>The ledger's row; -1 if it is empty.</summary>
+    /// <param name="root">The document's row, or -1.</param>
+    internal static int Find(DotStore store, int root) => root < 0 ? -1 : store.Objects.Find(root, Kind, Name);
+
+    internal static ChangeStatus StatusOf(DotStore store, int ledger, ChangeId id) =>
+        StatusOf(id, LastOf(store, ledger, id.Writer), LastOf(store, ledger, 0));
+
+    /// <summary>Copies what the ledger knows of some writers, for use on another thread.</summary>
+    internal static Func<ChangeId, ChangeStatus> Extract(DotStore store, int ledger, HashSet<ulong> writers)
+    {
+        var last = new Dictionary<ulong, ulong>(writers.Count);
+        foreach (ulong writer in writers)
+        {
+            last[writer] = LastOf(store, ledger, writer);
+        }
+
+        ulong forgotten = LastOf(store, ledger, 0);
+        return id => StatusOf(id, last[id.Writer], forgotten);
+    }
+
+    /// <summary>Records a change, and forgets old sessions if it begins a new one.</summary>
+    internal static void Record(Mutation mutation, int ledger, ChangeId id)
+    {
+        bool isNewSession = LastOf(mutation.Store, ledger, id.Writer) == 0;
+        int sessions = mutation.Store.Objects[ledger].Entries;
+        if (isNewSession && sessions > 0 && sessions % SweepEvery == 0 && !mutation.IsTentative)
+        {
+            Sweep(mutation, ledger);
+        }
+
+        Write(mutation, ledger, id);
+    }
+
+    private static ChangeStatus StatusOf(ChangeId id, ulong last, ulong forgotten) =>
+        id.Stamp <= last ? ChangeStatus.Applied : id.Stamp <= forgotten ? ChangeStatus.Expired : ChangeStatus.New;
+
+    private static void Sweep(Mutation mutation, int ledger)
+    {
+        DotStore store = mutation.Store;
+        ulong now = HybridClock.MillisecondsOf(mutation.WriteStamp);
+        var old = new List<(ulong Stamp, ulong Dot)>();
+        for (int slot = store.FirstOf(ledger); slot >= 0; slot = store[slot].NextInObject)
+        {
+            ulong stamp = NumberIn(store.ValueOf(slot));
+            if (NumberIn(store.ElementOf(slot)) != 0 && HybridClock.MillisecondsOf(stamp) + RetentionMs < now)
+            {
+                old.Add((stamp, store[slot].Dot));
+            }
+        }
+
+        old.Sort();
+        int count = int.Min(old.Count, SweptMax);
+        for (int i = 0; i < count; i++)
+        {
+            mutation.Remove(store.Find(old[i].Dot));
+        }
+
+        if (count > 0)
+        {
+            Write(mutation, ledger, new ChangeId(0, ulong.Max(old[count - 1].Stamp, LastOf(store, ledger, 0))));
+        }
+    }
+
+    private static void Write(Mutation mutation, int ledger, ChangeId id)
+    {
+        Span<byte> entry = stackalloc byte[2 * sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(entry, id.Writer);
+        BinaryPrimitives.WriteUInt64LittleEndian(entry[sizeof(ulong)..], id.Stamp);
+        mutation.RemoveAll(ledger, entry[..sizeof(ulong)]);
+        mutation.Add(ledger, entry[..sizeof(ulong)], entry[sizeof(ulong)..], mark: 1);
+    }
+
+    private static ulong LastOf(DotStore store, int ledger, ulong writer)
+    {
+        Span<byte> element = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(element, writer);
+        ulong last = 0;
+        for (int slot = ledger < 0 ? -1 : store.First(ledger, element); slot >= 0; slot = store.Next(slot))
+        {
+            last = ulong.Max(last, NumberIn(store.ValueOf(slot)));
+        }
+
+        return last;
+    }
+
+    private static ulong NumberIn(ReadOnlySpan<byte> bytes) =>
+        BinaryPrimitives.TryReadUInt64LittleEndian(bytes, out ulong number) ? number : 0;
+}

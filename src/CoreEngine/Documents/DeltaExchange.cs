@@ -1,0 +1,248 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Model.Guarantees;
+using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Clients;
+using CoreEngine.Protocol.Crdt.Text;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Documents;
+
+/// <summary>A replica's side of the exchange with a <see cref="LocalDocument"/>. It keeps nothing between calls.
+/// </summary>
+internal sealed class DeltaExchange(Document document, CancellationToken cancellationToken)
+{
+    /// <summary>Changes are committed together up to this size.</summary>
+    private const int BatchBytes = 64 * 1024;
+
+    private readonly byte[] _ledger = ClientLedger.PathUnder(document.Root);
+    private DeltaOptions _options;
+    private bool _isOrdered;
+    private long _applied;
+
+    /// <summary>Why a change was recorded without its effects.</summary>
+    private Refusal _dropped;
+
+    private DocumentState State => document.State;
+
+    private ImportMode Mode => (_options.HasFlag(DeltaOptions.AcceptExpired) ? ImportMode.EvenIfExpired : default)
+        | (_options.HasFlag(DeltaOptions.CountLocally) ? ImportMode.CountsLocally : default);
+
+    private DeltaSubject Subject
+    {
+        get
+        {
+            DocumentIdentity identity = document.Identity;
+            Span<byte> cluster = stackalloc byte[ClusterId.Bytes];
+            identity.Cluster.Write(cluster);
+            return new(identity.Name, StateHash.Of(cluster, (identity.Generation << 32) ^ identity.Number) | 1);
+        }
+    }
+
+    internal ValueTask<Reading<byte[]>> ExportAsync(ReadOnlySpan<byte> version, DocumentRead read) =>
+        ExportAsync(ClientVersion.Parse(version), read);
+
+    private async ValueTask<Reading<byte[]>> ExportAsync(ClientVersion? since, DocumentRead read)
+    {
+        if (since is null || !since.BelongsTo(Subject))
+        {
+            var refusal = new Refusal(since is null ? RefusalCode.DeltaInvalid : RefusalCode.DeltaForeign);
+            return new Reading<byte[]>(null, default, Guarantee.Floor, refusal);
+        }
+
+        Reading<ByteBuffer> written = await document.ReadAsync(
+            document.Root,
+            (_, root) =>
+            {
+                ByteBuffer target = ClientDelta.Begin(Subject, []);
+                StateDelta.Write(target, State, root, since, State.LatestStamp);
+                return target;
+            },
+            read,
+            cancellationToken).ConfigureAwait(false);
+        byte[]? delta = written.IsGranted ? DeltaEnvelope.End(written.Value!) : null;
+        return new Reading<byte[]>(delta, written.Token, written.Guarantee, written.Refusal);
+    }
+
+    internal ValueTask<DocumentReceipt> ImportAsync(ReadOnlySpan<byte> bytes, int copies, DeltaOptions options)
+    {
+        _options = options;
+        Refusal refusal = ClientDelta.Parse(bytes, atReplica: true, out ClientDelta? delta);
+        return delta is null ? new(Refused(refusal))
+            : !Subject.Matches(delta.Subject) ? new(Refused(new Refusal(RefusalCode.DeltaForeign)))
+            : ImportAsync(delta, copies);
+    }
+
+    private static DocumentReceipt Refused(Refusal refusal) => new() { Outcome = Outcome.Refused, Refusal = refusal };
+
+    private static bool IsDone(in DocumentReceipt receipt) =>
+        receipt.Outcome is Outcome.Acknowledged or Outcome.Committed;
+
+    private async ValueTask<DocumentReceipt> ImportAsync(ClientDelta delta, int copies)
+    {
+        (Refusal refusal, List<ClientChange> changes) = await PrepareAsync(delta).ConfigureAwait(false);
+        if (refusal.Code != RefusalCode.None)
+        {
+            return Refused(refusal);
+        }
+
+        _isOrdered = changes.Exists(change => change.NeedsOrderIn(Mode) || _options.HasFlag(DeltaOptions.InOrder));
+        DocumentReceipt last = default;
+        for (int start = 0, count; start < changes.Count; start += count)
+        {
+            count = BatchLength(changes, start);
+            last = await CommitAsync(changes.GetRange(start, count), start + count < changes.Count ? 1 : copies)
+                .ConfigureAwait(false);
+            if (!IsDone(last))
+            {
+                // Refused would promise that nothing took effect.
+                return last with { Outcome = _applied > 0 ? Outcome.Unknown : last.Outcome, Result = _applied };
+            }
+        }
+
+        if (changes.Count == 0 || last.Copies < copies)
+        {
+            // An empty change waits until enough replicas have the present state.
+            DocumentReceipt held = await document.CommitAsync(new(), copies, cancellationToken).ConfigureAwait(false);
+            last = changes.Count == 0 ? held
+                : IsDone(held) ? last with { Copies = held.Copies }
+                : held with { Outcome = Outcome.Unknown };
+        }
+
+        await CompactTextsAsync(changes).ConfigureAwait(false);
+        return last with { Result = _applied, Sum = _applied, Refusal = IsDone(last) ? _dropped : last.Refusal };
+    }
+
+    /// <summary>Waits for the events that the clients had seen, and finds the changes to apply.</summary>
+    private async ValueTask<(Refusal Refusal, List<ClientChange> Changes)> PrepareAsync(ClientDelta delta)
+    {
+        (VersionVector seen, HashSet<ulong> writers) = (delta.Basis(), delta.Writers());
+        Reading<VersionVector> basis = await document
+            .ReadAsync(_ledger, (_, _) => ClientDelta.WithoutLostEvents(seen, State), default, cancellationToken)
+            .ConfigureAwait(false);
+        if (!basis.IsGranted)
+        {
+            return (basis.Refusal, []);
+        }
+
+        Reading<Func<ChangeId, ChangeStatus>> ledger = await document.ReadAsync(
+            _ledger,
+            (store, row) => ClientLedger.Extract(store, row, writers),
+            DocumentRead.AtLeast(new DocumentToken(document.Number, basis.Value!)),
+            cancellationToken).ConfigureAwait(false);
+        return ledger.IsGranted ? FindNew(delta, ledger.Value!) : (ledger.Refusal, []);
+    }
+
+    private (Refusal Refusal, List<ClientChange> Changes) FindNew(
+        ClientDelta delta, Func<ChangeId, ChangeStatus> statusOf)
+    {
+        if (delta.FindNew(statusOf) is not { } changes)
+        {
+            return (new Refusal(RefusalCode.DeltaOutOfOrder), []);
+        }
+
+        bool hasExpired = !_options.HasFlag(DeltaOptions.AcceptExpired)
+            && changes.Exists(change => statusOf(change.Id) == ChangeStatus.Expired);
+        RefusalCode code = hasExpired ? RefusalCode.DeltaExpired
+            : changes.TrueForAll(HasKnownTypes) ? RefusalCode.None
+            : RefusalCode.OperationUnknown;
+        return (new Refusal(code), changes);
+    }
+
+    private bool HasKnownTypes(ClientChange change)
+    {
+        var steps = new ByteReader(change.HasCustomSteps ? change.Steps : default);
+        bool areKnown = true;
+        while (Operation.TryRead(ref steps, out Operation step))
+        {
+            byte kind = (byte)ObjectPath.KindOf(step.Path);
+            areKnown &= step.Code < OperationCode.Custom || document.Types.Any(type => type.Kind == kind);
+        }
+
+        return areKnown;
+    }
+
+    /// <summary>Clients never compact a text. A compaction that is refused changes nothing, and the next import tries
+    /// again.</summary>
+    private async Task CompactTextsAsync(List<ClientChange> changes)
+    {
+        foreach (byte[] path in TextsIn(changes))
+        {
+            Reading<bool> isDue = await document
+                .ReadAsync(path, (_, row) => TextCompaction.IsDue(State, row), default, cancellationToken)
+                .ConfigureAwait(false);
+            if (isDue.Value)
+            {
+                _ = await new DocumentText(document, path).CompactCoreAsync(isThorough: false, cancellationToken)
+                    .ConfigureAwait(false);
+            }
+        }
+    }
+
+    private List<byte[]> TextsIn(List<ClientChange> changes)
+    {
+        (List<byte[]> paths, HashSet<ulong> seen) = ([], []);
+        foreach (ClientChange change in changes)
+        {
+            var steps = new ByteReader(change.Steps);
+            while (Operation.TryRead(ref steps, out Operation step))
+            {
+                if (ObjectPath.KindOf(step.Path) == ObjectKind.Text && seen.Add(StateHash.Of(step.Path)))
+                {
+                    paths.Add(ObjectPath.Join(document.Root, step.Path));
+                }
+            }
+        }
+
+        return paths;
+    }
+
+    private static int BatchLength(List<ClientChange> changes, int start)
+    {
+        int end = start + 1;
+        for (int bytes = changes[start].Bytes.Length; end < changes.Count; end++)
+        {
+            bytes += changes[end].Bytes.Length;
+            if (bytes > BatchBytes)
+            {
+                break;
+            }
+        }
+
+        return end - start;
+    }
+
+    /// <summary>Commits changes. One that can never be applied is recorded without its effects, because it would
+    /// otherwise block every later change of its client.</summary>
+    private async Task<DocumentReceipt> CommitAsync(List<ClientChange> batch, int copies)
+    {
+        var change = new DocumentChange();
+        foreach (ClientChange imported in batch)
+        {
+            _ = change.Write(OperationCode.Import, _ledger, [(byte)Mode], imported.Bytes);
+        }
+
+        DocumentReceipt receipt = await (_isOrdered
+            ? document.CommitInOrderAsync(change, null, cancellationToken)
+            : document.CommitAsync(change, copies, cancellationToken)).ConfigureAwait(false);
+        _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum;
+        if (receipt.Refusal.Code is not (RefusalCode.RefusedByType or RefusalCode.CounterOutOfRange
+            or RefusalCode.ChangeTooLarge or RefusalCode.OperationMalformed) || batch is [{ Steps.IsEmpty: true }])
+        {
+            return receipt;
+        }
+
+        if (batch.Count == 1)
+        {
+            _dropped = receipt.Refusal;
+            return await CommitAsync([batch[0].WithoutSteps()], copies).ConfigureAwait(false);
+        }
+
+        receipt = await CommitAsync(batch[..(batch.Count / 2)], 1).ConfigureAwait(false);
+        return IsDone(receipt) ? await CommitAsync(batch[(batch.Count / 2)..], copies).ConfigureAwait(false) : receipt;
+    }
+}

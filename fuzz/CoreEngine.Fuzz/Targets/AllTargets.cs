@@ -14,6 +14,7 @@ internal static class AllTargets
         .. CheckpointTargets.List,
         .. ProtocolTargets.List,
         .. DocumentTargets.List,
+        .. ClientTargets.List,
         .. SyncTargets.List,
         .. TextTargets.List,
         .. ToolTargets.List,

@@ -12,7 +12,7 @@ public enum PeerTransport
     /// <summary>Use io_uring if possible. Otherwise use <see cref="Pipelines"/> and log the reason.</summary>
     Auto = 0,
 
-    /// <summary>Use sockets with receiver threads and pipes. TLS always uses this backend.</summary>
+    /// <summary>Use sockets with receiver threads and pipes.</summary>
     Pipelines = 1,
 
     /// <summary>Require io_uring (Linux 6.0 or later). Opening fails if it is unavailable.</summary>
@@ -45,7 +45,7 @@ internal static class PeerTransportChoice
         string reason = string.Empty;
         if (kind != PeerTransport.Pipelines)
         {
-            UringNetwork? network = OpenNetwork(ring, options, out reason);
+            UringNetwork? network = OpenNetwork(ring, out reason);
             if (network is not null)
             {
                 var onRing = new RingTransport(options, network, acceptor);
@@ -103,14 +103,8 @@ internal static class PeerTransportChoice
         }
     }
 
-    private static UringNetwork? OpenNetwork(UringIoRing? ring, TransportOptions options, out string reason)
+    private static UringNetwork? OpenNetwork(UringIoRing? ring, out string reason)
     {
-        if (options.Credentials is not null)
-        {
-            reason = "TLS requires the Pipelines transport";
-            return null;
-        }
-
         reason = "sockets share the disk's ring, and the disk does not use io_uring";
         return ring?.TryOpenNetwork(RingTransport.NewBuffers, out reason);
     }

@@ -27,6 +27,7 @@ public sealed class TransportSecurityTests : IDisposable
         await using Cluster cluster = await OpenAsync(3);
         uint leader = await cluster.LeaderAsync();
         Assert.Contains("TLS 1.3 as replica-1.", cluster.Engine(1).Backends, StringComparison.Ordinal);
+        Assert.Contains("io_uring over TCP", cluster.Engine(1).Backends, StringComparison.Ordinal);
         using var stop = new CancellationTokenSource();
         Task<ulong> traffic = ProposeAsync(cluster, leader, stop.Token);
         using TrialAuthority next = TrialCertificates.NewAuthority();

@@ -62,8 +62,8 @@ internal sealed class UringNetwork
     /// <summary>True when a completion is one of these.</summary>
     internal static bool Owns(ulong userData) => (userData & Mark) != 0;
 
-    /// <summary>Takes a socket in, and begins to receive. The descriptor stays the caller's, who keeps it open until
-    /// <see cref="IUringSocket.Released"/>.</summary>
+    /// <summary>Takes a socket in; <see cref="Receive"/> begins to receive. The descriptor stays the caller's, who
+    /// keeps it open until <see cref="Detach"/>.</summary>
     /// <param name="file">A connected stream socket in blocking mode.</param>
     /// <param name="group">The buffers that it receives into.</param>
     /// <param name="socket">Who is told.</param>
@@ -83,7 +83,6 @@ internal sealed class UringNetwork
         Invariant.Holds(slot.Socket is null);
         Invariant.Holds(slot.UnderWay == 0);
         slot = new Slot { Socket = socket, Group = group, Generation = unchecked(slot.Generation + 1) };
-        Receive(number);
         return true;
     }
 

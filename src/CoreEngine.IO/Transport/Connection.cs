@@ -18,9 +18,7 @@ internal readonly record struct ConnectionIdentity(
 /// the socket is
 /// full. Pipes and blocks belong to this connection until both have left and the shard has let go, which may still read
 /// bytes of a connection that has ended.
-/// When credentials change it moves to another socket, each direction for itself: who sends ends the old socket and
-/// says on the new one how many bytes came before, who receives reads the old one to its end and compares. The dialer
-/// sends first, the other side when it has heard that; link and shard notice nothing.
+/// When credentials change it moves to another socket (<see cref="PortHandover"/>); link and shard notice nothing.
 /// </remarks>
 internal sealed class Connection : IConnection
 {
@@ -29,17 +27,7 @@ internal sealed class Connection : IConnection
     private readonly LanePipes _pipes;
     private readonly Outbound _outbound;
     private readonly Inbound _inbound;
-    private readonly Lock _gate = new();
-
-    /// <summary>Where bytes come from. Changed by the receive thread, under the gate.</summary>
-    private volatile SocketPort _port;
-
-    /// <summary>Where they come from when this one has ended; null: nowhere. Under the gate.</summary>
-    private SocketPort? _next;
-    private bool _leads;
-
-    /// <summary>From the first word about another socket to the first word on it. Under the gate.</summary>
-    private bool _isMoving;
+    private readonly PortHandover _ports;
     private int _closed;
     private int _users = 2;
 
@@ -48,11 +36,11 @@ internal sealed class Connection : IConnection
     {
         _state = state;
         _link = link;
-        _port = port;
         Identity = identity;
         _pipes = state.Memory.Pipes[(int)identity.Lane].Rent();
         _outbound = new Outbound(state, port, state.Options.QueueBytesMax(identity.Lane), _pipes.Out);
         _inbound = new Inbound(state, _pipes.In);
+        _ports = new PortHandover(state, port, _outbound.MoveTo);
     }
 
     /// <inheritdoc/>
@@ -62,19 +50,10 @@ internal sealed class Connection : IConnection
     public bool IsClosed => Volatile.Read(ref _closed) != 0;
 
     /// <inheritdoc/>
-    public long Generation => _port.Tls?.Generation ?? 0;
+    public long Generation => _ports.Generation;
 
     /// <inheritdoc/>
-    public bool IsMoving
-    {
-        get
-        {
-            lock (_gate)
-            {
-                return _isMoving && !IsClosed;
-            }
-        }
-    }
+    public bool IsMoving => _ports.IsMoving;
 
     /// <inheritdoc/>
     public long QueuedBytes => _outbound.QueuedBytes;
@@ -108,7 +87,7 @@ internal sealed class Connection : IConnection
             RunSender();
         }
 
-        if (_state.Options.Credentials is { } store && store.Current.Generation != Generation)
+        if (_ports.IsOutdated)
         {
             // They changed between the handshake and the moment at which this connection could be found.
             Close("the credentials were renewed");
@@ -118,11 +97,11 @@ internal sealed class Connection : IConnection
         {
             do
             {
-                _inbound.RunReceiver(_port);
+                _inbound.RunReceiver(_ports.Port);
             }
             while (TryFollow());
 
-            Close(_state.Stopping ? "the transport is closing" : EndText());
+            Close(_state.Stopping ? "the transport is closing" : _ports.EndText);
         }
         catch (Exception error)
         {
@@ -133,7 +112,8 @@ internal sealed class Connection : IConnection
         }
 
         sender?.Join();
-        ReleasePorts();
+        _state.Release(_outbound.Port);
+        _ports.Release();
         Interlocked.Increment(ref _state.Counters.ConnectionsClosed);
     }
 
@@ -156,13 +136,7 @@ internal sealed class Connection : IConnection
             return;
         }
 
-        lock (_gate)
-        {
-            // No other one comes from here on.
-            _port.Shutdown();
-            _next?.Shutdown();
-        }
-
+        _ports.Close();
         _outbound.Port.Shutdown();
         _inbound.Close();
         _outbound.Close();
@@ -172,98 +146,37 @@ internal sealed class Connection : IConnection
     }
 
     /// <inheritdoc/>
-    public bool TryMoveTo(SocketPort port, Func<bool>? answer)
-    {
-        SocketPort? given;
-        lock (_gate)
-        {
-            // Answered under the gate: the dialer moves as soon as it hears, and finds everything done here.
-            bool leads = answer is null;
-            if (IsClosed || (leads ? _isMoving : !answer!()))
-            {
-                return false;
-            }
-
-            // The other side has given that one up, else it would not have dialled again.
-            given = _next;
-            _next = port;
-            _leads = leads;
-            _isMoving = true;
-            if (leads)
-            {
-                _outbound.MoveTo(port);
-            }
-        }
-
-        if (given is not null)
-        {
-            _state.Release(given);
-        }
-
-        return true;
-    }
+    public bool TryMoveTo(SocketPort port, Func<bool>? answer) => _ports.TryMoveTo(port, answer);
 
     /// <summary>The socket has ended: for good, or since the other side goes on at the next.</summary>
     private bool TryFollow()
     {
-        SocketPort old = _port;
-        SocketPort next;
-        lock (_gate)
-        {
-            if (IsClosed || _next is null)
-            {
-                return false;
-            }
-
-            next = _next;
-            _port = next;
-            _next = null;
-        }
-
-        if (!MovePoint.TryHear(next, _inbound.Received, _state.Options.HandshakeTimeout))
+        SocketPort old = _ports.Port;
+        if (!_ports.TryFollow(out bool leads))
         {
             return false;
         }
 
-        HasMoved();
-
-        if (!_leads)
+        _state.Leave(old);
+        if (!MovePoint.TryHear(_ports.Port, _inbound.Received, _state.Options.HandshakeTimeout))
         {
-            _outbound.MoveTo(next);
+            return false;
         }
 
-        _state.Leave(old);
+        _ports.HasMoved();
+        if (!leads)
+        {
+            _outbound.MoveTo(_ports.Port);
+        }
+
         return true;
     }
-
-    private void HasMoved()
-    {
-        lock (_gate)
-        {
-            // Who is dialled may have been given the next one already.
-            _isMoving = _next is not null;
-        }
-    }
-
-    /// <summary>Both threads have left: whatever socket is still there goes.</summary>
-    private void ReleasePorts()
-    {
-        _state.Release(_outbound.Port);
-        _state.Release(_port);
-        if (_next is not null)
-        {
-            _state.Release(_next);
-        }
-    }
-
-    private string EndText() =>
-        _port.Tls?.Failure is { } failure ? $"TLS ended it: {failure}" : "the peer closed it or stopped responding";
 
     private void RunSender()
     {
         try
         {
-            _outbound.RunSender(() => Close(_port.Tls?.Failure ?? "send failed"));
+            _outbound.RunSender(() => Close(_ports.Port.Tls?.Failure ?? "send failed"));
         }
         catch (Exception error)
         {

@@ -8,16 +8,23 @@ namespace CoreEngine.IO.Transport;
 /// receives has read as many, or the old socket broke.</summary>
 internal static class MovePoint
 {
-    private const int Bytes = sizeof(ulong);
+    /// <summary>Its length.</summary>
+    internal const int Bytes = sizeof(ulong);
 
-    /// <summary>Says it; a new socket takes the few bytes at once.</summary>
-    /// <returns>False when the socket has ended.</returns>
-    internal static bool TrySay(SocketPort port, ulong before)
+    /// <summary>The bytes to send.</summary>
+    internal static byte[] Encode(ulong before)
     {
         byte[] word = new byte[Bytes];
         BinaryPrimitives.WriteUInt64LittleEndian(word, before);
-        return port.SendNow(word) == Bytes;
+        return word;
     }
+
+    /// <summary>The count that the peer sent.</summary>
+    internal static ulong Decode(ReadOnlySpan<byte> word) => BinaryPrimitives.ReadUInt64LittleEndian(word);
+
+    /// <summary>Says it; a new socket takes the few bytes at once.</summary>
+    /// <returns>False when the socket has ended.</returns>
+    internal static bool TrySay(SocketPort port, ulong before) => port.SendNow(Encode(before)) == Bytes;
 
     /// <summary>Hears it, and compares.</summary>
     internal static bool TryHear(SocketPort port, ulong expected, TimeSpan timeout)
@@ -35,6 +42,6 @@ internal static class MovePoint
             at += count;
         }
 
-        return BinaryPrimitives.ReadUInt64LittleEndian(word) == expected;
+        return Decode(word) == expected;
     }
 }

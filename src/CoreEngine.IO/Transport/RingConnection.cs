@@ -1,7 +1,7 @@
 using System;
-using System.Runtime.InteropServices;
 using System.Threading;
 using CoreEngine.IO.Ring;
+using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
@@ -9,37 +9,54 @@ namespace CoreEngine.IO.Transport;
 /// <summary>One established connection that the shard's ring carries: no thread stands between the socket and the
 /// shard.</summary>
 /// <remarks>
-/// The thread that said hello waits in <see cref="Run"/> and owns the port throughout; the ring holds a reference of
-/// its own to the open socket, and the port is released only when ring and closer are through with it, so that neither
-/// can meet another file under the same number. Members belong to the shard's thread but for <see cref="Run"/>,
-/// <see cref="Close"/> and <see cref="IsClosed"/>.
+/// The thread that said hello waits in <see cref="Run"/> and releases the ports when ring and closer are through with
+/// them. The shard also encrypts and decrypts, and moves the connection to another socket when credentials change
+/// (<see cref="PortHandover"/>). Members belong to the shard's thread unless <see cref="IConnection"/> says otherwise.
 /// </remarks>
-internal sealed class RingConnection : IConnection, IUringSocket
+internal sealed class RingConnection : IConnection
 {
-    /// <summary>One send at most: others have their turn between two of them.</summary>
-    private const int SendBytesMax = 1024 * 1024;
+    private const int Unclaimed = 0;
+    private const int OnRing = 1;
+    private const int Abandoned = 2;
 
     private readonly RingTransport _transport;
     private readonly TransportState _state;
     private readonly PeerLink _link;
-    private readonly SocketPort _port;
+    private readonly PortHandover _ports;
     private readonly RingOutbound _outbound;
+    private readonly RingSender _sender;
     private readonly RingInbound _inbound;
+    private readonly TlsInbound? _tls;
 
-    /// <summary>Set when the ring has released the socket and the closer is through with it.</summary>
+    /// <summary>Set when the ring has released the sockets and the closer is through with them.</summary>
     private readonly Signal _released = new();
     private readonly int _group;
-    private int _slot = -1;
 
-    /// <summary>Bytes that waited when the shard looked last after the end.</summary>
-    private int _pendingSeen = int.MaxValue;
+    /// <summary>The socket being read.</summary>
+    private RingSocket _reader;
+
+    /// <summary>The socket that the first direction has moved to, and the second will.</summary>
+    private RingSocket _newest;
+
+    /// <summary>A port that this side has dialed and must start to send on. Set by the renewal's thread.</summary>
+    private SocketPort? _dialed;
+    private bool _leads;
+
+    /// <summary>The peer has ended the socket being read; what it sent before may still be unread.</summary>
+    private bool _hasEnded;
+
+    /// <summary>The shard has read since it last looked at the ended socket.</summary>
+    private bool _isBeingRead = true;
+    private bool _isPaused;
+    private int _attached;
+
+    /// <summary>Who ends the ring's use. A move can make the shard attach before <see cref="Run"/>.</summary>
+    private int _claim;
     private int _closed;
     private int _uses = 2;
     private int _users = 2;
-    private bool _isSending;
-    private bool _isPaused;
 
-    /// <summary>1 when the ring is through with the socket.</summary>
+    /// <summary>1 when the ring is through with the sockets.</summary>
     private int _left;
 
     internal RingConnection(
@@ -48,11 +65,14 @@ internal sealed class RingConnection : IConnection, IUringSocket
         _transport = transport;
         _state = state;
         _link = link;
-        _port = port;
         Identity = identity;
         _group = (int)identity.Lane;
+        _ports = new PortHandover(state, port, Lead);
+        _reader = _newest = new RingSocket(this, state, transport.Network, port);
         _outbound = state.Memory.Queues[_group].Rent();
+        _sender = new RingSender(state, _outbound, _reader, transport.SendsFirst);
         _inbound = new RingInbound(transport.Network, _group, state.ClusterHash);
+        _tls = port.Tls is null ? null : new TlsInbound(_inbound, identity.Lane, HasMoved);
     }
 
     /// <inheritdoc/>
@@ -65,23 +85,36 @@ internal sealed class RingConnection : IConnection, IUringSocket
     public long QueuedBytes => _outbound.QueuedBytes;
 
     /// <inheritdoc/>
-    public bool Waiting => _inbound.Waiting;
+    public long Generation => _ports.Generation;
 
-    /// <summary>The other side has ended, and what it sent before may wait to be read.</summary>
-    internal bool HasEnded { get; private set; }
+    /// <inheritdoc/>
+    public bool IsMoving => _ports.IsMoving;
 
-    private bool IsAttached => _slot >= 0;
+    /// <inheritdoc/>
+    public bool Waiting => _tls?.Waiting ?? _inbound.Waiting;
 
     /// <inheritdoc/>
     public void Run()
     {
+        if (_ports.IsOutdated)
+        {
+            // They changed after the handshake, before the renewal could find this connection.
+            Close("the credentials were renewed");
+        }
+
         if (!_transport.TryCall(this))
         {
-            // The transport is closing: the shard will not look at it, nor has the ring seen it.
-            Leave();
+            // The transport is closing: the shard will not look at it again.
+            Close("the transport is closing");
+            if (Interlocked.CompareExchange(ref _claim, Abandoned, Unclaimed) == Unclaimed)
+            {
+                Leave();
+            }
         }
 
         _released.Wait();
+        _state.Release(_sender.Socket.Port);
+        _ports.Release();
         Interlocked.Increment(ref _state.Counters.ConnectionsClosed);
     }
 
@@ -104,7 +137,8 @@ internal sealed class RingConnection : IConnection, IUringSocket
             return;
         }
 
-        _port.Shutdown();
+        _ports.Close();
+        _sender.Socket.Port.Shutdown();
         _state.Log(
             LogEvent.ConnectionClosed, $"connection to replica {Identity.Replica} ({Identity.Lane}) closed: {reason}");
         _link.Closed(this);
@@ -121,38 +155,40 @@ internal sealed class RingConnection : IConnection, IUringSocket
     /// <inheritdoc/>
     public bool Flush()
     {
-        if (IsClosed || !IsAttached)
+        if (IsClosed || _attached == 0)
         {
             return !IsClosed;
         }
 
-        if (_isSending)
-        {
-            // Its end sends what has come since.
-            Interlocked.Increment(ref _state.Counters.SendsDeferred);
-            return true;
-        }
-
-        if (_transport.SendsFirst && !TrySendNow())
-        {
-            return false;
-        }
-
-        SendNext();
-        return true;
+        return _sender.Flush() || FailSend();
     }
+
+    /// <inheritdoc/>
+    public bool TryMoveTo(SocketPort port, Func<bool>? answer) => _tls is not null && _ports.TryMoveTo(port, answer);
 
     /// <inheritdoc/>
     public FrameStatus TryRead(out FrameHeader header, out ReadOnlySpan<byte> body, out FrameFault fault)
     {
         _transport.LastRead = this;
-        FrameStatus status = _inbound.TryRead(out header, out body, out fault);
+        _isBeingRead = true;
+        FrameStatus status = _tls is null
+            ? _inbound.TryRead(out header, out body, out fault)
+            : _tls.TryRead(out header, out body, out fault);
+        if (status == FrameStatus.NeedMore && _tls is { HasEnded: true })
+        {
+            Close(_ports.EndText);
+        }
+
         ReceiveAgain();
         return status;
     }
 
     /// <inheritdoc/>
-    public void Poison() => _inbound.Poison();
+    public void Poison()
+    {
+        _inbound.Poison();
+        _tls?.Stop();
+    }
 
     /// <summary>The body that was read last is not used any more.</summary>
     internal void GiveBackSpent()
@@ -161,95 +197,181 @@ internal sealed class RingConnection : IConnection, IUringSocket
         ReceiveAgain();
     }
 
-    /// <summary>Something has changed that only this thread may act upon: the ring takes the socket in, or lets go of
+    /// <summary>Something has changed that only this thread may act upon: the ring takes a socket in, or lets go of
     /// it.</summary>
     /// <returns>True when it must be looked at again.</returns>
     internal bool Look()
     {
-        if (HasEnded && !IsClosed)
-        {
-            // What arrived before the end is delivered, as long as somebody takes it.
-            int pending = _inbound.Waiting && _link.Adopted?[Identity.Lane] == this ? _inbound.PendingBytes : 0;
-            bool isRead = pending > 0 && pending < _pendingSeen;
-            _pendingSeen = pending;
-            if (isRead)
-            {
-                return true;
-            }
-
-            Close("the peer closed it or stopped responding");
-        }
-
+        bool isUnread = !IsClosed && !_transport.IsClosing && Advance();
         if (!IsClosed && !_transport.IsClosing)
         {
-            Attach();
+            return isUnread;
         }
-        else if (IsAttached)
-        {
-            _transport.Network.Detach(_slot);
-        }
-        else
+
+        if (_attached == 0)
         {
             Leave();
         }
 
+        _reader.Detach();
+        _sender.Socket.Detach();
+        _newest.Detach();
         return false;
     }
 
-    /// <inheritdoc/>
-    public void Received(int buffer, int length)
+    /// <inheritdoc cref="IUringSocket.Received"/>
+    internal void Received(int buffer, int length)
     {
         _inbound.Add(buffer, length);
         if (!_isPaused && IsTooMuch(1))
         {
             _isPaused = true;
             Interlocked.Increment(ref _state.Counters.ReceivesPaused);
-            _transport.Network.StopReceiving(_slot);
+            _reader.StopReceiving();
         }
     }
 
-    /// <inheritdoc/>
-    public void Starved() => Interlocked.Increment(ref _state.Counters.ReceivesPaused);
+    /// <inheritdoc cref="IUringSocket.Starved"/>
+    internal void Starved() => Interlocked.Increment(ref _state.Counters.ReceivesPaused);
 
-    /// <inheritdoc/>
-    public void ReceiveEnded(int result)
+    /// <summary>Nothing more will come from the socket being read.</summary>
+    internal void ReceiveEnded()
     {
-        HasEnded = true;
+        _hasEnded = true;
+        _isBeingRead = true;
         _ = _transport.TryCall(this);
     }
 
-    /// <inheritdoc/>
-    public void Sent(int result)
+    /// <inheritdoc cref="IUringSocket.Sent"/>
+    internal void Sent(int result) => _ = IsClosed || _sender.Sent(result) || FailSend();
+
+    /// <summary>The ring is through with one socket.</summary>
+    internal void Released(RingSocket socket)
     {
-        _isSending = false;
-        if (IsClosed)
+        if (!socket.IsRetired)
         {
-            return;
+            Close("the transport is closing");
         }
 
-        if (result is 0 or (< 0 and not (-Errno.WouldBlock or -Errno.Interrupted or -Errno.Cancelled)))
+        if (--_attached == 0)
         {
-            Close("send failed");
-            return;
+            _inbound.Clear();
+            _tls?.Stop();
+            Leave();
         }
-
-        if (result > 0)
-        {
-            _outbound.Consume(result);
-        }
-
-        SendNext();
     }
 
-    /// <inheritdoc/>
-    public void Released()
+    /// <summary>Starts the first socket, sends on one that was dialed, and handles the end of the one read.</summary>
+    /// <returns>True if the ended socket has frames that must be read first.</returns>
+    private bool Advance()
     {
-        _slot = -1;
-        _inbound.Clear();
-        Leave();
+        if (Interlocked.CompareExchange(ref _claim, OnRing, Unclaimed) == Unclaimed && TryAttach(_reader))
+        {
+            BeginReading(isMove: false);
+            _ = Flush();
+        }
+
+        if (Interlocked.Exchange(ref _dialed, null) is { } dialed)
+        {
+            MoveSender(dialed);
+        }
+
+        return _hasEnded && !IsClosed && HandleEnd();
     }
 
-    /// <summary>The ring is through with the socket, or will never see it.</summary>
+    /// <returns>True if the ended socket has frames that must be read first.</returns>
+    private bool HandleEnd()
+    {
+        // A peer that starts a move before the last one has ended in both directions is not followed.
+        bool mayFollow = _tls is { HasEnded: false } && (_sender.Socket == _reader || _sender.Socket == _newest);
+        if (mayFollow && !Waiting && _ports.TryFollow(out _leads))
+        {
+            Follow();
+            return false;
+        }
+
+        // What arrived before the end is delivered, as long as somebody takes it or the connection has a future.
+        bool isUnread = Waiting && _link.Adopted?[Identity.Lane] == this && (_isBeingRead || IsMoving);
+        _isBeingRead = false;
+        if (!isUnread)
+        {
+            Close(_ports.EndText);
+        }
+
+        return isUnread;
+    }
+
+    private void Follow()
+    {
+        RingSocket old = _reader;
+        RingSocket? next = SocketOf(_ports.Port);
+        if (next is not null)
+        {
+            _reader = next;
+            BeginReading(isMove: true);
+            old.Leave();
+        }
+    }
+
+    private void BeginReading(bool isMove)
+    {
+        _hasEnded = false;
+        _isPaused = false;
+        _tls?.Begin(_reader.Port.Tls!, isMove);
+        _reader.Receive();
+    }
+
+    /// <summary>Any thread: asks the shard to send on a port that this side has dialed.</summary>
+    private void Lead(SocketPort port)
+    {
+        Volatile.Write(ref _dialed, port);
+        _ = _transport.TryCall(this);
+    }
+
+    private void HasMoved()
+    {
+        _ports.HasMoved();
+        if (!_leads)
+        {
+            MoveSender(_reader.Port);
+        }
+    }
+
+    private void MoveSender(SocketPort port) =>
+        _ = IsClosed || SocketOf(port) is not { } next || _sender.TryMoveTo(next) || FailSend();
+
+    /// <returns>Null if the ring is full, which has closed the connection.</returns>
+    private RingSocket? SocketOf(SocketPort port)
+    {
+        if (_newest.Port != port)
+        {
+            _newest = new RingSocket(this, _state, _transport.Network, port);
+            return TryAttach(_newest) ? _newest : null;
+        }
+
+        return _newest;
+    }
+
+    private bool TryAttach(RingSocket socket)
+    {
+        if (!socket.TryAttach(_group))
+        {
+            Close($"the io_uring limit of {UringNetwork.SlotsMax} connections was reached");
+            return false;
+        }
+
+        _attached++;
+        return true;
+    }
+
+    /// <returns>False.</returns>
+    private bool FailSend()
+    {
+        Close(_sender.Socket.Port.Tls?.Failure ?? "send failed");
+        return false;
+    }
+
+    /// <summary>The ring is through with the sockets, or will never see them.</summary>
     private void Leave()
     {
         Close("the transport is closing");
@@ -269,29 +391,10 @@ internal sealed class RingConnection : IConnection, IUringSocket
 
     private void ReceiveAgain()
     {
-        if (_isPaused && IsAttached && !IsTooMuch(2))
+        if (_isPaused && _reader.IsAttached && !_hasEnded && !IsTooMuch(2))
         {
             _isPaused = false;
-            _transport.Network.Receive(_slot);
-        }
-    }
-
-    private void Attach()
-    {
-        if (IsAttached)
-        {
-            return;
-        }
-
-        if (!_transport.Network.TryAttach(_port.Descriptor, _group, this, out _slot))
-        {
-            Close($"the io_uring limit of {UringNetwork.SlotsMax} connections was reached");
-            return;
-        }
-
-        if (!Flush())
-        {
-            Close("send failed");
+            _reader.Receive();
         }
     }
 
@@ -300,42 +403,4 @@ internal sealed class RingConnection : IConnection, IUringSocket
     private bool IsTooMuch(int part) =>
         _inbound.HeldBuffers * part >= _transport.Network.BuffersOf(_group) / 2
         || _inbound.PendingBytes >= _state.Options.InboundBytesMax / part;
-
-    /// <summary>Sends as much as the socket takes at once, without the ring.</summary>
-    /// <returns>False when the connection has ended.</returns>
-    private bool TrySendNow()
-    {
-        for (int sent = 0; sent < SendBytesMax && _outbound.TryPeek(SendBytesMax, out nint address, out int length);)
-        {
-            nint count = Ring.NativeMethods.SendNow(_port.Descriptor, address, length);
-            if (count < 0)
-            {
-                int error = Marshal.GetLastPInvokeError();
-                if (error == Errno.Interrupted)
-                {
-                    continue;
-                }
-
-                Interlocked.Increment(ref _state.Counters.SendsDeferred);
-                return error == Errno.WouldBlock;
-            }
-
-            _outbound.Consume((int)count);
-            sent += (int)count;
-        }
-
-        return true;
-    }
-
-    /// <summary>Gives the ring what is queued; the socket's being full is the kernel's to wait for.</summary>
-    private void SendNext()
-    {
-        if (IsClosed || !_outbound.TryPeek(SendBytesMax, out nint address, out int length))
-        {
-            return;
-        }
-
-        _isSending = true;
-        _transport.Network.Send(_slot, address, length);
-    }
 }

@@ -93,6 +93,28 @@ internal sealed class RingInbound
         _gatheredBytes = 0;
     }
 
+    /// <summary>Copies bytes out instead of cutting frames, for a connection whose bytes are encrypted.</summary>
+    /// <returns>The bytes copied.</returns>
+    internal int Read(Span<byte> target)
+    {
+        int copied = 0;
+        while (_count > 0 && copied < target.Length)
+        {
+            ref Chunk chunk = ref _chunks[_first];
+            int count = int.Min(chunk.Length - chunk.Start, target.Length - copied);
+            _network.Bytes(_group, chunk.Buffer, chunk.Start, count).CopyTo(target[copied..]);
+            chunk.Start += count;
+            copied += count;
+            if (chunk.Start == chunk.Length)
+            {
+                GiveBackFirst();
+            }
+        }
+
+        PendingBytes -= copied;
+        return copied;
+    }
+
     /// <summary>Takes the next frame.</summary>
     /// <param name="body">Valid until the next call.</param>
     internal FrameStatus TryRead(out FrameHeader header, out ReadOnlySpan<byte> body, out FrameFault fault)
@@ -179,7 +201,7 @@ internal sealed class RingInbound
 
     /// <summary>Judges the frame at the start of some bytes.</summary>
     /// <param name="wanted">Bytes of the whole frame, as soon as its header is there and good.</param>
-    private FrameStatus Cut(
+    internal FrameStatus Cut(
         ReadOnlySpan<byte> bytes,
         out FrameHeader header,
         out ReadOnlySpan<byte> body,

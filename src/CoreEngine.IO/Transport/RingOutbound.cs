@@ -79,6 +79,10 @@ internal sealed class RingOutbound
         return length > 0;
     }
 
+    /// <summary>The bytes that <see cref="TryPeek"/> would give, as memory.</summary>
+    internal ReadOnlyMemory<byte> Peek(int lengthMax) =>
+        _memory.AsMemory(_head, int.Min(lengthMax, (_turn == 0 ? _tail : _turn) - _head));
+
     /// <summary>The first bytes are with the socket.</summary>
     internal void Consume(int bytes)
     {

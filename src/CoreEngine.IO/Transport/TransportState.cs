@@ -30,9 +30,7 @@ internal sealed class TransportState : IDisposable
     {
         Options = options;
         Throttled = new LogThrottle(Log, TimeProvider.System);
-
-        // TLS is spoken through a stream, which threads of its own feed: no ring carries it.
-        Maker = options.Credentials is null && maker is not null ? maker : PipeConnections.Instance;
+        Maker = maker ?? PipeConnections.Instance;
         ClusterHash = FrameCodec.HashOf(options.Cluster);
         Memory = new ConnectionMemory(options);
     }

@@ -203,6 +203,7 @@ public sealed class UringNetworkTests : IDisposable
     {
         var noted = new Noted(_network);
         Assert.True(_network.TryAttach((int)socket.Handle, 0, noted, out int slot));
+        _network.Receive(slot);
         noted.Slot = slot;
         return noted;
     }

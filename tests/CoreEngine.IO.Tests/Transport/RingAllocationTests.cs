@@ -1,6 +1,8 @@
 using System;
 using System.Diagnostics;
+using CoreEngine.IO.Tests.Transport.Tls;
 using CoreEngine.IO.Transport;
+using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Model;
 using Xunit;
 
@@ -21,12 +23,16 @@ public sealed class RingAllocationTests
     private const int Rounds = 3;
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Io_RingTransport_FramesAllocateNothing(bool sendsFirst)
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public void Io_RingTransport_FramesAllocateNothing(bool sendsFirst, bool isEncrypted)
     {
-        using ConformanceSide two = New(2, 202, sendsFirst, TransportRig.Silent(1));
-        using ConformanceSide one = New(1, 101, sendsFirst, new TransportPeer(2, two.Endpoint));
+        using TrialCluster trial = new();
+        using CredentialStore? dialer = isEncrypted ? trial.OpenGood(1) : null;
+        using CredentialStore? acceptor = isEncrypted ? trial.OpenGood(2) : null;
+        using ConformanceSide two = New(2, 202, sendsFirst, acceptor, TransportRig.Silent(1));
+        using ConformanceSide one = New(1, 101, sendsFirst, dialer, new TransportPeer(2, two.Endpoint));
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
         Turner first = new(one.Transport, self: 1, peer: 2);
         Turner second = new(two.Transport, self: 2, peer: 1);
@@ -47,8 +53,13 @@ public sealed class RingAllocationTests
         Assert.Equal(0, collections);
     }
 
-    private static ConformanceSide New(uint replica, ulong incarnation, bool sendsFirst, TransportPeer peer) =>
-        new(options => PumpedTransport.Make(options, sendsFirst), replica, incarnation, null, peer);
+    private static ConformanceSide New(
+        uint replica, ulong incarnation, bool sendsFirst, CredentialStore? store, TransportPeer peer) => new(
+            options => PumpedTransport.Make(options with { Credentials = store }, sendsFirst),
+            replica,
+            incarnation,
+            null,
+            peer);
 
     private static void Exchange(Turner first, Turner second)
     {

@@ -51,7 +51,7 @@ public sealed class RingTransportFaultsConformanceTests : StreamTransportConform
 
     /// <summary>Cuts every second send short, and lets others and receives end as if the kernel had refused
     /// them.</summary>
-    private sealed class EntryFaults
+    internal sealed class EntryFaults
     {
         private static readonly int[] Refusals =
             [-Errno.WouldBlock, -Errno.Interrupted, -Errno.Cancelled, -Errno.NoBuffers];

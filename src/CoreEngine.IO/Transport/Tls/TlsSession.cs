@@ -7,10 +7,10 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>TLS of one connection whose handshake is done: encrypts and decrypts between pipe and socket.</summary>
+/// <summary>TLS of one connection whose handshake is done: encrypts and decrypts between queue and socket.</summary>
 /// <remarks>
 /// As <see cref="SocketPort"/>: one thread receives, one at a time sends. Neither allocates: the stream completes every
-/// call at once, for the wire below it does.
+/// call at once, for the wire below it does. On a ring, <see cref="TlsReader"/> does the receiving.
 /// </remarks>
 internal sealed class TlsSession : IDisposable
 {
@@ -53,7 +53,13 @@ internal sealed class TlsSession : IDisposable
     internal bool IsPending => _wire.IsPending;
 
     /// <summary>Why it ended, when TLS is the reason.</summary>
-    internal string? Failure { get; private set; }
+    internal string? Failure { get; set; }
+
+    /// <summary>The plaintext side, for a <see cref="TlsReader"/>.</summary>
+    internal SslStream Stream => _stream;
+
+    /// <summary>The encrypted side, for a ring.</summary>
+    internal TlsWire Wire => _wire;
 
     /// <summary>Waits for bytes.</summary>
     /// <returns>Bytes received; 0: the connection has ended.</returns>
@@ -65,11 +71,7 @@ internal sealed class TlsSession : IDisposable
             ValueTask<int> reading = _stream.ReadAsync(target);
             return reading.IsCompletedSuccessfully ? reading.Result : reading.AsTask().GetAwaiter().GetResult();
         }
-        catch (Exception error) when (error is IOException
-            or AuthenticationException
-            or InvalidOperationException
-            or NotSupportedException
-            or Win32Exception)
+        catch (Exception error) when (IsFailure(error))
         {
             Failure = Innermost(error);
             return 0;
@@ -119,7 +121,17 @@ internal sealed class TlsSession : IDisposable
         return error.Message;
     }
 
-    private bool TryEncrypt(ReadOnlyMemory<byte> part)
+    /// <summary>Whether SslStream reports a failed session with this exception.</summary>
+    internal static bool IsFailure(Exception error) => error
+        is IOException
+        or AuthenticationException
+        or InvalidOperationException
+        or NotSupportedException
+        or Win32Exception;
+
+    /// <summary>Encrypts at most <see cref="BatchBytes"/> into the wire, while nothing is pending there.</summary>
+    /// <returns>False if the session has failed.</returns>
+    internal bool TryEncrypt(ReadOnlyMemory<byte> part)
     {
         _blocks += (part.Length / BlockBytes) + (2 * ((part.Length / RecordBytes) + 1));
         if (_blocks > BlocksMax)
@@ -141,11 +153,7 @@ internal sealed class TlsSession : IDisposable
 
             return true;
         }
-        catch (Exception error) when (error is IOException
-            or AuthenticationException
-            or InvalidOperationException
-            or NotSupportedException
-            or Win32Exception)
+        catch (Exception error) when (IsFailure(error))
         {
             Failure = Innermost(error);
             return false;

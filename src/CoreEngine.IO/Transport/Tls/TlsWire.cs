@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics;
 using System.IO;
+using System.Runtime.InteropServices;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -14,6 +15,7 @@ namespace CoreEngine.IO.Transport.Tls;
 /// Every call ends before it returns, the asynchronous ones too: waiting is the receive thread's, by its blocking
 /// socket. During the handshake reads and writes have a deadline, and writes go to the socket at once; afterwards
 /// writes are only gathered, for the shard may not wait, and <see cref="Push"/> hands them over.
+/// A ring instead sends what <see cref="TryPeek"/> gives it, and serves reads through <see cref="Reader"/>.
 /// </remarks>
 internal sealed class TlsWire(SocketPort port) : Stream
 {
@@ -50,6 +52,9 @@ internal sealed class TlsWire(SocketPort port) : Stream
 
     /// <summary>Bytes wait to be handed to the socket.</summary>
     internal bool IsPending => _gatheredStart != _gatheredEnd;
+
+    /// <summary>Serves reads once a ring receives for the socket; null: reads block on the socket.</summary>
+    internal TlsReader? Reader { get; set; }
 
     /// <inheritdoc/>
     public override bool CanRead => true;
@@ -103,12 +108,28 @@ internal sealed class TlsWire(SocketPort port) : Stream
                 return count;
             }
 
-            _gatheredStart += count;
+            Consume(count);
         }
 
-        _gatheredStart = 0;
-        _gatheredEnd = 0;
         return 1;
+    }
+
+    /// <summary>The records that wait for the socket, in pinned memory.</summary>
+    internal bool TryPeek(out nint address, out int length)
+    {
+        address = Marshal.UnsafeAddrOfPinnedArrayElement(_gathered, _gatheredStart);
+        length = _gatheredEnd - _gatheredStart;
+        return length > 0;
+    }
+
+    /// <summary>The socket has taken the first bytes.</summary>
+    internal void Consume(int bytes)
+    {
+        _gatheredStart += bytes;
+        if (!IsPending)
+        {
+            (_gatheredStart, _gatheredEnd) = (0, 0);
+        }
     }
 
     /// <inheritdoc/>
@@ -137,7 +158,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
 
     /// <inheritdoc/>
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-        new(Read(buffer.Span));
+        Reader?.ReadEncryptedAsync(buffer) ?? new(Read(buffer.Span));
 
     /// <inheritdoc/>
     /// <exception cref="IOException">The connection has ended, or nobody was to write now.</exception>

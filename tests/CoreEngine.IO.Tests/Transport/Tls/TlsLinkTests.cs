@@ -22,6 +22,9 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
     private readonly TrialCluster _trial = new();
     private readonly List<IDisposable> _open = [];
 
+    /// <summary>The replicas that use the ring, as digits. The others use pipes, as the release does.</summary>
+    private string _onRing = string.Empty;
+
     public void Dispose()
     {
         _open.AsEnumerable().Reverse().ToList().ForEach(static one => one.Dispose());
@@ -145,6 +148,79 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
             () => two.Transport.Counters.Refused(HelloRefusal.CertificateUntrusted) > 0, "the old one is refused");
     }
 
+    [Theory]
+    [Trait("Category", "Long")]
+    [InlineData("2")]
+    [InlineData("123")]
+    public void The_authority_is_replaced_under_traffic_on_the_ring(string onRing)
+    {
+        _onRing = onRing;
+        Io_Tls_AuthorityIsReplacedUnderTraffic();
+    }
+
+    /// <summary>The queues stay full during the move, so it falls inside a frame and behind records that are
+    /// still to be sent.</summary>
+    [Theory]
+    [InlineData("1")]
+    [InlineData("2")]
+    [InlineData("12")]
+    public void A_link_moves_under_back_pressure_without_losing_a_byte(string onRing)
+    {
+        _onRing = onRing;
+        CredentialStore first = _trial.OpenGood(1);
+
+        // A move that outlasts this timeout closes the link, and the backlog drains only as fast as this test reads.
+        (TransportRig one, TransportRig two) = Pair(
+            first, _trial.OpenGood(2), static options => options with { HandshakeTimeout = TimeSpan.FromMinutes(1) });
+        TransportRig[] rigs = [one, two];
+        byte[] body = FrameCodecTests.Pattern(50_001);
+        ulong[] sent = [0, 0];
+        ulong[] received = [0, 0];
+        Fill(0);
+        Fill(1);
+        for (int round = 1; round <= 2; round++)
+        {
+            _trial.Write(1, _trial.Good(1));
+            Assert.True(first.Reload());
+            one.Until(
+                () =>
+                {
+                    _ = Drain(0) & Drain(1);
+                    Fill(0);
+                    Fill(1);
+                    return one.Transport.Counters.LinksRenewed >= round;
+                },
+                "moved");
+        }
+
+        one.Until(() => Drain(0) & Drain(1), "delivered");
+        Assert.All(rigs, static rig => Assert.True(Assert.Single(rig.Events).Connected));
+
+        void Fill(int side)
+        {
+            while (rigs[side].TrySend(rigs[1 - side].Replica, Lane.Bulk, sent[side] + 1, body))
+            {
+                sent[side]++;
+                rigs[side].Transport.Flush();
+            }
+        }
+
+        bool Drain(int side)
+        {
+            rigs[side].TakeEvents();
+            for (int i = 0; i < 100; i++)
+            {
+                if (rigs[side].Transport.TryReceive(out FrameHeader header, out ReadOnlySpan<byte> read))
+                {
+                    Assert.Equal(++received[side], header.Sequence);
+                    Assert.True(read.SequenceEqual(body));
+                }
+            }
+
+            return received[side] == sent[1 - side];
+        }
+    }
+
     private static long CertificateRefusals(TransportRig rig)
     {
         long sum = 0;
@@ -166,10 +242,11 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         return rigs.All(rig => rigs.All(other => other == rig || rig.Connected(other.Replica)));
     }
 
-    private (TransportRig One, TransportRig Two) Pair(CredentialStore first, CredentialStore second)
+    private (TransportRig One, TransportRig Two) Pair(
+        CredentialStore first, CredentialStore second, Func<TransportOptions, TransportOptions>? change = null)
     {
-        TransportRig two = Rig(2, 202, second, null, TransportRig.Silent(1));
-        TransportRig one = Rig(1, 101, first, null, new TransportPeer(2, two.Endpoint));
+        TransportRig two = Rig(2, 202, second, change, TransportRig.Silent(1));
+        TransportRig one = Rig(1, 101, first, change, new TransportPeer(2, two.Endpoint));
         one.UntilUp(2);
         two.UntilUp(1);
         return (one, two);
@@ -183,6 +260,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
         params TransportPeer[] peers)
     {
         TransportRig rig = new(
+            _onRing.Contains((char)('0' + replica), StringComparison.Ordinal),
             replica,
             incarnation,
             options => (change is null ? options : change(options)) with { Credentials = store },

@@ -11,6 +11,9 @@ internal sealed record ClusterShape
 
     internal int Replicas { get; init; } = 3;
 
+    /// <summary>The replicas use TLS even where plaintext is allowed.</summary>
+    internal bool IsTls { get; init; }
+
     /// <summary>The replicas run HotStuff over TLS instead of Raft.</summary>
     internal bool IsHotStuff { get; init; }
 

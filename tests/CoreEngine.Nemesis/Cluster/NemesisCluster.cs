@@ -73,7 +73,8 @@ internal sealed class NemesisCluster : IDisposable
         foreach (NemesisReplica replica in replicas)
         {
             cluster.Format(replica);
-            bool needsTls = shape.IsHotStuff || (shape.Network is { IsPlain: true } && !shape.IsPlaintext);
+            bool needsTls = shape.IsTls || shape.IsHotStuff
+                || (shape.Network is { IsPlain: true } && !shape.IsPlaintext);
             string remote = needsTls ? cluster.OffLoopback(replica, scratch) : string.Empty;
             remote += NetworkSettings(shape);
             File.WriteAllText(replica.ConfigFile, cluster.Configuration(replica, ports, remote));

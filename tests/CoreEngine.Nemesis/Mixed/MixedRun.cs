@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics;
 using System.Globalization;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
@@ -42,6 +43,9 @@ internal static class MixedRun
         }
 
         int replicas = hotStuff ? 4 : 3;
+
+        // Even seeds run as a deployment does, with TLS on io_uring. Odd seeds use system calls, which can be failed.
+        bool isOnRing = seed % 2 == 0;
         bool hasNetwork = Needs.Missing(Need.Network) is null;
         NetworkLab? network = hasNetwork ? stage.Make(() => new NetworkLab(stage.Scratch, replicas, fabric)) : null;
         await stage.StartAsync(new ClusterShape
@@ -51,13 +55,14 @@ internal static class MixedRun
             IsFabric = fabric,
             Equivocator = hotStuff && seed % 2 == 1 ? DemoCluster.Equivocator : 0,
             SegmentBytes = 1024 * 1024,
-            AreCallsSeen = Needs.Missing(Need.Trace) is null,
+            IsTls = isOnRing,
+            AreCallsSeen = !isOnRing && Needs.Missing(Need.Trace) is null,
             Network = network,
             DataPlace = Needs.Missing(Need.PowerCut) is null ? Place : null,
         });
         var prng = new Prng(seed);
         var menu = new FaultMenu(stage, network, disks, prng);
-        Fault[] faults = [.. menu.Permitted()];
+        Fault[] faults = [.. menu.Permitted().Where(fault => !isOnRing || !fault.Need.HasFlag(Need.Trace))];
         int done = 0;
         for (long start = Stopwatch.GetTimestamp();
             Stopwatch.GetElapsedTime(start) < length && !stop.IsCancellationRequested;

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# etcd and CoreEngine under the same load on this machine, both rows side by side; see docs/performance.md.
+# etcd, dotNext and CoreEngine under the same load on this machine; see docs/performance.md.
 #   bench/peers.sh [--seconds S] [--repetitions N] [--payloads B...] [--outstanding N...] [--json FILE]
 # etcd is Debian's etcd-server; where it is missing and packages may be installed, it is installed.
+# A newer etcd gets rows of its own: the binary that ETCD_CURRENT names, or else conda-forge's if micromamba is present.
 set -euo pipefail
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
@@ -16,6 +17,23 @@ if ! command -v etcd >/dev/null 2>&1; then
         printf 'peers.sh: etcd is missing: apt-get install etcd-server, or give --etcd PROGRAM to "bench peers"\n' >&2
         exit 1
     }
+fi
+
+version_of() { "$1" --version | sed -n 's/^etcd Version: //p'; }
+
+current=${ETCD_CURRENT:-}
+if [ -z "$current" ] && command -v micromamba >/dev/null 2>&1; then
+    conda=$root/out/etcd/bin/etcd
+    [ -x "$conda" ] || micromamba create -q -y -p "$root/out/etcd" -c conda-forge etcd >&2 || true
+    if [ -x "$conda" ] && ! printf '%s\n' "$(version_of "$conda")" "$(version_of etcd)" | sort -C -V; then
+        current=$conda
+    fi
+fi
+
+if [ -n "$current" ]; then
+    set -- --etcd-current "$current" "$@"
+else
+    printf 'peers.sh: found no etcd newer than %s; set ETCD_CURRENT to measure one\n' "$(version_of etcd)" >&2
 fi
 
 exec "$root/build.sh" bench peers "$@"

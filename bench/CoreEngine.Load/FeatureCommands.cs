@@ -51,6 +51,12 @@ internal static class FeatureCommands
             5,
             HotStuffRows.RunAsync),
         Of(
+            "tls",
+            "TLS compared with plaintext, 256 B",
+            new Option<long>("--repetitions") { Description = "interleaved repetitions" },
+            5,
+            TlsRows.RunAsync),
+        Of(
             "overhead",
             "optional layers compared with the plain span API, interleaved in one process, 16 B",
             new Option<long>("--callers") { Description = "proposals in flight" },

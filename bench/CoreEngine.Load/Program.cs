@@ -32,6 +32,7 @@ internal static class Program
         }
 
         root.Subcommands.Add(ReplicaCommandLine.Create());
+        root.Subcommands.Add(DotNextNode.Create());
 
         // A cancelled run still closes its replicas and removes its directories.
         var configuration = new InvocationConfiguration { ProcessTerminationTimeout = TimeSpan.FromSeconds(30) };

@@ -2,7 +2,6 @@ using System;
 using System.Collections.Generic;
 using System.Diagnostics;
 using System.IO;
-using System.Reflection;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
@@ -23,24 +22,8 @@ internal sealed class ReplicaProcess : IAsyncDisposable
     private ReplicaProcess(ReplicaSettings settings)
     {
         Settings = settings;
-        var start = new ProcessStartInfo(Environment.ProcessPath!)
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-            UseShellExecute = false,
-        };
-        if (Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet")
-        {
-            start.ArgumentList.Add(Assembly.GetExecutingAssembly().Location);
-        }
-
-        start.ArgumentList.Add("replica");
-        foreach (string argument in settings.ToArguments())
-        {
-            start.ArgumentList.Add(argument);
-        }
-
+        ProcessStartInfo start = OwnProcess.For(["replica", .. settings.ToArguments()]);
+        start.RedirectStandardError = true;
         _process = Process.Start(start)!;
         _errors = KeepErrorsAsync();
     }

@@ -7,7 +7,6 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Fabric;
-using CoreEngine.Load.Gates;
 using Spectre.Console;
 
 namespace CoreEngine.Load.Fabric;
@@ -71,7 +70,7 @@ internal static class FabricCommand
         Report.WriteTable(console, rows);
         foreach (Row row in rows.Where(static row => row.Key is { Layer: "fabric-shm", Payload: 64 }))
         {
-            double gate = GateFigures.FabricTrip.Gate;
+            const double gate = 2;
             string verdict = row.P50Us <= gate ? "met" : "missed";
             console.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,

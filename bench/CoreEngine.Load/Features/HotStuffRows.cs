@@ -127,9 +127,7 @@ internal sealed class HotStuffRows(FeatureRun run, CancellationToken cancellatio
     {
         foreach (IGrouping<string, double> figure in _figures.GroupBy(one => one.Name, one => one.Value))
         {
-            double[] sorted = [.. figure.Order()];
-            double median = (sorted[(sorted.Length - 1) / 2] + sorted[sorted.Length / 2]) / 2;
-            run.Print($"{figure.Key}: {median:N2} ({sorted[0]:N2} to {sorted[^1]:N2})");
+            run.Print($"{figure.Key}: {Ratios.Describe(figure)}");
         }
     }
 }

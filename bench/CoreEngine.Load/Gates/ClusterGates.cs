@@ -3,6 +3,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Load.Cluster;
+using CoreEngine.Load.Features;
 using CoreEngine.Load.Raw;
 
 namespace CoreEngine.Load.Gates;
@@ -28,6 +29,7 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
     private const double IdleSecondsMin = 3;
 
     private uint _run;
+    private bool _isTlsFirst;
 
     /// <summary>How the engine reached disk and network, last.</summary>
     internal string Backends { get; private set; } = "";
@@ -36,9 +38,10 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
     internal async Task DurableAsync(DiskRing ring, CancellationToken cancellationToken)
     {
         await using LoadCluster cluster = await StartAsync(ShapeOf(ring), cancellationToken);
-        await LatencyAsync(cluster, ring, cancellationToken);
+        double floorUs = await LatencyAsync(cluster, ring, cancellationToken);
         Measurement few = await RowAsync(cluster, 16, 64, cancellationToken);
         sheet.Add(GateFigures.Awaited64, ring, few.Rate, few);
+        sheet.Add(GateFigures.BoundShare, ring, few.Rate * floorUs / 64e6, few);
         Measurement many = await RowAsync(cluster, 16, OutstandingMax, cancellationToken);
         sheet.Add(GateFigures.Awaited16384, ring, many.Rate, many);
         sheet.Add(GateFigures.MachineCpu, ring, many.Machine.BusyNs / many.Rate, many);
@@ -85,7 +88,7 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
         };
         ReplicaRun reads = (await leader.AskAsync(command, cancellationToken)).Run!;
         var key = new RowKey("read-linearizable", 16, ReadsOutstanding);
-        sheet.Add(GateFigures.Reads, ring, reads.Rate, Features.Rows.ToMeasurement(key, reads, status.Durability));
+        sheet.Add(GateFigures.Reads, ring, reads.Rate, Rows.ToMeasurement(key, reads, status.Durability));
 
         Stretch.Pass(RestSeconds, cancellationToken);
         double seconds = double.Max(IdleSecondsMin, settings.Seconds);
@@ -95,8 +98,22 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
         sheet.Add(GateFigures.Idle, ring, idle.Max(static reply => reply.Idle!.CpuPercent));
     }
 
+    /// <summary>TLS against plaintext, on two clusters that differ in nothing else.</summary>
+    internal async Task TlsAsync(DiskRing ring, CancellationToken cancellationToken)
+    {
+        await using var rows = new TlsRows(settings.Directory, ShapeOf(ring), settings.Seconds);
+        _ = await rows.WarmAsync(cancellationToken);
+        TlsPair loaded = await rows.MeasureAsync(TlsRows.InFlight, _isTlsFirst, cancellationToken);
+        TlsPair single = await rows.MeasureAsync(1, _isTlsFirst, cancellationToken);
+        _isTlsFirst = !_isTlsFirst;
+        sheet.Add(GateFigures.TlsRate, ring, loaded.RatioOf(static row => row.Rate), loaded.Plaintext, loaded.Tls);
+        sheet.Add(GateFigures.TlsTail, ring, loaded.RatioOf(static row => row.P99Us), loaded.Plaintext, loaded.Tls);
+        sheet.Add(GateFigures.TlsLatency, ring, single.RatioOf(static row => row.P50Us), single.Plaintext, single.Tls);
+    }
+
     /// <summary>One at a time, between two looks at what a round trip and a write cost just now.</summary>
-    private async Task LatencyAsync(LoadCluster cluster, DiskRing ring, CancellationToken cancellationToken)
+    /// <returns>That cost, in microseconds.</returns>
+    private async Task<double> LatencyAsync(LoadCluster cluster, DiskRing ring, CancellationToken cancellationToken)
     {
         double half = settings.RawSeconds / 2;
         Measurement tripBefore = network.Measure(half, cancellationToken);
@@ -111,6 +128,7 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
         sheet.Cell(GateFigures.LatencyRatio, ring).Note($"{one.P50Us:N0} us / ({trip:N1} + {three:N0} us)");
         sheet.Add(GateFigures.InlineLatencyRatio, ring, inline.P50Us / (trip + three), inline);
         sheet.Cell(GateFigures.InlineLatencyRatio, ring).Note($"{inline.P50Us:N0} us");
+        return trip + three;
     }
 
     /// <summary>The throughput row, long enough to show a collection.</summary>
@@ -120,6 +138,7 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
             cluster, 16, 1024, cancellationToken, seconds: settings.SteadySeconds);
         sheet.Add(GateFigures.Awaited1024, ring, steady.Rate, steady);
         sheet.Add(GateFigures.Tail1024, ring, steady.P99Us / 1000, steady);
+        sheet.Add(GateFigures.TailRatio, ring, steady.P99Us / steady.P50Us, steady);
         double bytes = double.Max(steady.BytesPerOp, steady.FollowerBytesPerOp);
         sheet.Add(GateFigures.Allocated, ring, bytes, steady);
         sheet.Add(GateFigures.Collections, ring, steady.Collections, steady);

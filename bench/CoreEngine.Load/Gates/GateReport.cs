@@ -77,7 +77,7 @@ internal static class GateReport
     private static IEnumerable<string> CellsOf(GateFigure figure, GateSheet sheet, IReadOnlyList<DiskRing> rings)
     {
         yield return figure.Name;
-        yield return Wanted(figure, figure.Gate, figure.PortableGate);
+        yield return figure.Gate is { } gate ? Wanted(figure, gate, figure.PortableGate) : "-";
         yield return figure.Stretch is { } stretch ? Wanted(figure, stretch, figure.PortableStretch) : "-";
         foreach (DiskRing ring in rings)
         {
@@ -132,7 +132,7 @@ internal static class GateReport
         [property: JsonPropertyName("name")] string Name,
         [property: JsonPropertyName("unit")] string Unit,
         [property: JsonPropertyName("ring")] string Ring,
-        [property: JsonPropertyName("gate")] double Gate,
+        [property: JsonPropertyName("gate")] double? Gate,
         [property: JsonPropertyName("stretch")] double? Stretch,
         [property: JsonPropertyName("median")] double? Median,
         [property: JsonPropertyName("samples")] IReadOnlyList<double> Samples,

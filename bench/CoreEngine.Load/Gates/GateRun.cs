@@ -37,6 +37,7 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
                 {
                     progress($"repetition {repetition} of {settings.Repetitions}, {ring}");
                     await MeasureAsync(append, cluster, network, ring, cancellationToken);
+                    sheet.EndRepetition(ring);
                 }
             }
 
@@ -77,8 +78,10 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
             () => cluster.DurableAsync(ring, cancellationToken),
             GateFigures.LatencyRatio,
             GateFigures.Awaited64,
+            GateFigures.BoundShare,
             GateFigures.Awaited1024,
             GateFigures.Tail1024,
+            GateFigures.TailRatio,
             GateFigures.Awaited16384,
             GateFigures.Tickets16384,
             GateFigures.Large1024,
@@ -99,6 +102,12 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
         {
             await TryAsync(ring, () => TripAsync(network, ring, cancellationToken), GateFigures.RoundTrip);
             await TryAsync(ring, () => FabricAsync(ring, cancellationToken), GateFigures.FabricTrip);
+            await TryAsync(
+                ring,
+                () => cluster.TlsAsync(ring, cancellationToken),
+                GateFigures.TlsRate,
+                GateFigures.TlsTail,
+                GateFigures.TlsLatency);
         }
     }
 

@@ -35,7 +35,7 @@ internal sealed class GateCell(GateFigure figure, DiskRing ring)
     /// <summary>False where the figure means nothing on this ring.</summary>
     internal bool IsAsked => !Figure.IsRingOnly || Ring != DiskRing.Portable;
 
-    /// <summary>stretch, gate, MISSED, BROKEN or not measured.</summary>
+    /// <summary>stretch, gate, MISSED, BROKEN, reported (it has no gate) or not measured.</summary>
     internal string Verdict
     {
         get
@@ -50,12 +50,24 @@ internal sealed class GateCell(GateFigure figure, DiskRing ring)
                 return IsAsked ? "not measured" : "-";
             }
 
+            if (Figure.GateOf(Ring) is not { } gate)
+            {
+                return "reported";
+            }
+
             bool stretched = Figure.StretchOf(Ring) is { } stretch && Figure.Reaches(Median, stretch);
-            return stretched ? "stretch" : Figure.Reaches(Median, Figure.GateOf(Ring)) ? "gate" : "MISSED";
+            return stretched ? "stretch" : Figure.Reaches(Median, gate) ? "gate" : "MISSED";
         }
     }
 
-    internal void Add(double sample) => _samples.Add(sample);
+    /// <summary>The sample of the current repetition; null if it has none.</summary>
+    internal double? Latest { get; set; }
+
+    internal void Add(double sample)
+    {
+        _samples.Add(sample);
+        Latest = sample;
+    }
 
     internal void Note(string remark)
     {
@@ -124,6 +136,24 @@ internal sealed class GateSheet
             {
                 cell.Note($"{row.Key}: {row.Refused} refused, {row.Unknown} unknown");
             }
+        }
+    }
+
+    /// <summary>Ends a ring's repetition: adds each quotient whose two figures were measured in it.</summary>
+    internal void EndRepetition(DiskRing ring)
+    {
+        foreach (GateFigure figure in GateFigures.All)
+        {
+            if (figure.Quotient is var (numerator, denominator)
+                && Cell(numerator, ring).Latest / Cell(denominator, ring).Latest is { } ratio)
+            {
+                Cell(figure, ring).Add(ratio);
+            }
+        }
+
+        foreach (GateCell cell in _cells.Values)
+        {
+            cell.Latest = null;
         }
     }
 

@@ -68,7 +68,7 @@ internal static class GatesCommand
         Require(Repetitions, static value => value is >= 1 and <= 100, "must be from 1 to 100");
         Require(Seconds, static value => value is >= 0.2 and <= 600, "must be from 0.2 to 600");
         Require(Steady, static value => value is >= 0.2 and <= 3600, "must be from 0.2 to 3600");
-        var command = new Command("gates", "all performance gates and their raw baselines, on both disk backends")
+        var command = new Command("gates", "all performance gates, as ratios within one run, on both disk backends")
         {
             Repetitions, Seconds, Steady, Quick, LogOnly, Rings, Transport, Json, Enforce, Home, AllowMemory,
         };

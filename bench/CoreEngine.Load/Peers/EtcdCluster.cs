@@ -35,7 +35,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
         Directory.CreateDirectory(directory);
     }
 
-    /// <summary>What the program says of itself.</summary>
+    /// <summary>The version that the program reports, such as 3.4.23.</summary>
     /// <exception cref="IOException">It is not installed.</exception>
     internal static string Version(string program)
     {
@@ -46,7 +46,7 @@ internal sealed class EtcdCluster : IAsyncDisposable
             string first = process.StandardOutput.ReadLine() ?? "";
             _ = process.StandardOutput.ReadToEnd();
             process.WaitForExit();
-            return first.Trim();
+            return first.Split(' ')[^1].Trim();
         }
         catch (Win32Exception error)
         {

@@ -11,18 +11,23 @@ using CoreEngine.Load.Resp;
 namespace CoreEngine.Load.Peers;
 
 /// <summary>
-/// The same load on etcd and here, one cluster after the other within each repetition: same payload, same number under
-/// way, same durability, three members on one machine and one disk.
+/// The same load on the peers and here, one cluster after the other within each repetition: same payload, same number
+/// in flight, three members on one machine and one disk.
 /// </summary>
 internal sealed class PeerRun(PeerSettings settings, Action<string> progress)
 {
     internal const string Etcd = "etcd";
+    internal const string CurrentEtcd = "etcd-current";
+    internal const string DotNext = "dotnext";
     internal const string Served = "coreengine-resp";
     internal const string Embedded = "coreengine";
 
     private const int WarmOutstanding = 64;
 
-    private static readonly string[] Layers = [Etcd, Served, Embedded];
+    private static readonly string[] Layers = [Etcd, CurrentEtcd, Served, DotNext, Embedded];
+
+    private static readonly (string Ours, string Theirs)[] Compared =
+        [(Served, Etcd), (Served, CurrentEtcd), (Embedded, Etcd), (Embedded, DotNext)];
 
     private readonly Dictionary<RowKey, Row> _rows = [];
     private uint _run;
@@ -44,9 +49,7 @@ internal sealed class PeerRun(PeerSettings settings, Action<string> progress)
             for (int repetition = 1; repetition <= settings.Repetitions; repetition++)
             {
                 progress($"repetition {repetition} of {settings.Repetitions}");
-                await EtcdAsync(cancellationToken);
-                await ServedAsync(cancellationToken);
-                await EmbeddedAsync(cancellationToken);
+                await RepeatAsync(cancellationToken);
             }
         }
         finally
@@ -56,40 +59,85 @@ internal sealed class PeerRun(PeerSettings settings, Action<string> progress)
         }
     }
 
-    /// <summary>One line per load: both sides, and their ratio.</summary>
-    internal IEnumerable<string> Comparisons()
+    /// <summary>The peers that will run, with their versions.</summary>
+    /// <exception cref="IOException">An etcd cannot be started.</exception>
+    internal IEnumerable<string> Versions() =>
+        Layers.Where(layer => layer is Etcd or CurrentEtcd or DotNext && Runs(layer)).Select(NameOf);
+
+    /// <summary>One line per load and pair of rows: the ratio of their rates within a repetition.</summary>
+    internal IEnumerable<string> Comparisons() =>
+        from load in Loads()
+        from pair in Compared
+        where Runs(pair.Ours) && Runs(pair.Theirs)
+        let ours = _rows[new RowKey(pair.Ours, load.Payload, load.Outstanding)]
+        let theirs = _rows[new RowKey(pair.Theirs, load.Payload, load.Outstanding)]
+        select string.Create(
+            CultureInfo.InvariantCulture,
+            $"{NameOf(pair.Ours)} / {NameOf(pair.Theirs)}, {load.Payload:N0} B, {load.Outstanding:N0} in flight: "
+            + $"{Ratios.Describe(ours, theirs, static row => row.Rate)}");
+
+    private string NameOf(string layer) => layer switch
     {
-        foreach ((int payload, int outstanding) in Loads())
+        Etcd => $"etcd {EtcdCluster.Version(settings.EtcdProgram)}",
+        CurrentEtcd => $"etcd {EtcdCluster.Version(settings.CurrentEtcdProgram!)}",
+        DotNext => $"dotNext {DotNextCluster.Version}",
+        Served => "served over RESP",
+        _ => "embedded",
+    };
+
+    private bool Runs(string layer) => layer switch
+    {
+        Etcd or Served => settings.Peers.Contains(Etcd),
+        CurrentEtcd => settings.Peers.Contains(Etcd) && settings.CurrentEtcdProgram is not null,
+        DotNext => settings.Peers.Contains(DotNext),
+        _ => true,
+    };
+
+    private async Task RepeatAsync(CancellationToken cancellationToken)
+    {
+        foreach (string layer in Layers.Where(Runs))
         {
-            Row etcd = _rows[new RowKey(Etcd, payload, outstanding)];
-            Row served = _rows[new RowKey(Served, payload, outstanding)];
-            Row embedded = _rows[new RowKey(Embedded, payload, outstanding)];
-            yield return string.Create(
-                CultureInfo.InvariantCulture,
-                $"{payload,5} B, {outstanding,6:N0} in flight: etcd {etcd.Rate,9:N0}/s p50 {etcd.P50Us,9:N0} us | "
-                + $"served over RESP {served.Rate,9:N0}/s ({served.Rate / etcd.Rate:N1} x) "
-                + $"p50 {served.P50Us,7:N0} us | "
-                + $"embedded {embedded.Rate,9:N0}/s ({embedded.Rate / etcd.Rate:N1} x) p50 {embedded.P50Us,7:N0} us");
+            await (layer switch
+            {
+                Etcd => EtcdAsync(layer, settings.EtcdProgram, cancellationToken),
+                CurrentEtcd => EtcdAsync(layer, settings.CurrentEtcdProgram!, cancellationToken),
+                DotNext => DotNextAsync(cancellationToken),
+                Served => ServedAsync(cancellationToken),
+                _ => EmbeddedAsync(cancellationToken),
+            });
         }
     }
 
     private IEnumerable<(int Payload, int Outstanding)> Loads() =>
         settings.Payloads.SelectMany(payload => settings.Outstanding.Select(outstanding => (payload, outstanding)));
 
-    private async Task EtcdAsync(CancellationToken cancellationToken)
+    private async Task EtcdAsync(string layer, string program, CancellationToken cancellationToken)
     {
         await using var cluster = new EtcdCluster(Path.Combine(settings.Directory, "etcd"));
-        await cluster.StartAsync(settings.EtcdProgram, cancellationToken);
+        await cluster.StartAsync(program, cancellationToken);
         double warm = settings.WarmSeconds;
 
         // The client's own code must be hot before the first row: its cost would be etcd's.
-        var first = new RowKey(Etcd, settings.Payloads[0], WarmOutstanding);
+        var first = new RowKey(layer, settings.Payloads[0], WarmOutstanding);
         _ = await cluster.MeasureAsync(first, warm, settings.WarmSeconds, cancellationToken);
         foreach ((int payload, int outstanding) in Loads())
         {
-            var key = new RowKey(Etcd, payload, outstanding);
+            var key = new RowKey(layer, payload, outstanding);
             Add(key, await cluster.MeasureAsync(key, warm, settings.Seconds, cancellationToken));
             warm = settings.WarmSeconds / 2;
+        }
+    }
+
+    private async Task DotNextAsync(CancellationToken cancellationToken)
+    {
+        await using var cluster = new DotNextCluster(
+            Path.Combine(settings.Directory, DotNext), settings.Outstanding.Max());
+        var first = new RowKey(DotNext, settings.Payloads[0], settings.Outstanding.Max());
+        _ = await cluster.MeasureAsync(first, settings.WarmSeconds, settings.WarmSeconds, cancellationToken);
+        foreach ((int payload, int outstanding) in Loads())
+        {
+            var key = new RowKey(DotNext, payload, outstanding);
+            Add(key, await cluster.MeasureAsync(key, settings.WarmSeconds / 2, settings.Seconds, cancellationToken));
         }
     }
 
@@ -98,6 +146,10 @@ internal sealed class PeerRun(PeerSettings settings, Action<string> progress)
         await using var cluster = new RespCluster(Path.Combine(settings.Directory, "resp"));
         await cluster.StartAsync(settings.RespTool, cancellationToken);
         double warm = settings.WarmSeconds;
+
+        // As for etcd: a row must not measure the JIT.
+        var first = new RowKey(Served, settings.Payloads[0], settings.Outstanding.Max());
+        _ = cluster.Measure(first, warm, settings.WarmSeconds, cancellationToken);
         foreach ((int payload, int outstanding) in Loads())
         {
             var key = new RowKey(Served, payload, outstanding);
@@ -150,6 +202,12 @@ internal sealed record PeerSettings
     internal required string Directory { get; init; }
 
     internal required string EtcdProgram { get; init; }
+
+    /// <summary>A second, newer etcd; null for none.</summary>
+    internal string? CurrentEtcdProgram { get; init; }
+
+    /// <summary>Which of <see cref="PeerRun.Etcd"/> and <see cref="PeerRun.DotNext"/> to run.</summary>
+    internal required IReadOnlyList<string> Peers { get; init; }
 
     /// <summary>The command-line tool that serves RESP.</summary>
     internal required string RespTool { get; init; }

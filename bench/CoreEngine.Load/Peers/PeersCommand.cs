@@ -9,7 +9,7 @@ using Spectre.Console;
 
 namespace CoreEngine.Load.Peers;
 
-/// <summary><c>peers</c>: etcd under the same load on the same machine, both rows side by side.</summary>
+/// <summary><c>peers</c>: etcd and dotNext under the same load on the same machine.</summary>
 internal static class PeersCommand
 {
     private static readonly Option<double> Seconds = new("--seconds")
@@ -44,6 +44,18 @@ internal static class PeersCommand
         DefaultValueFactory = static _ => "etcd",
     };
 
+    private static readonly Option<string> EtcdCurrent = new("--etcd-current")
+    {
+        Description = "path of a second, newer etcd executable, which gets rows of its own",
+    };
+
+    private static readonly Option<string[]> Peers = new("--peers")
+    {
+        Description = "etcd (compared with the RESP server), dotnext (compared with the embedded engine)",
+        AllowMultipleArgumentsPerToken = true,
+        DefaultValueFactory = static _ => [PeerRun.Etcd, PeerRun.DotNext],
+    };
+
     private static readonly Option<FileInfo> Json = new("--json") { Description = "also write the rows to this file" };
 
     private static readonly Option<FileInfo> Resp = new("--resp")
@@ -57,9 +69,10 @@ internal static class PeersCommand
 
     internal static Command Create()
     {
-        var command = new Command("peers", "etcd under the same load on the same machine, side by side")
+        Peers.AcceptOnlyFromAmong(PeerRun.Etcd, PeerRun.DotNext);
+        var command = new Command("peers", "etcd and dotNext under the same load on the same machine")
         {
-            Seconds, Repetitions, Payloads, Outstanding, Etcd, Json, Resp, Home, AllowMemory,
+            Seconds, Repetitions, Payloads, Outstanding, Etcd, EtcdCurrent, Peers, Json, Resp, Home, AllowMemory,
         };
         command.SetAction(RunAsync);
         return command;
@@ -84,6 +97,8 @@ internal static class PeersCommand
         {
             Directory = home,
             EtcdProgram = parsed.GetRequiredValue(Etcd),
+            CurrentEtcdProgram = parsed.GetValue(EtcdCurrent),
+            Peers = parsed.GetRequiredValue(Peers),
             RespTool = tool,
             Seconds = double.Clamp(parsed.GetValue(Seconds), 0.2, 600),
             Repetitions = int.Clamp(parsed.GetValue(Repetitions), 1, 100),
@@ -93,7 +108,7 @@ internal static class PeersCommand
         var run = new PeerRun(settings, System.Console.Error.WriteLine);
         try
         {
-            console.WriteLine($"peer:    {EtcdCluster.Version(settings.EtcdProgram)}");
+            console.WriteLine($"peers:   {string.Join(", ", run.Versions())}");
             await run.RunAsync(cancellationToken);
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or EngineOpenException)

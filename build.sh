@@ -157,12 +157,22 @@ compile() {
     return 1
 }
 
+# Replaces the assemblies in a copy of the tool with ReadyToRun images. Only changed assemblies are compiled again.
+precompile() {
+    local project=$root/tools/ReadyToRun
+    say "precompiling the tool"
+    dotnet publish "$project" -c "$configuration" -o "$project/bin/images" --nologo -v q \
+        -p:UseSharedCompilation=false -nodeReuse:false >&2 \
+        && cp "$project"/bin/images/{CoreEngine*,System.CommandLine}.dll "$1"
+}
+
 # Puts the tool into out/: a new folder takes the place of the old one, so that a replica that still runs keeps its files.
 lay_out() {
     local built=$root/src/CoreEngine.Cli/bin/$configuration/$framework out=$root/out
     mkdir -p "$out"
     rm -rf "$out/cli.new"
     cp -R "$built" "$out/cli.new"
+    precompile "$out/cli.new" || say "build.sh: the tool could not be precompiled; it works, but starts more slowly"
     rm -rf "$out/cli"
     mv "$out/cli.new" "$out/cli"
     cat >"$out/coreengine.new" <<'WRAPPER'

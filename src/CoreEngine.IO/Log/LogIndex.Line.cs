@@ -19,6 +19,8 @@ internal sealed partial class LogIndex
 
         internal ulong Last { get; private set; }
 
+        internal ulong NewestPoint => _count > 0 ? _points[_count - 1].Lsn : 0;
+
         /// <summary>The newest copy of each repaired or relocated entry; null until there is one.</summary>
         private RangeMap<Copies>? _copies;
         private Copies? _newestCopies;
@@ -67,7 +69,7 @@ internal sealed partial class LogIndex
         /// <summary>The next copies are relocated entries: cursors may keep reading the originals.</summary>
         internal bool IsRelocating { get; set; }
 
-        internal void Add(ulong index, ulong batchLsn, ulong lsn, int bytes)
+        internal void Add(ulong index, ulong batchLsn, ulong lsn, int bytes, int groups)
         {
             if (_copiesLeft > 0)
             {
@@ -92,7 +94,7 @@ internal sealed partial class LogIndex
 
             if (_count == _points.Length)
             {
-                MakeRoom();
+                MakeRoom(int.Clamp(PointsShared / groups, PointsMin, PointsMax));
             }
 
             _points[_count++] = new Point(index, lsn, batchLsn, _bytes - bytes, !follows);
@@ -360,12 +362,25 @@ internal sealed partial class LogIndex
             return low - 1;
         }
 
-        private void MakeRoom()
+        private int Breaks()
         {
-            if (_count < PointsMax)
+            int breaks = 0;
+            for (int i = 0; i < _count; i++)
+            {
+                breaks += _points[i].IsBreak ? 1 : 0;
+            }
+
+            return breaks;
+        }
+
+        private void MakeRoom(int share)
+        {
+            // Thinning cannot remove breaks, so a group with many of them exceeds its share.
+            if (_count < share || (_count < PointsMax && Breaks() > _count / 4))
             {
                 // A group that has filled so many is busy: it gets all at once, and allocates nothing from then on.
-                Array.Resize(ref _points, _count < PointsQuiet ? _count * 2 : PointsMax);
+                int wanted = _count < PointsQuiet ? _count * 2 : int.Max(share, _count * 2);
+                Array.Resize(ref _points, int.Min(wanted, PointsMax));
                 return;
             }
 

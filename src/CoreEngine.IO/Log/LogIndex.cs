@@ -26,6 +26,9 @@ internal sealed partial class LogIndex
     /// <summary>Points of one group at most.</summary>
     internal const int PointsMax = 4096;
 
+    /// <summary>Many groups share this many points, but each may have <see cref="PointsMin"/>.</summary>
+    private const int PointsShared = 32 * 1024;
+    private const int PointsMin = 32;
     private const int PointsFirst = 2;
     private const int PointsQuiet = 128;
     private const ulong SpacingFirst = 64 * 1024;
@@ -48,7 +51,8 @@ internal sealed partial class LogIndex
                 // A descriptor stands on no line; after damage it is written again.
                 break;
             case RecordType.Entry or RecordType.Configuration:
-                LineOf(header.Group).Add(header.Index, batchLsn, lsn, RecordHeader.SizeOf(header.BodyLength));
+                LineOf(header.Group).Add(
+                    header.Index, batchLsn, lsn, RecordHeader.SizeOf(header.BodyLength), _lines.Count);
                 break;
             case RecordType.Truncate:
                 LineOf(header.Group).Truncate(header.Index);
@@ -164,6 +168,9 @@ internal sealed partial class LogIndex
     /// </summary>
     internal ulong IndexBefore(uint group, ulong index, ulong bytes) =>
         _lines.TryGetValue(group, out Line? line) ? line.IndexBefore(index, bytes) : 0;
+
+    /// <summary>Where the group's newest point is; 0 if it has none.</summary>
+    internal ulong NewestPointOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.NewestPoint : 0;
 
     /// <summary>Index of the last entry in force; zero when the group has none.</summary>
     internal ulong LastOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.Last : 0;

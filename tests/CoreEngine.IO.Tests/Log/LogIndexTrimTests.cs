@@ -39,6 +39,30 @@ public class LogIndexTrimTests
         Assert.Equal(12 * Step, next);
     }
 
+    [Fact]
+    public void Io_ManyGroupsStopAllocatingPoints_AndEveryEntryIsFound()
+    {
+        const uint Groups = 1_000;
+        const ulong Entries = 200;
+        var index = new LogIndex();
+        long before = 0;
+        for (ulong entry = 1; entry <= Entries; entry++)
+        {
+            before = entry == 40 ? System.GC.GetAllocatedBytesForCurrentThread() : before;
+            for (uint group = 1; group <= Groups; group++)
+            {
+                index.Add(Mark(RecordType.Entry, entry) with { Group = group }, entry * Step, entry * Step);
+            }
+        }
+
+        Assert.Equal(before, System.GC.GetAllocatedBytesForCurrentThread());
+        for (ulong entry = 1; entry <= Entries; entry++)
+        {
+            Assert.True(index.TryFind(Groups, entry, out ulong batch));
+            Assert.InRange((entry * Step) - batch, 0ul, Entries * Step / 4);
+        }
+    }
+
     /// <summary>Ten entries, each far enough behind the one before to have a point.</summary>
     private static LogIndex Filled()
     {

@@ -11,8 +11,9 @@ namespace CoreEngine.Protocol;
 /// <param name="Term">The sender's term (for a pre-vote: the term that it would campaign in).</param>
 /// <param name="Sequence">Round or message number, by type.</param>
 /// <param name="Correlation">Ties a reply to its request, by type.</param>
+/// <param name="Flags">By type. Receivers ignore those that they do not know.</param>
 internal readonly record struct MessageHeader(
-    MessageType Type, uint Group, uint From, uint To, ulong Term, ulong Sequence, ulong Correlation);
+    MessageType Type, uint Group, uint From, uint To, ulong Term, ulong Sequence, ulong Correlation, ushort Flags = 0);
 
 /// <summary>A message from another replica: checked for damage by the transport, not yet for sense.</summary>
 internal readonly ref struct Message(in MessageHeader header, ReadOnlySpan<byte> body)

@@ -478,6 +478,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         ElectionMin = TimeSpan.FromMilliseconds(world.Options.ElectionMinMs),
         ElectionMax = TimeSpan.FromMilliseconds(world.Options.ElectionMaxMs),
         QuiesceAfter = TimeSpan.FromMilliseconds(world.Options.QuiesceAfterMs),
+        CrowdedGroups = world.Options.CrowdedGroups ?? EngineOptions.DefaultCrowdedGroups,
         ProposalTimeout = TimeSpan.FromMilliseconds(world.Options.ProposalTimeoutMs),
         FeatureLevel = FeatureLevel,
         CounterStart = uint.MaxValue - number,

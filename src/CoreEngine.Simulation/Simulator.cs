@@ -114,6 +114,7 @@ internal sealed class Simulator : IDisposable
             IsBeyondContract = _swarm.IsBeyondContract,
             QuiesceAfterMs = _swarm.QuiesceAfterMs,
             Groups = _swarm.Groups,
+            CrowdedGroups = _swarm.Groups > 2 ? 1 : null,
             NeglectsGroup = true,
             Document = _options.HasDocument ? DocumentDrawing.Draw(Stream(ChanceOf.Document), _swarm.Snapshots) : null,
             DocumentPeriodMs = (int)(_swarm.BurstPeriodNs / 1_000_000) + 5,

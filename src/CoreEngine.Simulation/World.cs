@@ -115,6 +115,10 @@ internal sealed record WorldOptions
     /// <summary>A group in which nothing happens for so long rests; 0: never, as scripts want.</summary>
     public int QuiesceAfterMs { get; init; }
 
+    /// <summary>So many active groups make a shard slow its heartbeats and turn in slices; null for the default.
+    /// </summary>
+    public int? CrowdedGroups { get; init; }
+
     /// <summary>Disks of a majority may be harmed: the group may stop then, and must not lie.</summary>
     public bool IsBeyondContract { get; init; }
 

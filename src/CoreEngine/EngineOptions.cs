@@ -71,6 +71,11 @@ public sealed record EngineOptions
     /// proposal or read wakes it. Zero disables this. The default is one second.</summary>
     public TimeSpan QuiesceAfter { get; init; } = TimeSpan.FromSeconds(1);
 
+    internal const int DefaultCrowdedGroups = 64;
+
+    /// <summary>With this many active groups, a shard slows heartbeats and turns in slices. Lower in tests.</summary>
+    internal int CrowdedGroups { get; init; } = DefaultCrowdedGroups;
+
     /// <summary>Set while the protocol is traced; null otherwise.</summary>
     internal EngineTaps? Taps { get; init; }
 

@@ -22,12 +22,8 @@ internal sealed record AllocationCost(
 /// <summary>Runs a closed loop in its steady state and counts bytes.</summary>
 internal static class AllocationMeter
 {
-    /// <summary>
-    /// A replica's cache of recent entries grows to its bound of 32 MiB before it recycles: some 470,000 records of
-    /// 72 bytes. Steady state is
-    /// what comes after.
-    /// </summary>
-    private const int WarmOperations = 700_000;
+    /// <summary>Lets pools and queues grow. Far too few to fill a replica's cache of entries.</summary>
+    private const int WarmOperations = 20_000;
     private const int Operations = 100_000;
 
     /// <summary>Reads write nothing: only pools and queues have to grow.</summary>
@@ -50,7 +46,7 @@ internal static class AllocationMeter
         await using var cluster = new LocalCluster();
         await cluster.OpenAsync(newMachine);
 
-        // Large batches fill the caches with far fewer fsyncs.
+        // Large batches make the buffers as large as they will get.
         var filler = new Workload(
             cluster.Leader, new WorkloadShape(CallForm.Ticket, Payload, 8 * Outstanding, Run: 1, Quorum));
         filler.Start();

@@ -1,11 +1,33 @@
 using System;
 using System.Numerics;
+using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Log;
 
 /// <summary>Where records lie: chunks that are opened, filled, dropped and used again.</summary>
 internal sealed partial class LogSuffix
 {
+    /// <summary>A chunk that fills in fewer turns is too small: its end splits a batch into two messages.</summary>
+    private const int FillTurnsMin = 12;
+
+    /// <summary>If this many chunks are in use, the next one is larger.</summary>
+    private const int SmallChunksMax = 4;
+
+    /// <summary>Reads what the next append and apply will, to load it into the processor's cache.</summary>
+    /// <returns>A value without meaning, which keeps the compiler from removing the reads.</returns>
+    internal int Touch()
+    {
+        if (_oldest > _newest)
+        {
+            return 0;
+        }
+
+        ref SuffixChunk chunk = ref ChunkAt(_newest);
+        return _places[LastIndex & (ulong)(_places.Length - 1)].Offset
+            ^ chunk.Bytes[int.Max(0, chunk.Used - 1)]
+            ^ chunk.Bytes[int.Min(chunk.Bytes.Length - 1, chunk.Used + RecordHeader.Bytes)];
+    }
+
     private bool TryReserve(int size, out Span<byte> target)
     {
         target = default;
@@ -47,6 +69,7 @@ internal sealed partial class LogSuffix
         }
 
         _newest++;
+        _fillTurns = 0;
         ChunkAt(_newest) = new SuffixChunk { Bytes = bytes, First = LastIndex + 1, Position = position };
         return true;
     }
@@ -54,6 +77,11 @@ internal sealed partial class LogSuffix
     private bool TryTakeBuffer(int size, out byte[] bytes)
     {
         int wanted = SizeOfNextChunk(size);
+        if (TryReuseOldest(wanted, out bytes))
+        {
+            return true;
+        }
+
         while (true)
         {
             if (_spareCount > 0 && size <= _chunkBytes && _heldBytes <= _limitBytes)
@@ -82,7 +110,33 @@ internal sealed partial class LogSuffix
         }
     }
 
-    /// <summary>Twice the last chunk, so that a small group stays small and a busy one soon has full chunks.</summary>
+    /// <summary>Drops unneeded chunks until one has the wanted size. Full-size ones become spares.</summary>
+    private bool TryReuseOldest(int wanted, out byte[] bytes)
+    {
+        while (IsOldestUnneeded())
+        {
+            bytes = ChunkAt(_oldest).Bytes;
+            if (!TryDropOldest() || bytes.Length == _chunkBytes)
+            {
+                break;
+            }
+
+            if (bytes.Length == wanted && _heldBytes + wanted <= _limitBytes)
+            {
+                _heldBytes += wanted;
+                return true;
+            }
+        }
+
+        bytes = [];
+        return false;
+    }
+
+    /// <summary>The newest chunk always stays, for a follower that is slightly behind after a failover.</summary>
+    private bool IsOldestUnneeded() => _oldest < _newest && ChunkLast(_oldest) <= _unneeded
+        && ChunkAt(_newest).Position + ChunkAt(_newest).Used - ChunkAt(_oldest + 1).Position >= _keptBytes;
+
+    /// <summary>A group with little load keeps small chunks, and a busy one soon has full ones.</summary>
     private int SizeOfNextChunk(int size)
     {
         if (size > _chunkBytes)
@@ -90,7 +144,10 @@ internal sealed partial class LogSuffix
             return size;
         }
 
-        long grown = _oldest <= _newest ? ChunkAt(_newest).Bytes.Length * 2L : FirstChunkBytes;
+        long last = _oldest <= _newest ? ChunkAt(_newest).Bytes.Length : 0;
+        bool grows = _fillTurns < FillTurnsMin || last < _keptBytes / 2
+            || (_newest + 1 - _oldest >= SmallChunksMax && !IsOldestUnneeded());
+        long grown = long.Max(FirstChunkBytes, grows ? 2 * last : last);
         return (int)long.Min(long.Max(grown, BitOperations.RoundUpToPowerOf2((uint)size)), _chunkBytes);
     }
 

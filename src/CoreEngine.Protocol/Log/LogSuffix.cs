@@ -9,16 +9,16 @@ namespace CoreEngine.Protocol.Log;
 /// <summary>The end of one group's log in memory: the terms of the whole log, and the encoded records of its recent
 /// entries, the same bytes that go to the disk and to the followers.</summary>
 /// <remarks>
-/// Records lie in chunks and never straddle one. Chunks grow from 4 KiB to the full size, so that an idle group stays
-/// small, and full ones are recycled: in steady state nothing is allocated. Memory is bounded: when it is used up, the
-/// oldest chunks are dropped, as far as their entries were released (the log still has them) and no message of this
-/// turn names them. Not thread-safe.
+/// Records lie in chunks and never straddle one. Chunks grow from 1 KiB as far as the load requires, and one whose
+/// entries nobody needs is reused: in steady state nothing is allocated. Memory is bounded: when it is used up,
+/// the oldest chunks are dropped, as far as their entries were released (the log still has them) and no message of
+/// this turn names them. Not thread-safe.
 /// </remarks>
 internal sealed partial class LogSuffix
 {
     internal const int DefaultCapacityBytes = 32 * 1024 * 1024;
     internal const int DefaultChunkBytes = 1024 * 1024;
-    private const int FirstChunkBytes = 4096;
+    private const int FirstChunkBytes = 1024;
     private const int FirstPlaces = 4;
     private const int StampOffset = RecordHeader.Bytes;
 
@@ -44,6 +44,14 @@ internal sealed partial class LogSuffix
     private SuffixPosition[] _places = new SuffixPosition[FirstPlaces];
     private ulong _released;
     private ulong _pinned = ulong.MaxValue;
+
+    /// <summary>Chunks up to this entry are reused before the memory is full.</summary>
+    private ulong _unneeded;
+    private long _keptBytes = long.MaxValue;
+
+    /// <summary>Turns that appended to the newest chunk, and the last index when this turn began.</summary>
+    private int _fillTurns;
+    private ulong _turnIndex;
 
     /// <param name="group">The group whose records these are.</param>
     /// <param name="capacityBytes">Bound of the memory for records.</param>
@@ -83,6 +91,9 @@ internal sealed partial class LogSuffix
     /// <summary>Bounds the memory below the capacity: what is held beyond goes with the next entries.</summary>
     internal void Limit(long bytes) => _limitBytes = long.Clamp(bytes, _chunkBytes, _capacityBytes);
 
+    /// <summary>Of the entries that nobody needs, only this many bytes stay. By default all do.</summary>
+    internal void Keep(long bytes) => _keptBytes = bytes;
+
     /// <summary>Lifts the limit, and raises the capacity to a minimum, for appends that must not fail.</summary>
     internal void EnsureCapacity(long bytes) => _limitBytes = _capacityBytes = long.Max(_capacityBytes, bytes);
 
@@ -96,7 +107,12 @@ internal sealed partial class LogSuffix
     internal ulong LastAtMost(ulong index, ulong term) => _terms.LastAtMost(index, term);
 
     /// <summary>A new turn: what the messages of the last one named has been gathered.</summary>
-    internal void BeginTurn() => _pinned = ulong.MaxValue;
+    /// <param name="unneeded">No entry up to this index is expected to be read again.</param>
+    internal void BeginTurn(ulong unneeded = 0)
+    {
+        _fillTurns += _turnIndex != LastIndex && _fillTurns < FillTurnsMin ? 1 : 0;
+        (_pinned, _unneeded, _turnIndex) = (ulong.MaxValue, unneeded, LastIndex);
+    }
 
     /// <summary>A message of this turn names entries from <paramref name="index"/> on: they stay in memory until the
     /// next turn.</summary>

@@ -11,15 +11,7 @@ internal static class CheckQuorum
     internal static long SilenceNs(RaftState state)
     {
         Invariant.Holds(state.Role == Role.Leader);
-        Span<ulong> contacts = stackalloc ulong[Limits.ReplicasMax];
-        contacts = contacts[..state.Quorum.Count];
-        for (int i = 0; i < contacts.Length; i++)
-        {
-            // Shifted by one, because zero means that nothing is known.
-            contacts[i] = (ulong)(i == state.Self ? state.NowNs : state.Peers[i].ContactNs) + 1;
-        }
-
-        return state.NowNs - (long)(state.Quorum.Reached(contacts) - 1);
+        return SlowHeartbeats.CoverAll(state) ? 0 : state.NowNs - ContactNs(state);
     }
 
     /// <summary>Steps down when the silence has lasted an election timeout.</summary>
@@ -34,5 +26,18 @@ internal static class CheckQuorum
         ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
         Election.LeaveLeadership(state, new Refusal(RefusalCode.NoQuorum, timeoutMs), outputs);
         return true;
+    }
+
+    private static long ContactNs(RaftState state)
+    {
+        Span<ulong> contacts = stackalloc ulong[Limits.ReplicasMax];
+        contacts = contacts[..state.Quorum.Count];
+        for (int i = 0; i < contacts.Length; i++)
+        {
+            // Shifted by one, because zero means that nothing is known.
+            contacts[i] = (ulong)(i == state.Self ? state.NowNs : SlowHeartbeats.ContactNs(state, state.Peers[i])) + 1;
+        }
+
+        return (long)(state.Quorum.Reached(contacts) - 1);
     }
 }

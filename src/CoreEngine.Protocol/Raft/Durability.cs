@@ -98,7 +98,10 @@ internal static class Durability
 
     private static void Measure(RaftState state, ulong ticket)
     {
-        if (state.Options.SlowFlushFactor != 0)
+        // The groups of a crowded shard share their writes, so each needs to time only a few.
+        const int SampledOneIn = 16;
+        bool isSampled = !(state.IsCrowded || state.TrustsLeaderNode) || ticket % SampledOneIn == 0;
+        if (state.Options.SlowFlushFactor != 0 && isSampled)
         {
             state.Flush.Begin(ticket, state.NowNs);
         }

@@ -243,13 +243,14 @@ internal static class Election
     internal static void RestartTimer(RaftState state, long nowNs)
     {
         Invariant.Holds(nowNs >= state.NowNs);
+        state.TrustsLeaderNode = false;
         state.ElectionTimeoutNs = state.Chance.Between(state.Options.ElectionMinNs, state.Options.ElectionMaxNs);
         state.ElectionDeadlineNs = nowNs + state.ElectionTimeoutNs + state.PriorityDelayNs;
     }
 
     private static bool IsLeaderAlive(RaftState state) =>
         state.Role == Role.Leader
-        || (state.IsQuiescent && state.Leader != 0)
+        || ((state.IsQuiescent || state.TrustsLeaderNode) && state.Leader != 0)
         || (state.Leader != 0 && state.NowNs - state.LeaderHeardNs < state.Options.ElectionMinNs);
 
     // Term first: a shorter log with a newer last term wins (Raft paper, 5.4.1).
@@ -297,6 +298,10 @@ internal static class Election
         state.Acknowledged = 0;
         state.RoundSeen = 0;
         state.IsQuiescent = false;
+        if (state.TrustsLeaderNode)
+        {
+            RestartTimer(state);
+        }
     }
 
     private static void WinIfGranted(RaftState state, Outputs outputs)

@@ -26,6 +26,9 @@ internal sealed class FlushMeter
     /// <summary>The median in microseconds, 1 or more; 0 while there are too few samples.</summary>
     internal uint MedianMicros { get; private set; }
 
+    /// <summary>A write is being timed.</summary>
+    internal bool IsMeasuring => _ticket != 0;
+
     /// <summary>A write was asked for.</summary>
     internal void Begin(ulong ticket, long nowNs)
     {

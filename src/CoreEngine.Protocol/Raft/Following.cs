@@ -34,6 +34,7 @@ internal static class Following
         }
 
         Follow(state, header, outputs);
+        SlowHeartbeats.Accept(state, header);
         if (body.PrevIndex > state.LastIndex || !state.Log.IsAt(body.PrevIndex, body.PrevTerm))
         {
             if (body.PrevIndex <= Floor(state))
@@ -126,6 +127,7 @@ internal static class Following
         state.WasLed = true;
         state.LeaderHeardNs = state.NowNs;
         state.IsQuiescent = false;
+        state.TrustsLeaderNode = false;
         state.MayBeTrusted = false;
         state.ElectionDeadlineNs = state.NowNs + state.ElectionTimeoutNs + state.PriorityDelayNs;
         state.RoundSeen = header.Type == MessageType.AppendEntries
@@ -286,7 +288,10 @@ internal static class Following
         ref OutboundMessage message = ref Durability.Reply(state, outputs);
         ulong round = verdict == AppendVerdict.OldTerm ? 0 : state.RoundSeen;
         ulong hintTerm = state.Log.TermAt(hint);
-        message.Header = state.HeaderTo(MessageType.AppendReply, leader, round, (ulong)state.Options.Level);
+        message.Header = state.HeaderTo(MessageType.AppendReply, leader, round, (ulong)state.Options.Level) with
+        {
+            Flags = state.TrustsLeaderNode ? SlowHeartbeats.Flag : default,
+        };
         uint flush = state.Flush.MedianMicros;
         new AppendReplyBody(state.Incarnation, claim, received, verdict, rejectedPrev, hint, hintTerm, flush)
             .Write(message.Body);

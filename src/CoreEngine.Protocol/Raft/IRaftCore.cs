@@ -30,6 +30,14 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <summary>The shard has no time for one now: another election timeout passes first.</summary>
     void HoldCampaign(long monotonicNs);
 
+    /// <summary>Tells how loaded the shard is, before the tick.</summary>
+    /// <param name="isCrowded">It leads enough active groups to offer <see cref="SlowHeartbeats"/>.</param>
+    /// <param name="noticeDelayNs">How long a commit notice may wait for the next entries; 0 for the default.</param>
+    void LoadNoted(bool isCrowded, long noticeDelayNs);
+
+    /// <inheritdoc cref="SlowHeartbeats.DefersDurable"/>
+    bool DefersDurable { get; }
+
     /// <summary>Appends a prefix of the batch, if this replica leads.</summary>
     ProposeResult Propose(ProposalReader proposals, Outputs outputs);
 

@@ -313,7 +313,7 @@ internal static class LeaderTransfer
             : one.FlushMicros < other.FlushMicros;
 
     private static bool IsHeard(RaftState state, int place) =>
-        state.NowNs - state.Peers[place].ContactNs < state.Options.ElectionMinNs;
+        state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[place]) < state.Options.ElectionMinNs;
 
     private static void Open(RaftState state, uint wanted, long withinNs)
     {

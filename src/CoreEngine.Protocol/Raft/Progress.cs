@@ -78,6 +78,9 @@ internal sealed class Progress(int messagesMax, int bytesMax)
     /// <summary>The node of this follower is not alive: it is not waited for before the group rests.</summary>
     internal bool IsNodeSilent;
 
+    /// <summary>Its last reply accepted <see cref="SlowHeartbeats"/>.</summary>
+    internal bool AcceptsSlowHeartbeats;
+
     /// <summary>The last index at which it agreed to let the group rest; 0 when it did not.</summary>
     internal ulong AgreedAt;
 
@@ -103,6 +106,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
         RoundStartNs = nowNs;
         IsCaughtUp = false;
         AgreedAt = 0;
+        AcceptsSlowHeartbeats = false;
         ContactNs = nowNs;
         BecomeProbe(next, nowNs);
     }

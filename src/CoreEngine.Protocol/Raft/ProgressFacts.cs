@@ -18,15 +18,16 @@ internal static class ProgressFacts
     internal static CoreProgress Of(RaftState state)
     {
         bool waits = state.DurableTicket + 1 < state.NextTicket;
+        long heardNs = SlowHeartbeats.CoverAll(state) ? state.NowNs : QuorumHeardNs(state);
         return new CoreProgress(
-            QuorumHeardNs(state),
+            heardNs,
             waits ? state.MediumMovedNs : 0,
             state.Campaign,
             state.Round,
             LagMax(state),
             state.CommitProof.Stamp,
             Lease.Holds(state, state.NowNs),
-            state.IsQuiescent,
+            state.IsQuiescent || (heardNs == state.NowNs && SlowHeartbeats.AreOn(state)),
             Founding.IsOpen(state) ? MissingInitialMembers(state) : 0);
     }
 
@@ -66,7 +67,10 @@ internal static class ProgressFacts
         for (int i = 0; i < heard.Length; i++)
         {
             // Shifted by one, because zero means that nothing is known.
-            heard[i] = (ulong)(i == state.Self ? state.NowNs : state.Peers[i].HeardNs) + 1;
+            Progress peer = state.Peers[i];
+            bool isHeard = i == state.Self
+                || (state.Role == Role.Leader && SlowHeartbeats.ContactNs(state, peer) != peer.ContactNs);
+            heard[i] = (ulong)(isHeard ? state.NowNs : peer.HeardNs) + 1;
         }
 
         ulong reached = state.Quorum.Reached(heard);

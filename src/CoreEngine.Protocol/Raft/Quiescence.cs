@@ -41,7 +41,7 @@ internal static class Quiescence
         {
             Touch(state);
         }
-        else if (!state.IsQuiescent && state.NowNs >= state.HeartbeatDeadlineNs && MayAsk(state))
+        else if (!state.IsQuiescent && SlowHeartbeats.IsDue(state) && MayAsk(state))
         {
             RestIfAgreed(state);
         }
@@ -66,6 +66,7 @@ internal static class Quiescence
         state.MayBeTrusted = true;
         for (int i = 0; i < state.Peers.Length; i++)
         {
+            SlowHeartbeats.End(state, state.Peers[i], state.NowNs);
             if (i != state.Self && !state.Peers[i].IsNodeSilent)
             {
                 Send(state, state.Quorum.VoterAt(i), QuiesceKind.Ask, state.LastIndex, outputs);
@@ -104,6 +105,7 @@ internal static class Quiescence
         foreach (Progress peer in state.Peers)
         {
             peer.ContactNs = state.NowNs;
+            peer.AcceptsSlowHeartbeats = false;
         }
     }
 
@@ -127,9 +129,7 @@ internal static class Quiescence
                 Touch(state);
             }
         }
-        else if (state.IsQuiescent
-            && header.From == state.Leader
-            && header.Type is MessageType.PreVoteRequest or MessageType.VoteRequest)
+        else if (Trusts(state, header.From) && header.Type is MessageType.PreVoteRequest or MessageType.VoteRequest)
         {
             // Whom we trust to lead asks for votes.
             LoseLeader(state);
@@ -157,7 +157,7 @@ internal static class Quiescence
             case QuiesceKind.Agree:
                 return OnAgree(state, place, header, body);
             default:
-                if (state.IsQuiescent && state.Role != Role.Leader && header.From == state.Leader)
+                if (Trusts(state, header.From))
                 {
                     LoseLeader(state);
                 }
@@ -181,8 +181,13 @@ internal static class Quiescence
 
         Progress progress = state.Peers[place];
         bool wasSilent = progress.IsNodeSilent || wasLost;
+        if (state.Role == Role.Leader && (wasLost || level != PeerLiveness.Alive))
+        {
+            SlowHeartbeats.End(state, progress, state.NowNs - state.Options.ElectionMinNs);
+        }
+
         progress.IsNodeSilent = level != PeerLiveness.Alive;
-        if (!state.IsQuiescent)
+        if (!state.IsQuiescent && !state.TrustsLeaderNode)
         {
             return;
         }
@@ -217,8 +222,7 @@ internal static class Quiescence
         RaftState state, in MessageHeader header, in QuiesceBody body, Outputs outputs)
     {
         // Who led an older term leads no more, whatever its term is now.
-        bool isTrusted = state.IsQuiescent && state.Role != Role.Leader && header.From == state.Leader;
-        if (isTrusted && body.Kind == QuiesceKind.Wake)
+        if (Trusts(state, header.From) && body.Kind == QuiesceKind.Wake)
         {
             LoseLeader(state);
         }
@@ -251,6 +255,7 @@ internal static class Quiescence
         }
 
         state.LeaderHeardNs = state.NowNs;
+        state.TrustsLeaderNode = false;
         state.ElectionDeadlineNs = state.NowNs + state.ElectionTimeoutNs;
         bool hasAll = header.Sequence == state.LastIndex
             && state.CommitIndex == state.LastIndex
@@ -331,12 +336,17 @@ internal static class Quiescence
         state.Rest();
     }
 
+    /// <summary>This follower relies on the heartbeats of that replica's node.</summary>
+    private static bool Trusts(RaftState state, uint replica) =>
+        (state.IsQuiescent || state.TrustsLeaderNode) && state.Role != Role.Leader && replica == state.Leader;
+
     /// <summary>The leader that we trusted is gone: campaigns begin as if we had listened to heartbeats, spread over
     /// the same time.</summary>
     private static void LoseLeader(RaftState state)
     {
         Invariant.Holds(state.Role != Role.Leader);
         state.IsQuiescent = false;
+        state.TrustsLeaderNode = false;
         state.LeaderHeardNs = state.NowNs - state.Options.ElectionMinNs;
         long spread = state.Options.ElectionMaxNs - state.Options.ElectionMinNs;
         state.ElectionDeadlineNs = state.NowNs + state.Chance.Between(0, spread);

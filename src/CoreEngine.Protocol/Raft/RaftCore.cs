@@ -59,7 +59,7 @@ internal sealed class RaftCore : IRaftCore
                 return _state.FoundingDeadlineNs;
             }
 
-            long deadline = _state.Role == Role.Leader ? _state.HeartbeatDeadlineNs : _state.ElectionDeadlineNs;
+            long deadline = _state.Role == Role.Leader ? SlowHeartbeats.DeadlineNs(_state) : _state.ElectionDeadlineNs;
             deadline = _state.IsQuiescent ? long.MaxValue : deadline;
             deadline = long.Min(deadline, LeaderTransfer.Deadline(_state));
             deadline = Claims.IsDamaged(_state) ? long.Min(deadline, _state.Repair.DeadlineNs) : deadline;
@@ -78,7 +78,7 @@ internal sealed class RaftCore : IRaftCore
         Lease.BeginTurn(_state, monotonicNs);
         _state.NowNs = monotonicNs;
         _state.WallNs = _time.Advance(monotonicNs, wallNs, _state.Clock.Last, _state.Role == Role.Leader);
-        _state.Log.BeginTurn();
+        _state.Log.BeginTurn(UnneededThrough());
         Abdication.BeginTurn(_state);
         if (_state.Turn++ == 0)
         {
@@ -109,6 +109,13 @@ internal sealed class RaftCore : IRaftCore
 
     /// <inheritdoc/>
     public void HoldCampaign(long monotonicNs) => Election.RestartTimer(_state, monotonicNs);
+
+    /// <inheritdoc/>
+    public void LoadNoted(bool isCrowded, long noticeDelayNs) =>
+        (_state.IsCrowded, _state.BusyNoticeDelayNs) = (isCrowded, noticeDelayNs);
+
+    /// <inheritdoc/>
+    public bool DefersDurable => SlowHeartbeats.DefersDurable(_state);
 
     /// <inheritdoc/>
     public bool IsQuiescent => _state.IsQuiescent;
@@ -326,6 +333,18 @@ internal sealed class RaftCore : IRaftCore
     public void PeerChanged(uint peer, PeerLiveness level, bool wasLost) =>
         Quiescence.OnPeerChanged(_state, peer, level, wasLost);
 
+    /// <summary>Entries up to this index are applied here, and no follower is waiting for them.</summary>
+    private ulong UnneededThrough()
+    {
+        ulong index = _state.Frontiers.Applied;
+        for (int i = 0; _state.Role == Role.Leader && i < _state.Peers.Length; i++)
+        {
+            index = i == _state.Self ? index : ulong.Min(index, _state.Peers[i].Match);
+        }
+
+        return index;
+    }
+
     private void TickLeader(Outputs outputs)
     {
         if (Quiescence.Rests(_state))
@@ -347,7 +366,7 @@ internal sealed class RaftCore : IRaftCore
         LeaderReads.Expire(_state, outputs);
         Lease.Tick(_state, outputs);
         ClosedTime.Tick(_state, outputs);
-        if (_state.NowNs >= _state.HeartbeatDeadlineNs)
+        if (SlowHeartbeats.IsDue(_state))
         {
             _state.HeartbeatDeadlineNs = _state.NowNs + _state.Options.HeartbeatNs;
             if (!Quiescence.TryAsk(_state, outputs))
@@ -403,7 +422,8 @@ internal sealed class RaftCore : IRaftCore
 
         if (_state.Role == Role.Follower && _state.Leader != 0)
         {
-            bool isFresh = _state.IsQuiescent || _state.NowNs - _state.LeaderHeardNs <= 2 * options.HeartbeatNs;
+            bool isFresh = _state.IsQuiescent || _state.TrustsLeaderNode
+                || _state.NowNs - _state.LeaderHeardNs <= 2 * options.HeartbeatNs;
             return isFresh ? Mode.Target : Mode.Degraded;
         }
 

@@ -151,6 +151,15 @@ internal sealed class RaftState
     /// still.</summary>
     internal bool MayBeTrusted;
 
+    /// <summary>The shard leads so many active groups that it offers <see cref="SlowHeartbeats"/>.</summary>
+    internal bool IsCrowded;
+
+    /// <summary>Follower: has accepted them, and stretched its election timeout.</summary>
+    internal bool TrustsLeaderNode;
+
+    /// <summary>Replaces <see cref="RaftOptions.NoticeDelayNs"/> if it is longer.</summary>
+    internal long BusyNoticeDelayNs;
+
     /// <summary>Leader: the last heartbeat was a question whether the group may rest.</summary>
     internal bool WasAsked;
 

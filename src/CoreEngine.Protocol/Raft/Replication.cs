@@ -202,6 +202,7 @@ internal static class Replication
         peer.ContactNs = state.NowNs;
         peer.FlushMicros = body.FlushMicros;
         peer.Level = (int)ulong.Min(header.Correlation, int.MaxValue);
+        peer.AcceptsSlowHeartbeats = state.IsCrowded && (header.Flags & SlowHeartbeats.Flag) != 0;
         peer.RoundEchoed = ulong.Max(peer.RoundEchoed, header.Sequence);
         if (peer.Acknowledged(body.Durable, body.Received, state.NowNs))
         {
@@ -300,7 +301,7 @@ internal static class Replication
     private static void OweNotice(RaftState state)
     {
         state.IsNoticeOwed = true;
-        state.NoticeDeadlineNs = state.NowNs + state.Options.NoticeDelayNs;
+        state.NoticeDeadlineNs = state.NowNs + long.Max(state.Options.NoticeDelayNs, state.BusyNoticeDelayNs);
         for (int i = 0; i < state.Peers.Length; i++)
         {
             state.IsNoticeAwaited |= i != state.Self && state.Peers[i].CommitSent < state.Peers[i].Awaited;
@@ -354,6 +355,7 @@ internal static class Replication
 
         // Another build may answer when it comes back.
         peer.Level = connected ? peer.Level : 0;
+        SlowHeartbeats.End(state, peer, state.NowNs);
 
         // Of a member that has not answered in this term nothing is known: it is asked at the log's beginning before it
         // is taken for one that needs a snapshot (the cliff theorem).
@@ -431,7 +433,10 @@ internal static class Replication
         Invariant.Holds(state.Role == Role.Leader);
         ulong prev = first - 1;
         ref OutboundMessage message = ref outputs.Send();
-        message.Header = state.HeaderTo(MessageType.AppendEntries, place, state.Round);
+        message.Header = state.HeaderTo(MessageType.AppendEntries, place, state.Round) with
+        {
+            Flags = SlowHeartbeats.Offer(state, state.Peers[place]),
+        };
         new AppendEntriesBody(prev, state.Log.TermAt(prev), count, state.CommitProof).Write(message.Body);
         message.BodyLength = AppendEntriesBody.Bytes;
         message.Source = source;

@@ -27,6 +27,11 @@ internal static class SlowFlush
             return;
         }
 
+        if (state.IsCrowded && !state.Flush.IsMeasuring)
+        {
+            return;
+        }
+
         ulong peers = SlowerHalfMicros(state);
         ulong bound = (ulong)state.Options.SlowFlushFactor * peers;
         bool isSlow = peers > 0 && own >= bound && own * 1000L >= state.Options.HeartbeatNs / 5;
@@ -84,7 +89,7 @@ internal static class SlowFlush
             }
 
             peers++;
-            bool isHeard = state.NowNs - state.Peers[i].ContactNs < state.Options.ElectionMinNs;
+            bool isHeard = state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[i]) < state.Options.ElectionMinNs;
             if (isHeard && state.Peers[i].FlushMicros != 0)
             {
                 known[count++] = state.Peers[i].FlushMicros;

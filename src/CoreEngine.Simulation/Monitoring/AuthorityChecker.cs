@@ -95,7 +95,8 @@ internal sealed class AuthorityChecker(World world)
         ulong heard = 0;
         for (int i = 0; i < core.Peers.Length; i++)
         {
-            bool isHeard = i == core.Self || core.NowNs - core.Peers[i].ContactNs < core.Options.ElectionMaxNs;
+            bool isHeard = i == core.Self
+                || core.NowNs - SlowHeartbeats.ContactNs(core, core.Peers[i]) < core.Options.ElectionMaxNs;
             heard |= isHeard ? 1UL << i : 0;
         }
 

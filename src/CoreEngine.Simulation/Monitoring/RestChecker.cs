@@ -87,10 +87,14 @@ internal sealed class RestChecker(World world)
         }
     }
 
+    /// <summary>A replica that was paused could not listen, and has half the bound left when it resumes.</summary>
+    private long SilenceOf(SimulatedReplica replica, uint peer) => world.Now - long.Max(
+        long.Max(BeatOf(replica.Number, peer), _since[replica.Number]), replica.PausedUntil - (BoundNs / 2));
+
     private void CheckTrust(SimulatedReplica replica)
     {
         uint leader = replica.Core.Leader;
-        long silence = world.Now - long.Max(BeatOf(replica.Number, leader), _since[replica.Number]);
+        long silence = SilenceOf(replica, leader);
         world.Check(
             Monitor.RestTrust,
             silence < BoundNs,
@@ -110,7 +114,7 @@ internal sealed class RestChecker(World world)
             }
 
             uint peer = core.Quorum.VoterAt(i);
-            bool isAlive = world.Now - long.Max(BeatOf(replica.Number, peer), _since[replica.Number]) < BoundNs;
+            bool isAlive = SilenceOf(replica, peer) < BoundNs;
             alive |= isAlive ? 1UL << i : 0;
             lagging += !core.Peers[i].IsNodeSilent && core.Peers[i].Match < core.LastIndex ? 1 : 0;
         }

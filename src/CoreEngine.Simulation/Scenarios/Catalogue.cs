@@ -179,6 +179,13 @@ internal static class Catalogue
         new(60, "nobody rests while a follower lags", RestScenarios.NobodyRestsWhileAFollowerLags, "RestsWithLaggards"),
         new(60, "a waking leader goes on", RestScenarios.AWakingLeaderGoesOn, "WakeLost"),
         new(60, "who was away", RestScenarios.WhoWasAwayIsBroughtUpToDate, "AwayForgotten"),
+        new(60, "heartbeats slow down", CrowdScenarios.HeartbeatsSlowDown),
+        new(60, "dead crowded leader", CrowdScenarios.DeadLeaderIsReplacedInTime),
+        new(60, "stalled crowded leader", CrowdScenarios.StalledLeaderIsReplacedInTime),
+        new(60, "isolated crowded leader", CrowdScenarios.IsolatedLeaderStepsDown),
+        new(60, "lost entries of a crowded leader", CrowdScenarios.LostEntriesAreSentAgain),
+        new(60, "shared pause", CrowdScenarios.SharedPauseKeepsTheLeader),
+        new(60, "turns in slices", CrowdScenarios.SlicesServeEveryGroup),
         new(61, "power cuts of all", static seed => _ = PowerScenarios.PowerCutsOfAll(seed), "BatchNotDurable"),
     ];
 }

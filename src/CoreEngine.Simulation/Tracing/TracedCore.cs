@@ -123,6 +123,10 @@ internal sealed class TracedCore : IRaftCore
 
     public void HoldCampaign(long monotonicNs) => _core.HoldCampaign(monotonicNs);
 
+    public void LoadNoted(bool isCrowded, long noticeDelayNs) => _core.LoadNoted(isCrowded, noticeDelayNs);
+
+    public bool DefersDurable => _core.DefersDurable;
+
     public void CreditNoted(int inflightBytes) => _core.CreditNoted(inflightBytes);
 
     public void RoomNoted(bool hasRoom) => _core.RoomNoted(hasRoom);

@@ -63,6 +63,8 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
         }
     }
 
+    internal bool HasOutputs => _outputs is not null;
+
     /// <summary>Newest proof of the committed boundary; covers every applied entry.</summary>
     internal CommitCertificate CommitProof { get; set; }
 

@@ -20,14 +20,15 @@ internal readonly record struct ProgressSample(
     CoreProgress Core)
 {
     /// <summary>The notes of this turn.</summary>
-    internal ProgressSample Next(long nowNs, in FrontierValues before, GroupContext group, long queueHeldSinceNs)
+    internal ProgressSample Next(
+        long nowNs, in FrontierValues before, GroupContext group, uint leader, long queueHeldSinceNs)
     {
         FrontierValues at = group.Frontiers.Values;
         bool waits = at.Applied < at.Committed;
         bool hasMoved = at.Applied != before.Applied;
         return new ProgressSample(
             nowNs,
-            group.Core.Status.Leader != 0 ? 0 : Since(LeaderlessSinceNs, nowNs),
+            leader != 0 ? 0 : Since(LeaderlessSinceNs, nowNs),
             !waits ? 0 : hasMoved ? nowNs : Since(ApplyWaitsSinceNs, nowNs),
             queueHeldSinceNs,
             group.Shard.IsLogFull,

@@ -52,7 +52,7 @@ internal sealed class BatchDelay(EngineLoop loop)
         : IsTimed || IsForHosts ? long.Max(_round.Until, _resumedUntil)
         : long.MaxValue;
 
-    private bool AnyInLog => loop.Proposals.Undecided.InLog + loop.Proposals.Undecided.NotedInLog > 0;
+    private bool AnyInLog => loop.Proposals.InLog > 0;
 
     /// <summary>A group's small proposals wait for others.</summary>
     internal bool Holds(GroupRuntime group) =>

@@ -4,79 +4,80 @@ using CoreEngine.Model;
 namespace CoreEngine.Loop;
 
 /// <summary>The groups that want to be ticked at some time, the earliest first: a binary heap.</summary>
-/// <remarks>Shard's thread only. A group knows its place, so that its deadline moves in O(log n).</remarks>
+/// <remarks>Shard's thread only. A busy group postpones its deadline in every turn. In a large heap that leaves the key
+/// as it is, and the key is corrected when it expires.</remarks>
 internal sealed class DeadlineHeap
 {
-    private GroupRuntime[] _heap = new GroupRuntime[4];
+    private const int ExactMax = 32;
+
+    private (long Key, GroupRuntime Group)[] _heap = new (long, GroupRuntime)[4];
     private int _count;
 
-    /// <summary>The earliest deadline; <see cref="long.MaxValue"/> when there is none. Monotonic nanoseconds.</summary>
-    internal long Earliest => _count == 0 ? long.MaxValue : _heap[0].Schedule.Deadline;
+    /// <summary>No deadline is earlier; <see cref="long.MaxValue"/> if there is none. Monotonic nanoseconds.</summary>
+    internal long Earliest => _count == 0 ? long.MaxValue : _heap[0].Key;
 
-    /// <summary>Groups that have a deadline.</summary>
-    internal int Count => _count;
-
-    /// <summary>The group whose deadline is <see cref="Earliest"/>.</summary>
-    internal GroupRuntime First
+    /// <summary>Removes and returns a group whose deadline has passed; null if there is none.</summary>
+    internal GroupRuntime? TakeDue(long nowNs)
     {
-        get
+        while (Earliest <= nowNs)
         {
-            Invariant.Holds(_count > 0);
-            return _heap[0];
+            GroupRuntime group = _heap[0].Group;
+            if (group.Schedule.Deadline <= nowNs)
+            {
+                Remove(group, 0);
+                return group;
+            }
+
+            Sift(group, 0);
         }
+
+        return null;
     }
 
     /// <summary>Moves a group's deadline; <see cref="long.MaxValue"/> takes it out.</summary>
     internal void Set(GroupRuntime group, long deadline)
     {
         int place = group.Schedule.HeapPlace - 1;
-        if (place >= 0 && group.Schedule.Deadline == deadline)
-        {
-            return;
-        }
-
+        group.Schedule.Deadline = deadline;
         if (deadline == long.MaxValue)
         {
             if (place >= 0)
             {
                 Remove(group, place);
             }
-
-            return;
         }
-
-        group.Schedule.Deadline = deadline;
-        if (place < 0)
+        else if (place < 0)
         {
             if (_count == _heap.Length)
             {
                 Array.Resize(ref _heap, 2 * _count);
             }
 
-            place = _count++;
-            Put(group, place);
+            Sift(group, _count++);
         }
-
-        Sift(group, place);
+        else if (deadline < group.Schedule.HeapKey || (deadline > group.Schedule.HeapKey && _count <= ExactMax))
+        {
+            Sift(group, place);
+        }
     }
 
     private void Remove(GroupRuntime group, int place)
     {
-        Invariant.Holds(_heap[place] == group);
+        Invariant.Holds(_heap[place].Group == group);
         group.Schedule.HeapPlace = 0;
-        GroupRuntime last = _heap[--_count];
-        _heap[_count] = null!;
+        GroupRuntime last = _heap[--_count].Group;
+        _heap[_count] = default;
         if (last != group)
         {
-            Put(last, place);
             Sift(last, place);
         }
     }
 
+    /// <summary>Puts a group where its deadline belongs, starting from a free position.</summary>
     private void Sift(GroupRuntime group, int place)
     {
-        long deadline = group.Schedule.Deadline;
-        while (place > 0 && _heap[(place - 1) / 2].Schedule.Deadline > deadline)
+        long key = group.Schedule.HeapKey = group.Schedule.Deadline;
+        while (place > 0 && _heap[(place - 1) / 2].Key > key)
         {
             Put(_heap[(place - 1) / 2], place);
             place = (place - 1) / 2;
@@ -85,12 +86,12 @@ internal sealed class DeadlineHeap
         while (true)
         {
             int child = (2 * place) + 1;
-            if (child + 1 < _count && _heap[child + 1].Schedule.Deadline < _heap[child].Schedule.Deadline)
+            if (child + 1 < _count && _heap[child + 1].Key < _heap[child].Key)
             {
                 child++;
             }
 
-            if (child >= _count || _heap[child].Schedule.Deadline >= deadline)
+            if (child >= _count || _heap[child].Key >= key)
             {
                 break;
             }
@@ -99,12 +100,12 @@ internal sealed class DeadlineHeap
             place = child;
         }
 
-        Put(group, place);
+        Put((key, group), place);
     }
 
-    private void Put(GroupRuntime group, int place)
+    private void Put((long Key, GroupRuntime Group) entry, int place)
     {
-        _heap[place] = group;
-        group.Schedule.HeapPlace = place + 1;
+        _heap[place] = entry;
+        entry.Group.Schedule.HeapPlace = place + 1;
     }
 }

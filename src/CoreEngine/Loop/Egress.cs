@@ -39,7 +39,7 @@ internal static class Egress
         MessageHeader header = message.Header;
         var frame = new FrameHeader(
             (byte)header.Type,
-            0,
+            header.Flags,
             header.Group,
             header.From,
             header.To,

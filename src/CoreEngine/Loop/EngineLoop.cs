@@ -41,6 +41,7 @@ internal sealed class EngineLoop
         Proposals = new ProposalTracker(Shard);
         BatchDelay = new BatchDelay(this);
         Work = new GroupWork(this);
+        Stages = new TurnStages(this);
         Peers = setup.Peers;
         PeerConnections = new PeerConnections(Shard, Peers, Services);
         Identities = new IdentityCheck(Shard);
@@ -57,6 +58,8 @@ internal sealed class EngineLoop
     internal ShardParking Parking { get; }
 
     internal GroupWork Work { get; }
+
+    internal TurnStages Stages { get; }
 
     internal ProposalTracker Proposals { get; }
 
@@ -168,36 +171,25 @@ internal sealed class EngineLoop
         Schedule.Gather(this, hasLogMoved);
         ActivateAllIfRoomChanged();
         List<GroupRuntime> groups = Schedule.Active;
-        for (int i = 0; i < groups.Count; i++)
-        {
-            any |= Begin(groups[i]);
-        }
-
+        any |= !Stages.AreMany && Stages.Begin(groups);
         any |= Ingress.Receive(this);
+        any |= Stages.RunSlices(groups);
         any |= Services.Turn();
-        for (int i = 0; i < groups.Count; i++)
-        {
-            any |= Decide(groups[i]);
-        }
-
+        any |= Stages.Decide(groups);
         BatchDelay.TurnTaken();
         Services.BeforeWrite();
 
         // Who was answered by this replica alone need not wait for what is sent and written now.
         Completions.Dispatch();
-        any |= Write(groups) | Log.Compression.Turn();
-        for (int i = 0; i < groups.Count; i++)
-        {
-            any |= Complete(groups[i]);
-        }
-
+        any |= Stages.Write(groups) | Log.Compression.Turn();
+        any |= Stages.Complete(groups);
         if (timersDue)
         {
             Proposals.Expire();
             PeerConnections.Turn();
         }
 
-        Schedule.Settle(this);
+        Schedule.Settle(this, groups);
         any |= Completions.EndTurn(Now);
         _timersAt = timersDue ? Now + ProposalTracker.PeriodNs : _timersAt;
         if (Log.Fault is not null)
@@ -245,10 +237,8 @@ internal sealed class EngineLoop
     /// before its outputs are touched.</summary>
     internal void Activate(GroupRuntime group)
     {
-        if (Schedule.Activate(group))
-        {
-            _ = Begin(group);
-        }
+        _ = Schedule.Activate(group);
+        _ = Stages.Begin(group);
     }
 
     /// <summary>
@@ -313,7 +303,7 @@ internal sealed class EngineLoop
     }
 
     /// <summary>Writes started so far.</summary>
-    internal long Submissions { get; private set; }
+    internal long Submissions => Stages.Submissions;
 
     /// <summary>Sleeps until something may have happened.</summary>
     internal void Park() => _eventCount = Parking.Park(_events);
@@ -373,106 +363,5 @@ internal sealed class EngineLoop
         }
 
         return count > 0;
-    }
-
-    /// <summary>A group's part of the turn begins: the core is told the time, and what the log has completed.</summary>
-    private bool Begin(GroupRuntime group)
-    {
-        if (group.Schedule.BegunTurn == Counters.Turns || group.Fault is not null)
-        {
-            return false;
-        }
-
-        group.Schedule.BegunTurn = Counters.Turns;
-        group.Driver.BeginTurn();
-        group.Core.Tick(Now, WallNs, group.Outputs);
-        group.Core.RoomNoted(!IsLogFull);
-        GroupCredits.Give(this, group);
-        bool any = Persister.Release(this, group);
-        return group.Log.FinishLoaded() || any;
-    }
-
-    private bool Decide(GroupRuntime group)
-    {
-        if (group.Fault is not null)
-        {
-            Drain(group);
-            return false;
-        }
-
-        bool any = group.Driver.Step();
-        any |= !group.Applier.IsStalled && group.Reads.Drain();
-        group.Reads.AskHeld();
-        any |= group.Driver.ServeRequests();
-        any |= Work.TakeProposals(group);
-        return any;
-    }
-
-    /// <summary>Frames leave before the write starts: the followers' way is the longer one.</summary>
-    private bool Write(List<GroupRuntime> groups)
-    {
-        bool any = false;
-        foreach (GroupRuntime group in groups)
-        {
-            any |= group.Fault is null && group.Driver.Flush();
-            if (group.Fault is null)
-            {
-                Persister.Collect(group);
-                any |= Egress.Send(this, group);
-                group.Log.StartAsked();
-            }
-        }
-
-        if (FlushNeeded)
-        {
-            FlushNeeded = false;
-            Transport.Flush();
-        }
-
-        _ = Doubts.TryStage(Log);
-        Peers.Stage(Log);
-        bool more = true;
-        Log.InFlightCredit = Schedule.Awake > 1 ? GroupCredits.WritesShared : int.MaxValue;
-        while (more && Log.Fault is null)
-        {
-            more = Persister.StageAll(this, groups);
-            if (Log.TrySubmit())
-            {
-                // At once: the medium works while entries are applied.
-                Ring.Submit();
-                Submissions++;
-                Latencies?.Submitted(Log.StagedEnd, Now);
-                any = true;
-            }
-            else
-            {
-                break;
-            }
-        }
-
-        return any;
-    }
-
-    private bool Complete(GroupRuntime group)
-    {
-        if (group.Fault is not null)
-        {
-            return false;
-        }
-
-        if (group.Outputs.CommitProof.IsValid)
-        {
-            group.CommitProof = group.Outputs.CommitProof;
-        }
-
-        Latencies?.Completed(group, Now);
-        group.Reads.Answer();
-        group.Driver.EndTurn();
-        group.Outputs.Clear();
-        bool any = group.Applier.Step();
-        any |= group.Snapshots.Step();
-        group.Checkpoints?.Step();
-        group.Publish();
-        return any;
     }
 }

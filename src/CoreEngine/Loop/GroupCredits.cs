@@ -28,6 +28,9 @@ internal static class GroupCredits
     /// awake, where that is more: the largest entry must find room.</summary>
     internal const long SuffixBytes = 256L * 1024 * 1024;
 
+    /// <summary>Of those, the bytes kept although they are applied and replicated.</summary>
+    internal const long KeptBytes = 64 * 1024;
+
     /// <summary>A group's part of the turn begins: it is told what it may take.</summary>
     internal static void Give(EngineLoop loop, GroupRuntime group)
     {
@@ -35,6 +38,9 @@ internal static class GroupCredits
         int led = schedule.LedAwake - (group.Schedule.IsLedAwake ? 1 : 0);
         group.Core.CreditNoted(led == 0 ? int.MaxValue : LinkShare(led + 1));
         group.Suffix.Limit(SuffixBytes / int.Max(1, schedule.Awake));
+
+        // A document's peers read its log at their own pace.
+        group.Suffix.Keep(group.Options.IsLocal ? long.MaxValue : KeptBytes / int.Max(1, schedule.Awake));
     }
 
     private static int LinkShare(int groups) =>

@@ -231,7 +231,7 @@ internal sealed class GroupRuntime : IGroupControl
 
         Inbox.Compressor.Agreed(Suffix.Configurations.Base);
         FrontierValues frontiers = Frontiers.Values;
-        ProgressSample notes = View.Notes.Next(_loop.Now, _lastFrontiers, Context, QueueHeldSince);
+        ProgressSample notes = View.Notes.Next(_loop.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince);
         _lastFrontiers = frontiers;
         BootstrapWait.Log(_loop.Shard, Context, View.Notes, notes);
         _loop.Counters.Count(View.Notes.Core, notes.Core);

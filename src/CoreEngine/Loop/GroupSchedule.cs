@@ -29,11 +29,21 @@ internal struct ScheduleEntry
     /// <summary>Waits for the log to complete or to take something.</summary>
     internal bool WaitsForLog;
 
+    /// <inheritdoc cref="GroupWork.AwaitedEnd"/>
+    internal ulong AwaitedEnd;
+
+    /// <summary>The ends of the group's list in <see cref="HeldFrames"/>.</summary>
+    internal int FirstFrame;
+    internal int LastFrame;
+
     /// <summary>Place in the heap of deadlines, from 1; 0 for none.</summary>
     internal int HeapPlace;
 
-    /// <summary>Key in that heap. Monotonic nanoseconds.</summary>
+    /// <summary>When the group needs a turn. Monotonic nanoseconds.</summary>
     internal long Deadline;
+
+    /// <summary>Its key in that heap, which may be earlier.</summary>
+    internal long HeapKey;
 }
 
 /// <summary>Which groups of a shard have something to do: a turn touches no others, however many there are.</summary>
@@ -165,9 +175,18 @@ internal sealed class GroupSchedule
         }
 
         group.Schedule.IsActive = true;
-        group.Context.Outputs = _outputs.TryPop(out Outputs? outputs) ? outputs : new Outputs();
         _active.Add(group);
         return true;
+    }
+
+    /// <summary>An active group gets its outputs only when its part of the turn begins, so that few are in use.
+    /// </summary>
+    internal void LendOutputs(GroupRuntime group)
+    {
+        if (!group.Context.HasOutputs)
+        {
+            group.Context.Outputs = _outputs.TryPop(out Outputs? outputs) ? outputs : new Outputs();
+        }
     }
 
     /// <summary>Gathers who takes part in the turn that begins, beside those left over from the last one.</summary>
@@ -176,10 +195,8 @@ internal sealed class GroupSchedule
     internal void Gather(EngineLoop loop, bool hasLogMoved)
     {
         TakeArrivals();
-        while (_deadlines.Earliest <= loop.Now)
+        while (_deadlines.TakeDue(loop.Now) is { } due)
         {
-            GroupRuntime due = _deadlines.First;
-            _deadlines.Set(due, long.MaxValue);
             _ = Activate(due);
         }
 
@@ -192,7 +209,12 @@ internal sealed class GroupSchedule
         for (int i = 0; i < _waiting.Count; i++)
         {
             GroupRuntime group = _waiting[i];
-            if (loop.Work.MayLogServe(group))
+            ulong end = group.Schedule.AwaitedEnd;
+            if (end == ulong.MaxValue)
+            {
+                group.Schedule.WaitsForLog = false;
+            }
+            else if (end <= loop.Log.DurableEnd && (end != 0 || loop.Work.MayLogServe(group)))
             {
                 group.Schedule.WaitsForLog = false;
                 _ = Activate(group);
@@ -206,32 +228,37 @@ internal sealed class GroupSchedule
         _waiting.RemoveRange(kept, _waiting.Count - kept);
     }
 
-    /// <summary>The end of a turn: whoever has nothing left to do leaves.</summary>
-    internal void Settle(EngineLoop loop)
+    /// <summary>The end of a turn: whoever has nothing left to do leaves the list.</summary>
+    internal void Settle(EngineLoop loop, List<GroupRuntime> groups)
     {
         int kept = 0;
-        for (int i = 0; i < _active.Count; i++)
+        for (int i = 0; i < groups.Count; i++)
         {
-            GroupRuntime group = _active[i];
+            GroupRuntime group = groups[i];
             _deadlines.Set(group, DeadlineOf(group));
             NoteLed(group);
-            if (loop.Work.HasUnfinished(group))
+            ulong end = group.Schedule.AwaitedEnd = GroupWork.AwaitedEnd(group);
+
+            // A group whose turn began before the log's events were taken has missed them.
+            bool isBehindLog = end != 0 && end <= loop.Log.DurableEnd;
+            loop.TurnAgain |= isBehindLog;
+            if (isBehindLog || loop.Work.HasUnfinished(group))
             {
-                _active[kept++] = group;
+                groups[kept++] = group;
                 continue;
             }
 
             group.Schedule.IsActive = false;
             Keep(group.Context.ReturnOutputs());
             NoteRest(group);
-            if (!group.Schedule.WaitsForLog && group.IsAwaitingLog)
+            if (!group.Schedule.WaitsForLog && end != ulong.MaxValue)
             {
                 group.Schedule.WaitsForLog = true;
                 _waiting.Add(group);
             }
         }
 
-        _active.RemoveRange(kept, _active.Count - kept);
+        groups.RemoveRange(kept, groups.Count - kept);
     }
 
     /// <summary>Groups that are awake take part again and again; those at rest need no outputs kept for them.</summary>

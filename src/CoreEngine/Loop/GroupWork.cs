@@ -46,13 +46,22 @@ internal sealed class GroupWork(EngineLoop loop)
             || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
             || group.Checkpoints is { Proofs.IsBusy: true });
 
+    /// <summary>The durable position from which the log may serve a group; <see cref="ulong.MaxValue"/> if the group
+    /// does not wait for it.</summary>
+    internal static ulong AwaitedEnd(GroupRuntime group) =>
+        !group.IsAwaitingLog ? ulong.MaxValue
+        : !group.Backlog.IsEmpty || group.Queue.Bytes > 0 ? 0
+        : group.Driver.DefersDurable && group.Log.Held.IsEmpty ? ulong.MaxValue
+        : group.Backlog.AwaitedEnd;
+
     /// <summary>The log has moved: the group, which waited for that, can go on.</summary>
     internal bool MayLogServe(GroupRuntime group) =>
         !group.Backlog.IsEmpty || group.Backlog.MayRelease(loop.Log.DurableEnd) || MayTakeProposals(group)
         || Gathers(group);
 
     private bool IsOnlyBehindOthers(GroupRuntime group) =>
-        loop.Log.InFlight > 1 && group.Backlog.IsEmpty && !group.Backlog.IsAwaited;
+        (loop.Log.InFlight > 1 || loop.Schedule.LedAwake >= loop.Options.CrowdedGroups)
+        && group.Backlog.IsEmpty && !group.Backlog.IsAwaited;
 
     /// <summary>No write's end will let its proposals go: it stays in the turns until they may.</summary>
     private bool Gathers(GroupRuntime group) => group.Queue.Bytes > 0 && loop.BatchDelay.Holds(group);

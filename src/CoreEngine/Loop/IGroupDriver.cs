@@ -23,6 +23,9 @@ internal interface IGroupDriver : IApplyObserver
     /// <summary>The group needs no ticks or link events, and its buffers can be released.</summary>
     bool IsQuiescent => false;
 
+    /// <summary>The end of the group's write needs no turn of its own: a frame or a deadline follows soon.</summary>
+    bool DefersDurable => false;
+
     /// <summary>An orderly shutdown should wait for the driver.</summary>
     bool DelaysClose => false;
 
@@ -38,6 +41,11 @@ internal interface IGroupDriver : IApplyObserver
     /// <summary>Read once, when the group is assembled.</summary>
     /// <remarks>Null for a Byzantine protocol, whose snapshots are certified by checkpoints.</remarks>
     ISnapshotTransfer? SnapshotTransfer => null;
+
+    /// <summary>The group's turn is next: prefetches the protocol's state.</summary>
+    void Expect()
+    {
+    }
 
     /// <summary>Runs before the core's tick.</summary>
     void BeginTurn()

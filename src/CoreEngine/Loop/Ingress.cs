@@ -27,7 +27,7 @@ internal static class Ingress
             LinkChanged(loop, change);
         }
 
-        for (int i = 0; i < FramesPerTurnMax; i++)
+        for (int dispatched = 0; dispatched < FramesPerTurnMax;)
         {
             if (!loop.Transport.TryReceive(out FrameHeader header, out ReadOnlySpan<byte> body))
             {
@@ -35,7 +35,7 @@ internal static class Ingress
             }
 
             any = true;
-            Dispatch(loop, header, body);
+            dispatched += Dispatch(loop, header, body) ? 1 : 0;
         }
 
         return any;
@@ -136,36 +136,49 @@ internal static class Ingress
         }
     }
 
-    private static void Dispatch(EngineLoop loop, in FrameHeader header, ReadOnlySpan<byte> body)
+    /// <returns>False if the frame is held for its group's part of the turn.</returns>
+    private static bool Dispatch(EngineLoop loop, in FrameHeader header, ReadOnlySpan<byte> body)
     {
         // Who finds no witness must hear those whom it refuses tell of themselves.
         bool isAnswer = (MessageType)header.Type == MessageType.LifeReply && loop.Peers.AsksRefused;
         if (!isAnswer && loop.Peers.IsSilenced(header.From))
         {
             loop.Counters.FramesForUnknownGroup++;
-            return;
+            return true;
         }
 
         if (loop.Services.HandlerOf((MessageType)header.Type) is { } service)
         {
             loop.Counters.Count(service.Receive(header, body));
+            return true;
         }
-        else
+
+        GroupRuntime? group = loop.Find(header.Group);
+        if (group is not null && loop.Stages.TryHold(group, header, body))
         {
-            DispatchToGroup(loop, header, body);
+            return false;
         }
+
+        Deliver(loop, group, header, body);
+        return true;
     }
 
-    private static void DispatchToGroup(EngineLoop loop, in FrameHeader header, ReadOnlySpan<byte> body)
+    /// <summary>Passes a frame to its group, if the group is open and admits it.</summary>
+    internal static void Deliver(EngineLoop loop, GroupRuntime? group, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        GroupRuntime? group = loop.Find(header.Group);
         if (!loop.Identities.Admits(group?.Context, header, body) || group!.Context.IsDeaf)
         {
             loop.Counters.FramesForUnknownGroup++;
             return;
         }
 
+        // Frames that were held for the group come first, and may stop it.
         loop.Activate(group);
+        if (group.Fault is not null)
+        {
+            return;
+        }
+
         if (group.Checkpoints is { } checkpoints && GroupCheckpoints.Handles(header))
         {
             loop.Counters.Count(checkpoints.Receive(header, body));

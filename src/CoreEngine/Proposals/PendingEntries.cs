@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Numerics;
 using System.Runtime.InteropServices;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
@@ -72,6 +73,15 @@ internal sealed class PendingEntries
 
     /// <summary>Plain proposals that are not decided.</summary>
     internal int Undecided { get; private set; }
+
+    /// <summary>The oldest one is answered soon, or one is added.</summary>
+    internal void Expect()
+    {
+        if (_ring.Length > 0)
+        {
+            Prefetch.Place(ref _ring[(int)(_head & (_ring.Length - 1))]);
+        }
+    }
 
     /// <summary>Adds the newest one.</summary>
     internal void Add(in PendingEntry entry) => Add(entry.Index, entry.Term, entry.Correlation, entry.Deadline);

@@ -4,18 +4,23 @@ using System.Threading;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
 /// <summary>
-/// A group's proposals on their way from host threads to the shard: rings that follow one another, each twice as large
-/// as the one before, so that a group which proposes little holds little memory, and one that rests holds none.
+/// A group's proposals on their way from host threads to the shard: rings that follow one another, each larger
+/// than the one before, so that a group which proposes little holds little memory, and one that rests holds none.
 /// </summary>
 /// <remarks>To put in, and <see cref="Bytes"/>, may be called from any thread, the rest belongs to the shard's. In
 /// steady state there is one ring, and nothing locks.</remarks>
 internal sealed class ProposalQueue(int capacity, RingMemory memory)
 {
-    private const int FirstBytes = 64 * 1024;
+    private const int FirstBytes = ProposalRing.BytesMin;
+
+    /// <summary>Smaller rings grow faster, because a ring's end splits a batch in two.</summary>
+    private const int SmallBytes = 64 * 1024;
+    private const int RingObjectBytes = 320;
 
     private readonly Lock _gate = new();
 
@@ -59,6 +64,9 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
             return bytes;
         }
     }
+
+    /// <summary>The reader's thread: it looks at the queue soon.</summary>
+    internal void Expect() => Prefetch.Object(_reading, RingObjectBytes);
 
     /// <summary>Any thread. False when there is no room.</summary>
     internal bool TryEnqueue(ulong correlation, ReadOnlySpan<byte> payload) =>
@@ -150,7 +158,8 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
             }
 
             int least = (int)BitOperations.RoundUpToPowerOf2((uint)(2 * ProposalReader.SizeOf(payloadBytes)));
-            int wanted = int.Max(least, ring is null ? FirstBytes : 2 * ring.Memory.Length);
+            int last = ring?.Memory.Length ?? 0;
+            int wanted = int.Max(least, last == 0 ? FirstBytes : (last < SmallBytes ? 8 : 2) * last);
             var next = new ProposalRing(memory.Rent(int.Min(wanted, capacity)));
             if (ring is null)
             {

@@ -52,6 +52,8 @@ internal enum RingResult : byte
 /// </remarks>
 internal sealed class ProposalRing
 {
+    internal const int BytesMin = 1024;
+
     private const int Padding = -1;
 
     /// <summary>The tail's sign: closed.</summary>
@@ -67,7 +69,7 @@ internal sealed class ProposalRing
     internal ProposalRing(byte[] ring)
     {
         Invariant.Holds(BitOperations.IsPow2(ring.Length));
-        Invariant.Holds(ring.Length >= 4096);
+        Invariant.Holds(ring.Length >= BytesMin);
         _ring = ring;
         _mask = ring.Length - 1;
     }

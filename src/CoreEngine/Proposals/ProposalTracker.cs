@@ -18,6 +18,9 @@ internal sealed class ProposalTracker(ShardContext shard)
     /// </summary>
     internal UndecidedProposals Undecided { get; } = new();
 
+    /// <summary>Proposals of all kinds that are in this replica's log and wait for a quorum.</summary>
+    internal long InLog => Undecided.InLog + Undecided.NotedInLog;
+
     /// <summary>The groups whose plain proposals stand in the log.</summary>
     internal ProposingGroups Proposing { get; } = new();
 

@@ -29,6 +29,9 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
     /// entries.</summary>
     private readonly Queue<Waiting> _waiting = new();
 
+    /// <summary>Some proposal is answered as soon as this replica's disk has it.</summary>
+    internal bool IsWaiting => _waiting.Count > 0 || group.Pending.HasLocal;
+
     /// <summary>A leader has appended a plain command of one of its own hosts.</summary>
     internal void NotePlain(Durability level, in PendingEntry entry)
     {

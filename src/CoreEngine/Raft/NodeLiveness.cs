@@ -25,6 +25,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     /// <summary>Groups that are told in one step, and those among them that wake.</summary>
     private const int ToldPerStep = 1024;
     private const int WokenPerStep = 32;
+    private const int ExcusedPeriods = 3;
     private const long StepNs = 1_000_000;
 
     private readonly EngineLoop _loop;
@@ -33,6 +34,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     private readonly long _periodNs;
     private readonly long _patienceNs;
     private ulong _round;
+    private ulong _excusedRound;
     private long _nextBeatNs;
     private long _nextStepNs;
 
@@ -121,6 +123,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
             return false;
         }
 
+        ExcusePause();
         if (_loop.Now >= _nextBeatNs)
         {
             Beat();
@@ -161,6 +164,8 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
             return ReceiveResult.Stranger;
         }
 
+        ExcusePause();
+
         // Of two lives that follow each other at once the beats may come in the wrong order: the one that lives speaks
         // on.
         bool isSameLife = header.Correlation == node.Life;
@@ -179,6 +184,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         node.Life = header.Correlation;
         node.Round = header.Sequence;
         node.HeardNs = _loop.Now;
+        node.IsExcused = false;
         bool isEcho = body.EchoLife == OwnLife && body.EchoRound <= _round && body.EchoRound + RoundsKept > _round;
         if (isEcho && body.EchoRound > 0)
         {
@@ -200,6 +206,28 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
 
         return null;
+    }
+
+    /// <summary>A shard that did not run could hear nobody, and all replicas on one paused host would depose their
+    /// leaders. So a node that was alive before the pause gets time for one more exchange of heartbeats.</summary>
+    private void ExcusePause()
+    {
+        if (_round == 0 || _loop.Now - _nextBeatNs < _periodNs || _excusedRound == _round)
+        {
+            return;
+        }
+
+        _excusedRound = _round;
+        long heardNs = _loop.Now - long.Max(0, _patienceNs - (ExcusedPeriods * _periodNs));
+        foreach (Node node in _nodes)
+        {
+            if (node.Level == PeerLiveness.Alive && !node.IsExcused)
+            {
+                node.IsExcused = true;
+                node.HeardNs = long.Max(node.HeardNs, heardNs);
+                node.EchoedNs = long.Max(node.EchoedNs, heardNs);
+            }
+        }
     }
 
     private void Beat()
@@ -280,6 +308,9 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
         /// <summary>When our newest round left that it says to have heard.</summary>
         internal long EchoedNs { get; set; }
+
+        /// <summary>Its silence has been excused once since its last beat.</summary>
+        internal bool IsExcused { get; set; }
 
         internal PeerLiveness Level { get; set; } = PeerLiveness.Alive;
 

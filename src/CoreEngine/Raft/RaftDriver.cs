@@ -10,6 +10,7 @@ using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Snapshots;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Raft;
 
@@ -17,11 +18,15 @@ namespace CoreEngine.Raft;
 /// <remarks>These exchanges trust their sender, which is safe only under crash faults.</remarks>
 internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore core) : IGroupDriver
 {
+    /// <summary>Under load, this limits a shard to 25,000 commit notices a second for each follower.</summary>
+    private const long NoticeNsPerGroup = 40_000;
+
     private readonly StateDigests _digests = new(loop, group);
     private readonly SnapshotTransfers _snapshots = new(loop, group, core);
 
     // Created on first use, to keep idle groups small.
     private EarlyAcknowledger? _early;
+    private RaftSubmitter? _submitter;
     private SessionExpiry? _sessions;
     private MemberChanges? _memberChanges;
     private LeaderTransfers? _transfers;
@@ -37,6 +42,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public bool IsQuiescent => core.IsQuiescent;
 
+    public bool DefersDurable => core.DefersDurable && _early is not { IsWaiting: true };
+
     public bool DelaysClose => Volatile.Read(ref _transfers) is { IsPending: true };
 
     public bool IsRewriting => core.IsCopying;
@@ -51,9 +58,9 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     internal MemberIncarnations Incarnations { get; } = new(loop, group);
 
-    private RaftSubmitter Submitter => field ??= new RaftSubmitter(loop, group, core, Early);
+    private RaftSubmitter Submitter => _submitter ??= new RaftSubmitter(loop, group, core);
 
-    private EarlyAcknowledger Early => _early ??= new(loop, group);
+    internal EarlyAcknowledger Early => _early ??= new(loop, group);
 
     private SessionExpiry? Sessions => _sessions ??=
         group.Sessions.Open > 0 || SessionExpiry.NeedsKeyLevel(group) ? new(loop, group, core) : null;
@@ -63,8 +70,29 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     /// <summary>The driver of a group that is known to use Raft.</summary>
     internal static RaftDriver Of(GroupRuntime runtime) => (RaftDriver)runtime.Driver;
 
+    public void Expect()
+    {
+        // Each is followed in memory by the objects that were created with it.
+        const int PeerBytes = 240;
+        const int QuorumBytes = 256;
+        const int SmallBytes = 128;
+        if (core is RaftCore { State: var state })
+        {
+            Prefetch.Object(state.Options, SmallBytes);
+            Prefetch.Object(state.Peers, 3 * PeerBytes);
+            Prefetch.Object(state.Quorum, QuorumBytes);
+            Prefetch.Object(state.Configuration, SmallBytes);
+            Prefetch.Object(_submitter, 1);
+        }
+    }
+
     public void BeginTurn()
     {
+        int led = loop.Schedule.LedAwake;
+        bool isCrowded = led >= loop.Options.CrowdedGroups && loop.Options.QuiesceAfter > TimeSpan.Zero;
+        bool isBusy = isCrowded && loop.Proposals.InLog >= loop.Options.CrowdedGroups;
+        long slowNs = SlowHeartbeats.Factor * ShardContext.Nanoseconds(loop.Options.Heartbeat);
+        core.LoadNoted(isCrowded, isBusy ? long.Min(led * NoticeNsPerGroup, slowNs) : 0);
         if (core.IsCampaignDue(loop.Now) && !loop.Campaigns.TryTake(loop.Schedule.LedAwake, loop.Now))
         {
             core.HoldCampaign(loop.Now);
@@ -203,7 +231,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     {
         var type = (MessageType)header.Type;
         var message = new MessageHeader(
-            type, header.Group, header.From, header.To, header.Term, header.Sequence, header.Correlation);
+            type, header.Group, header.From, header.To, header.Term, header.Sequence, header.Correlation, header.Flags);
         ReceiveResult result = core.Receive(new Message(message, body), group.Outputs);
         loop.Counters.Count(result);
         if (result == ReceiveResult.Accepted && type == MessageType.InstallSnapshot)

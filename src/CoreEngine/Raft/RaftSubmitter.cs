@@ -8,9 +8,11 @@ using CoreEngine.Protocol.Raft;
 namespace CoreEngine.Raft;
 
 /// <summary>Appends queued proposals on the leader and forwards them from a follower.</summary>
-internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCore core, EarlyAcknowledger early)
+internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCore core)
 {
-    internal Forwarding Forwarding => field ??= new Forwarding(loop, group, core, early);
+    internal Forwarding Forwarding => field ??= new Forwarding(loop, group, core, Early);
+
+    private EarlyAcknowledger Early => RaftDriver.Of(group).Early;
 
     /// <inheritdoc cref="IGroupDriver.Submit"/>
     internal int Submit(Span<byte> batch, out Refusal refusal)
@@ -38,7 +40,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
                 }
                 else
                 {
-                    early.NotePlain(level, new(index, result.Term, correlation, deadline));
+                    Early.NotePlain(level, new(index, result.Term, correlation, deadline));
                 }
 
                 continue;
@@ -69,7 +71,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
         group.Pending.Add(new PendingEntry(index, term, proposal.Origin.Correlation));
         if (proposal.Level != Model.Durability.QuorumDurable)
         {
-            early.Note(proposal.Level, proposal.Origin, index, term);
+            Early.Note(proposal.Level, proposal.Origin, index, term);
         }
     }
 }

@@ -12,7 +12,8 @@ internal sealed class ReadInbox
     private int _readsQueued;
 
     /// <summary>Any thread. Reads wait to be taken in by the loop.</summary>
-    internal bool HasQueued => Volatile.Read(ref _readQueue) is { IsEmpty: false };
+    internal bool HasQueued =>
+        Volatile.Read(ref _readsQueued) != 0 && Volatile.Read(ref _readQueue) is { IsEmpty: false };
 
     /// <returns>False if the queue is full.</returns>
     internal bool TryEnqueue(IReadRequest request)

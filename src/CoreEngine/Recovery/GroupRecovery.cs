@@ -25,6 +25,9 @@ internal sealed class GroupRecovery(
     /// <summary>Records are lost of which not even the groups are known.</summary>
     private bool _isUnknown;
 
+    /// <summary>The group of the last record. Most records belong to the same group as the one before.</summary>
+    private (uint Number, RecoveredGroup? Group) _recent;
+
     /// <summary>What the log holds of a group; nothing when the log does not know it.</summary>
     /// <remarks>It stays here until <see cref="Release"/>: a refused opening must not make the next one see an empty
     /// group.</remarks>
@@ -129,7 +132,11 @@ internal sealed class GroupRecovery(
     }
 
     /// <summary>The group has opened and owns what was found.</summary>
-    internal void Release(uint group) => _groups.Remove(group);
+    internal void Release(uint group)
+    {
+        _ = _groups.Remove(group);
+        _recent = default;
+    }
 
     /// <summary>The other replicas' incarnations, as noted when they were met.</summary>
     internal PeerIncarnations Peers { get; } = new();
@@ -142,7 +149,8 @@ internal sealed class GroupRecovery(
             return;
         }
 
-        RecoveredGroup group = Of(header.Group);
+        RecoveredGroup group = _recent.Number == header.Group && _recent.Group is { } same ? same : Of(header.Group);
+        _recent = (header.Group, group);
         switch (header.Type)
         {
             case RecordType.Entry when header.Flags == (ushort)EntryFlags.Anchor:

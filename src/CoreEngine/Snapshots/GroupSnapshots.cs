@@ -189,6 +189,13 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return false;
         }
 
+        SnapshotOptions policy = group.Options.Snapshots;
+        bool isLarge = policy.LogBytes > 0 && _bytes >= policy.LogBytes;
+        if (!(IsDue || _isAsked || isLarge || shard.Now >= AgeDeadline))
+        {
+            return false;
+        }
+
         ulong newest = shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
         if (group.Frontiers.Applied <= newest)
         {
@@ -203,9 +210,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return false;
         }
 
-        SnapshotOptions policy = group.Options.Snapshots;
-        bool isLarge = policy.LogBytes > 0 && _bytes >= policy.LogBytes;
-        return IsDue || _isAsked || isLarge || shard.Now >= AgeDeadline;
+        return true;
     }
 
     /// <summary>Turns a due snapshot into a request to the group, and starts the one that it agrees on.</summary>

@@ -1,6 +1,7 @@
 using System;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Storage;
 
@@ -37,6 +38,14 @@ internal sealed class PersistBacklog
 
     /// <summary>The item to stage next.</summary>
     internal ref PersistItem Next => ref _items[_first];
+
+    /// <summary>The backlog is used soon.</summary>
+    internal void Expect()
+    {
+        const int FirstBytes = 96;
+        Prefetch.Object(_items, FirstBytes);
+        Prefetch.Object(_fences, FirstBytes);
+    }
 
     /// <summary>Adds an item behind the others.</summary>
     /// <param name="item">What is to be written.</param>
@@ -99,6 +108,9 @@ internal sealed class PersistBacklog
         _fences[_fenceTail % _fences.Length] = (ticket, end);
         _fenceTail++;
     }
+
+    /// <summary>The log position that makes the oldest ticket durable; <see cref="ulong.MaxValue"/> for none.</summary>
+    internal ulong AwaitedEnd => IsAwaited ? _fences[_fenceHead % _fences.Length].End : ulong.MaxValue;
 
     /// <summary>True when <see cref="TryRelease"/> would take a ticket.</summary>
     internal bool MayRelease(ulong durableEnd) => IsAwaited && _fences[_fenceHead % _fences.Length].End <= durableEnd;
@@ -210,6 +222,8 @@ internal sealed class HeldMessages
     private OutboundMessage[] _messages = [];
     private ulong[] _tickets = [];
     private int _count;
+
+    internal bool IsEmpty => _count == 0;
 
     internal void Add(in OutboundMessage message, ulong ticket)
     {

@@ -1,4 +1,5 @@
 using System;
+using System.Runtime.CompilerServices;
 using System.Runtime.Intrinsics.X86;
 
 namespace CoreEngine.Threading;
@@ -36,6 +37,25 @@ internal static unsafe class Prefetch
             Sse.Prefetch0(start + i);
         }
     }
+
+    /// <summary>The objects that were allocated from one to another, if they still lie together.</summary>
+    /// <remarks>The collector keeps objects in the order of their allocation when it compacts them.</remarks>
+    internal static void Between(object first, object last)
+    {
+        const int BytesMax = 8 * 1024;
+#pragma warning disable CS8500 // As above.
+        byte* start = *(byte**)&first;
+        byte* end = *(byte**)&last;
+#pragma warning restore CS8500
+        for (; Sse.IsSupported && start <= end && end - start <= BytesMax; start += LineBytes)
+        {
+            Sse.Prefetch1(start);
+        }
+    }
+
+    /// <summary>Takes a value that was read only to load its memory, so that the read is not removed.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    internal static void Keep(ulong value) => _ = value;
 
     /// <summary>What lies at a place.</summary>
     internal static void Place<T>(ref T place)

@@ -58,6 +58,50 @@ public sealed class LogSuffixTests
         Assert.True(log.Append(1, 1, EntryFlags.None, default, new byte[100]));
     }
 
+    [Theory]
+    [InlineData(1, 4 * 1024)]
+    [InlineData(1000, 4 * 1024 * 1024)]
+    public void LogSuffix_ReusesChunksThatNobodyNeeds(int perTurn, int heldMax)
+    {
+        var log = new LogSuffix(Cluster.Group);
+        log.Keep(0);
+        Func<LogSuffix, ulong> all = static suffix => suffix.LastIndex;
+        RunTurns(log, 100, perTurn, all);
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        RunTurns(log, 200, perTurn, all);
+        Assert.Equal(before, GC.GetAllocatedBytesForCurrentThread());
+        Assert.InRange(log.HeldBytes, 1, heldMax);
+        Assert.True(log.FirstCached + 10 < log.LastIndex);
+    }
+
+    [Fact]
+    public void LogSuffix_KeepsWhatAFollowerStillNeeds()
+    {
+        var log = new LogSuffix(Cluster.Group);
+        log.Keep(0);
+        RunTurns(log, 5000, 1, static suffix => ulong.Min(suffix.LastIndex, 1000));
+        Assert.InRange(log.FirstCached, 900ul, 1001ul);
+        for (ulong index = log.FirstCached; index <= log.LastIndex; index++)
+        {
+            Assert.True(RecordHeader.TryRead(log.Record(index), out RecordHeader header, out _));
+            Assert.Equal(index, header.Index);
+        }
+    }
+
+    private static void RunTurns(LogSuffix log, int turns, int perTurn, Func<LogSuffix, ulong> unneeded)
+    {
+        for (int turn = 0; turn < turns; turn++)
+        {
+            log.BeginTurn(unneeded(log));
+            for (int i = 0; i < perTurn; i++)
+            {
+                Invariant.Holds(log.Append(1, 1, EntryFlags.None, default, "sixteen bytes..."u8));
+            }
+
+            log.ReleaseThrough(log.LastIndex);
+        }
+    }
+
     /// <summary>Proposals of all kinds, of many lengths: taken by runs, and one by one beside it.</summary>
     [Fact]
     public void LogSuffix_TakesARunOfCommandsAsOneByOne()

@@ -27,4 +27,32 @@ public sealed class RestTests
 
     [Fact]
     public void Raft_S60_WhoWasAwayIsBroughtUpToDate() => Play.Seeds(3, RestScenarios.WhoWasAwayIsBroughtUpToDate);
+
+    [Fact]
+    public void Raft_S60_HeartbeatsSlowDown() =>
+        Play.Seeds(3, CrowdScenarios.HeartbeatsSlowDown);
+
+    [Fact]
+    public void Raft_S60_DeadLeaderIsReplacedInTime() =>
+        Play.Seeds(3, CrowdScenarios.DeadLeaderIsReplacedInTime);
+
+    [Fact]
+    public void Raft_S60_StalledLeaderIsReplacedInTime() =>
+        Play.Seeds(3, CrowdScenarios.StalledLeaderIsReplacedInTime);
+
+    [Fact]
+    public void Raft_S60_IsolatedLeaderStepsDown() =>
+        Play.Seeds(3, CrowdScenarios.IsolatedLeaderStepsDown);
+
+    [Fact]
+    public void Raft_S60_LostEntriesAreSentAgain() =>
+        Play.Seeds(3, CrowdScenarios.LostEntriesAreSentAgain);
+
+    [Fact]
+    public void Raft_S60_SharedPauseKeepsTheLeader() =>
+        Play.Seeds(3, CrowdScenarios.SharedPauseKeepsTheLeader);
+
+    [Fact]
+    public void Raft_S60_SlicesServeEveryGroup() =>
+        Play.Seeds(1, CrowdScenarios.SlicesServeEveryGroup);
 }

@@ -16,6 +16,9 @@ namespace CoreEngine.Load;
 /// <param name="Print">One line for the reader.</param>
 internal sealed record FeatureRun(string Directory, double Seconds, long Size, Action<string> Print)
 {
+    /// <summary>The command line, for options that only one feature has.</summary>
+    internal ParseResult? Arguments { get; init; }
+
     internal List<Row> Rows { get; } = [];
 
     internal void Add(Measurement measurement)
@@ -66,7 +69,7 @@ internal static class FeatureCommands
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", null, 0, SessionRows.RunAsync),
         Of(
             "groups",
-            "many groups against one at equal total load",
+            "many groups against one, and ten times as many against those, at equal total load",
             new Option<long>("--groups") { Description = "groups" },
             1_000,
             GroupRows.RunAsync),
@@ -94,6 +97,7 @@ internal static class FeatureCommands
             new Option<long>("--mib") { Description = "MiB of log at least" },
             1_024,
             RestartRows.RunAsync),
+        OutageCommand.Create(),
         Of(
             "catchup",
             "how fast an empty replica catches up, by snapshot and by log",
@@ -108,7 +112,7 @@ internal static class FeatureCommands
             DocumentRows.RunAsync),
     ];
 
-    private static Command Of(
+    internal static Command Of(
         string name,
         string description,
         Option<long>? size,
@@ -145,7 +149,7 @@ internal static class FeatureCommands
             return home is null
                 ? 1
                 : await RunAsync(
-                    new FeatureRun(home, parsed.GetValue(seconds), wanted, console.WriteLine),
+                    new FeatureRun(home, parsed.GetValue(seconds), wanted, console.WriteLine) { Arguments = parsed },
                     run,
                     console,
                     cancellationToken);

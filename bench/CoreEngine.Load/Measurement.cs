@@ -74,6 +74,9 @@ internal sealed record Measurement
     /// <summary>What an acknowledged operation survives.</summary>
     internal required string Durability { get; init; }
 
+    /// <summary>By how much the terms of all groups rose under the load.</summary>
+    internal long Elections { get; init; }
+
     internal long Refused { get; init; }
 
     internal long Unknown { get; init; }

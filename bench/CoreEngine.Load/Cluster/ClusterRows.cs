@@ -95,6 +95,7 @@ internal static class ClusterRows
             CpuUsPerOp = cpuPerSecond / run.Rate,
             WritesPerSecond = writesPerSecond,
             Durability = status.Durability,
+            Elections = run.Elections,
             Refused = run.Refused,
             Unknown = run.Unknown,
             Remark = run.RefusalText is null ? "" : $"refusals: {run.RefusalText}",

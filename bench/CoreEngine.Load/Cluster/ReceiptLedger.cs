@@ -61,6 +61,9 @@ internal sealed class ReceiptLedger
 
     private Span<byte> Command => _buffer.AsSpan(LedgerMachine.ReplyBytes);
 
+    /// <summary>The next receipt is of another group, so it need not follow the last one.</summary>
+    internal void ChangeGroup() => (_last, _lastReply) = (default, 0);
+
     /// <summary>The next command, different from all others. Valid until the next call.</summary>
     internal ReadOnlySpan<byte> Next()
     {

@@ -193,7 +193,8 @@ internal sealed class ReplicaHost
             case ReplicaVerb.Boundaries:
                 return new ReplicaReply { Indexes = [.. _groups.Select(static group => group.Frontiers.Committed)] };
             case ReplicaVerb.Lead:
-                await Task.WhenAll(_groups.Select(LeadAsync));
+                var few = new ParallelOptions { MaxDegreeOfParallelism = 256 };
+                await Parallel.ForEachAsync(_groups, few, (group, _) => new ValueTask(LeadAsync(group)));
                 return new ReplicaReply { Status = Status() };
             case ReplicaVerb.Idle:
                 return new ReplicaReply { Idle = Idle(command.Seconds, command.Collects) };
@@ -372,6 +373,7 @@ internal sealed class ReplicaHost
             CostsOf(usage))
         {
             Snapshot = snapshot,
+            Elections = (long)(Terms() - termBefore),
             BlockRate = blocks / usage.Seconds,
         };
     }

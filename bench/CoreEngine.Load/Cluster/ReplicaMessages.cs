@@ -175,6 +175,8 @@ internal sealed record ReplicaRun(
     /// <summary>HotStuff blocks committed per second.</summary>
     public double BlockRate { get; init; }
 
+    public long Elections { get; init; }
+
     /// <summary>The snapshot that was taken meanwhile; null when none was asked for.</summary>
     public ReplicaSnapshot? Snapshot { get; init; }
 }

@@ -61,7 +61,8 @@ internal sealed class Workload
     {
     }
 
-    /// <param name="groups">Callers are dealt out to them in turn; tickets go to the first.</param>
+    /// <param name="groups">Callers are dealt out to them in turn, and move on after each write if there are more
+    /// groups than callers. Tickets go to the first.</param>
     /// <param name="shape">What the callers do.</param>
     internal Workload(IReadOnlyList<Group> groups, WorkloadShape shape)
     {
@@ -165,7 +166,9 @@ internal sealed class Workload
 
     private async Task CallAsync(ReceiptLedger ledger, ulong caller)
     {
-        Group group = _groups[(int)(caller % (ulong)_groups.Count)];
+        int at = (int)(caller % (ulong)_groups.Count);
+        int stride = _shape.Outstanding < _groups.Count ? _shape.Outstanding : 0;
+        Group group = _groups[at];
         Session? session = _sessions.Length == 0 ? null : _sessions[caller / CallersPerSession];
         Resumption resumption = _shape.Form == CallForm.Inline ? Resumption.Inline : Resumption.Pool;
         await Task.Yield();
@@ -181,6 +184,13 @@ internal sealed class Workload
             }
 
             _milestone.Pass(i);
+            if (stride != 0)
+            {
+                at = (at + stride) % _groups.Count;
+                group = _groups[at];
+                ledger.ChangeGroup();
+            }
+
             if (outcome == Outcome.Refused)
             {
                 // Typed back-pressure: let the others go first.

@@ -1,3 +1,4 @@
+using System;
 using System.Diagnostics;
 using System.Globalization;
 using System.IO;
@@ -13,33 +14,101 @@ namespace CoreEngine.Load.Features;
 internal static class GroupRows
 {
     private const int Outstanding = 1024;
+    private const int Repetitions = 5;
 
     /// <summary>Groups at rest that are written to.</summary>
     private const int WokenMax = 500;
 
     internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
     {
-        foreach (int groups in new[] { 1, (int)run.Size })
+        int many = (int)run.Size;
+        await using LoadCluster single = await StartAsync(Home("one"), new() { Groups = 1 }, cancellationToken);
+        await using LoadCluster middle = await StartAsync(Home("many"), new() { Groups = many }, cancellationToken);
+        await using LoadCluster large = await StartAsync(Home("most"), new() { Groups = 10 * many }, cancellationToken);
+        var figures = new Figures();
+        long elections = 0;
+        for (uint repetition = 1; repetition <= Repetitions; repetition++)
         {
-            string home = Path.Combine(run.Directory, string.Create(CultureInfo.InvariantCulture, $"groups-{groups}"));
-            await using LoadCluster cluster = LoadCluster.Start(home, 0, new ReplicaShape { Groups = groups });
-            await cluster.ReadyAsync(cancellationToken);
-
-            // One process proposes: were the leaders spread, most proposals would go a longer way.
-            (ReplicaProcess leader, _) = await cluster.LeaderAsync(cancellationToken);
-            await leader.AskAsync(new ReplicaCommand { Verb = ReplicaVerb.Lead }, cancellationToken);
-            var command = new ReplicaCommand
+            double before = 0;
+            string smaller = "";
+            foreach (LoadCluster cluster in new[] { single, middle, large })
             {
-                Payload = 16,
-                Outstanding = Outstanding,
-                Run = 1,
-                WarmSeconds = 2,
-                Seconds = run.Seconds,
-            };
-            Measurement measured = await ClusterRows.MeasureAsync(
-                cluster, CallForm.Awaited, command, cancellationToken);
-            string name = string.Create(CultureInfo.InvariantCulture, $"cluster-{groups}-groups");
-            run.Add(measured with { Key = measured.Key with { Layer = name } });
+                Measurement measured = await MeasureAsync(cluster, repetition, run.Seconds, cancellationToken);
+                run.Add(measured);
+                string name = $"{cluster.Members[0].Settings.Shape.Groups:N0}";
+                if (cluster != single)
+                {
+                    figures.Add($"rate, {name} groups / {smaller}", measured.Rate / before);
+                    figures.Add(
+                        $"bytes allocated per write, {name} groups",
+                        double.Max(measured.BytesPerOp, measured.FollowerBytesPerOp));
+                }
+
+                (before, smaller) = (measured.Rate, name);
+                elections += measured.Elections;
+            }
+        }
+
+        figures.Print(run.Print);
+        run.Print($"elections under load, in all runs: {elections:N0}");
+
+        string Home(string name) => Path.Combine(run.Directory, name);
+    }
+
+    /// <summary>Starts a cluster and waits until its groups have leaders and are quiescent.</summary>
+    internal static async Task<LoadCluster> StartAsync(
+        string home, ReplicaShape shape, CancellationToken cancellationToken)
+    {
+        LoadCluster? cluster = LoadCluster.Start(home, 0, shape);
+        try
+        {
+            await cluster.ReadyAsync(cancellationToken);
+            await LeadAsync(cluster, cancellationToken);
+            (LoadCluster ready, cluster) = (cluster, null);
+            return ready;
+        }
+        finally
+        {
+            await (cluster?.DisposeAsync() ?? default);
+        }
+    }
+
+    /// <summary>Spreads 16-byte writes over all groups, and leaves the cluster quiescent for the next one.</summary>
+    /// <param name="repetition">Differs for each call on the same cluster.</param>
+    internal static async Task<Measurement> MeasureAsync(
+        LoadCluster cluster, uint repetition, double seconds, CancellationToken cancellationToken)
+    {
+        var command = new ReplicaCommand
+        {
+            Payload = 16,
+            Outstanding = Outstanding,
+            Run = repetition,
+            WarmSeconds = 2,
+            Seconds = seconds,
+        };
+        Measurement measured = await ClusterRows.MeasureAsync(cluster, CallForm.Awaited, command, cancellationToken);
+        await LeadAsync(cluster, cancellationToken);
+        string name = $"cluster-{cluster.Members[0].Settings.Shape.Groups}-groups";
+        return measured with { Key = measured.Key with { Layer = name } };
+    }
+
+    /// <summary>One process proposes. If leaders were spread, most proposals would be forwarded.</summary>
+    private static async Task LeadAsync(LoadCluster cluster, CancellationToken cancellationToken)
+    {
+        const int AttemptsMax = 5;
+        for (int attempt = 0; ; attempt++)
+        {
+            ReplicaIdle[] seen = await SettleAsync(null, cluster, cancellationToken);
+            int most = seen.Max(static replica => replica.Led);
+            if (most == cluster.Members[0].Settings.Shape.Groups)
+            {
+                return;
+            }
+
+            ReplicaProcess leader = attempt < AttemptsMax
+                ? cluster.Members[Array.FindIndex(seen, replica => replica.Led == most)]
+                : throw new IOException($"one replica leads only {most} groups after {attempt} rounds of transfers");
+            await leader.AskAsync(new ReplicaCommand { Verb = ReplicaVerb.Lead }, cancellationToken);
         }
     }
 
@@ -137,7 +206,7 @@ internal static class GroupRows
 
     /// <summary>Waits until every group has a leader and nobody sends for a group.</summary>
     private static async Task<ReplicaIdle[]> SettleAsync(
-        FeatureRun run, LoadCluster cluster, CancellationToken cancellationToken)
+        FeatureRun? run, LoadCluster cluster, CancellationToken cancellationToken)
     {
         const double LookSeconds = 1;
         const int LooksMax = 600;
@@ -151,7 +220,7 @@ internal static class GroupRows
 
             if (look % 5 == 4)
             {
-                run.Print(string.Create(
+                run?.Print(string.Create(
                     CultureInfo.InvariantCulture,
                     $"  {look + 1} samples: leaderless {seen.Sum(static r => r.Leaderless):N0}, "
                     + $"frames {seen.Sum(static r => r.FramesPerSecond):N0}/s, "

@@ -1,8 +1,6 @@
 using System;
-using System.Collections.Generic;
 using System.Diagnostics;
 using System.IO;
-using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
@@ -24,7 +22,7 @@ internal sealed class HotStuffRows(FeatureRun run, CancellationToken cancellatio
     private const int SignsPerView = 5;
     private const int VerifiesPerView = 9;
 
-    private readonly List<(string Name, double Value)> _figures = [];
+    private readonly Figures _figures = new();
     private uint _workload;
 
     internal static Task RunAsync(FeatureRun run, CancellationToken cancellationToken) =>
@@ -48,25 +46,25 @@ internal sealed class HotStuffRows(FeatureRun run, CancellationToken cancellatio
         {
             Measurement byzantine = await MeasureAsync(hotStuff, InFlight);
             double plain = (await MeasureAsync(raft, InFlight)).Rate;
-            _figures.Add(("HotStuff / Raft", byzantine.Rate / plain));
-            _figures.Add(("signed Raft / Raft", (await MeasureAsync(signed, InFlight)).Rate / plain));
-            _figures.Add(("bytes per command", double.Max(byzantine.BytesPerOp, byzantine.FollowerBytesPerOp)));
+            _figures.Add("HotStuff / Raft", byzantine.Rate / plain);
+            _figures.Add("signed Raft / Raft", (await MeasureAsync(signed, InFlight)).Rate / plain);
+            _figures.Add("bytes per command", double.Max(byzantine.BytesPerOp, byzantine.FollowerBytesPerOp));
             _ = await MeasureAsync(raft, 1);
 
             // An idle group makes no views. With one caller, blocks hold one command or none.
             double views = (await MeasureAsync(hotStuff, 1)).BlockRate;
-            _figures.Add(("views per second", views));
-            _figures.Add(("views / bound", views * ShortestViewUs(disk) / 1e6));
+            _figures.Add("views per second", views);
+            _figures.Add("views / bound", views * ShortestViewUs(disk) / 1e6);
         }
 
         var failover = new Failover(run.Directory, (int)run.Size, run.Print);
         for (int round = 1; round <= run.Size; round++)
         {
             double milliseconds = await failover.KillAsync(hotStuff, round, cancellationToken);
-            _figures.Add(("failover / base timeout", milliseconds / Failover.Defaults().ElectionMin.TotalMilliseconds));
+            _figures.Add("failover / base timeout", milliseconds / Failover.Defaults().ElectionMin.TotalMilliseconds);
         }
 
-        PrintFigures();
+        _figures.Print(run.Print);
         if (await hotStuff.CompareAsync(cancellationToken) is { } difference)
         {
             throw new IOException(difference);
@@ -118,16 +116,10 @@ internal sealed class HotStuffRows(FeatureRun run, CancellationToken cancellatio
         double sign = MicrosecondsOf(() => ring.Sign(signer, SignatureDomain.Vote, vote, signature));
         double verify = MicrosecondsOf(() => _ = ring.Verify(0, SignatureDomain.Vote, vote, signature));
         double fsync = disk.Measure(KeyRing.QuorumOf(Replicas), 0.3, cancellationToken).MeanUs;
-        _figures.AddRange([("sign, us", sign), ("verify, us", verify), ("fsync, us", fsync)]);
+        _figures.Add("sign, us", sign);
+        _figures.Add("verify, us", verify);
+        _figures.Add("fsync, us", fsync);
         int cores = int.Min(Replicas, Environment.ProcessorCount);
         return fsync + (((SignsPerView * sign) + (VerifiesPerView * verify)) / cores);
-    }
-
-    private void PrintFigures()
-    {
-        foreach (IGrouping<string, double> figure in _figures.GroupBy(one => one.Name, one => one.Value))
-        {
-            run.Print($"{figure.Key}: {Ratios.Describe(figure)}");
-        }
     }
 }

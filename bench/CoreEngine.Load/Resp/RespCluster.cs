@@ -23,10 +23,13 @@ internal sealed class RespCluster : IAsyncDisposable
 
     private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan PollPace = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan ProbePace = TimeSpan.FromMilliseconds(20);
 
     private readonly List<Process> _processes = [];
     private readonly string _directory;
     private IPEndPoint _leader = new(IPAddress.Loopback, 0);
+    private IPEndPoint[] _clients = [];
+    private string _tool = "";
     private string _durability = "";
 
     /// <param name="directory">Belongs to this cluster alone; removed at the end.</param>
@@ -39,8 +42,47 @@ internal sealed class RespCluster : IAsyncDisposable
     /// <summary>Formats directories, writes configurations, starts the processes and waits for a leader.</summary>
     internal async Task StartAsync(string tool, CancellationToken cancellationToken)
     {
-        IPEndPoint[] clients = StartProcesses(tool);
-        await FindLeaderAsync(clients, cancellationToken);
+        _tool = tool;
+        _clients = StartProcesses(tool);
+        await FindLeaderAsync(_clients, cancellationToken);
+    }
+
+    /// <summary>Writes at least so many 16-byte values, and returns how many it wrote.</summary>
+    internal async Task<long> FillAsync(long writes, CancellationToken cancellationToken)
+    {
+        using var caller = new RespCaller(_leader, payload: 16, pipeline: 256);
+        using var pace = new PeriodicTimer(ProbePace);
+        caller.Start();
+        (long done, long since) = (0, Stopwatch.GetTimestamp());
+        while (done < writes && Stopwatch.GetElapsedTime(since) < StartPatience)
+        {
+            _ = await pace.WaitForNextTickAsync(cancellationToken);
+            (done, since) = caller.Done > done ? (caller.Done, Stopwatch.GetTimestamp()) : (done, since);
+        }
+
+        caller.Stop();
+        return done >= writes ? caller.Done : throw new IOException($"writes have stopped: {caller.LastError}");
+    }
+
+    /// <summary>Starts the killed replicas, and returns the time until one of them acknowledges a write.</summary>
+    internal async Task<TimeSpan> RestartAsync(CancellationToken cancellationToken)
+    {
+        long started = Stopwatch.GetTimestamp();
+        _processes.AddRange(Enumerable.Range(1, Replicas).Select(replica => Start(_tool, ConfigOf(replica))));
+        long[] written = await Task.WhenAll(_clients.Select(client => FirstWriteAsync(client, cancellationToken)));
+        return Stopwatch.GetElapsedTime(started, written.Min());
+    }
+
+    internal async Task KillAsync()
+    {
+        _processes.ForEach(static process => process.Kill());
+        foreach (Process process in _processes)
+        {
+            await process.WaitForExitAsync();
+            process.Dispose();
+        }
+
+        _processes.Clear();
     }
 
     /// <summary>A closed loop over as many connections as the table says.</summary>
@@ -81,18 +123,38 @@ internal sealed class RespCluster : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        foreach (Process process in _processes)
-        {
-            if (!process.HasExited)
-            {
-                process.Kill();
-            }
-
-            await process.WaitForExitAsync();
-            process.Dispose();
-        }
-
+        await KillAsync();
         Directory.Delete(_directory, recursive: true);
+    }
+
+    private string ConfigOf(int replica) => Path.Combine(_directory, $"replica-{replica}.json");
+
+    private async Task<long> FirstWriteAsync(IPEndPoint client, CancellationToken cancellationToken)
+    {
+        using var pace = new PeriodicTimer(ProbePace);
+        long started = Stopwatch.GetTimestamp();
+        string last;
+        do
+        {
+            try
+            {
+                using RespConnection link = await RespConnection.ConnectAsync(client, StartPatience, cancellationToken);
+                RespReply reply = await link.CallAsync("SET", "probe", "1");
+                if (reply.Type == RespReplyType.Simple)
+                {
+                    return Stopwatch.GetTimestamp();
+                }
+
+                last = $"{reply.String}";
+            }
+            catch (IOException error)
+            {
+                last = error.Message;
+            }
+        }
+        while (Stopwatch.GetElapsedTime(started) < StartPatience && await pace.WaitForNextTickAsync(cancellationToken));
+
+        throw new IOException($"{client} acknowledges no write: {last}{Environment.NewLine}{LastLines()}");
     }
 
     private static int ConnectionsFor(int outstanding) => outstanding switch
@@ -111,7 +173,7 @@ internal sealed class RespCluster : IAsyncDisposable
         {
             string home = Path.Combine(_directory, $"replica-{i + 1}");
             Engine.Format(home, cluster, (uint)i + 1);
-            string config = Path.Combine(_directory, $"replica-{i + 1}.json");
+            string config = ConfigOf(i + 1);
             File.WriteAllText(config, JsonSerializer.Serialize(new
             {
                 replica = i + 1,

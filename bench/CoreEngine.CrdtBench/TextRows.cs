@@ -13,7 +13,8 @@ namespace CoreEngine.CrdtBench;
 /// <summary>The public editing traces in <see cref="SharedText"/>, beside Yjs and Loro in Node.js.</summary>
 internal static class TextRows
 {
-    private const double RoundsMs = 1500;
+    /// <summary>CPU time, so that the JIT reaches its last tier on a busy machine too.</summary>
+    private static readonly TimeSpan Rounds = TimeSpan.FromSeconds(2);
 
     internal static async Task RunAsync(Report report, string directory)
     {
@@ -25,12 +26,12 @@ internal static class TextRows
 
         string folder = Path.Combine(data, "editing-traces");
         Dictionary<string, double> peers = await RunPeersAsync(folder);
-        (EditingTrace paper, EditingTrace friends) = (Read(folder, "automerge-paper"), Read(folder, "friendsforever"));
-        TracePatch[] patches = [.. paper.Steps.SelectMany(static step => step.Patches)];
-        double each = Measure(paper.End, () => Edit(patches, updatePerEdit: true));
-        double batch = Measure(paper.End, () => Edit(patches, updatePerEdit: false));
+        (TracePatch[] patches, string paper) = ReadPatches(folder, "automerge-paper");
+        double each = Measure(paper, () => Edit(patches, updatePerEdit: true));
+        double batch = Measure(paper, () => Edit(patches, updatePerEdit: false));
         byte[] saved = Edit(patches, updatePerEdit: false).Save();
-        double load = Measure(paper.End, () => SharedText.Load(saved, 9));
+        double load = Measure(paper, () => SharedText.Load(saved, 9));
+        EditingTrace friends = Read(folder, "friendsforever");
         List<byte[]> updates = TraceReplay.UpdatesOf(friends);
         double remote = Measure(friends.End, () => TraceReplay.Merge(updates));
 
@@ -56,6 +57,12 @@ internal static class TextRows
 
     private static EditingTrace Read(string folder, string name) =>
         TraceFile.Read(File.ReadAllBytes(Path.Combine(folder, $"{name}.json.gz")))[0];
+
+    private static (TracePatch[], string) ReadPatches(string folder, string name)
+    {
+        EditingTrace trace = Read(folder, name);
+        return ([.. trace.Steps.SelectMany(static step => step.Patches)], trace.End);
+    }
 
     private static async Task<Dictionary<string, double>> RunPeersAsync(string folder)
     {
@@ -94,7 +101,7 @@ internal static class TextRows
     private static double Measure(string expected, Func<SharedText> round)
     {
         var times = new List<double>();
-        for (double total = 0; total < RoundsMs; total += times[^1])
+        for (TimeSpan end = Environment.CpuUsage.TotalTime + Rounds; Environment.CpuUsage.TotalTime < end;)
         {
             long start = Stopwatch.GetTimestamp();
             string text = round().ToString();

@@ -16,8 +16,7 @@ internal static class TextScaleRows
         report.Heading("Cost of a text edit by length", "1,000,000", "100,000");
         foreach ((string name, int burst) in new[] { ("20 keys at each random position", 20), ("1 key at each", 1) })
         {
-            double large = NsPerEdit(1_000_000, burst);
-            double small = NsPerEdit(100_000, burst);
+            (double large, double small) = NsPerEdit(burst);
             report.Ratio(name, large, small, "ns", large / small, atMost: 2);
         }
 
@@ -30,17 +29,31 @@ internal static class TextScaleRows
         }
     }
 
-    /// <summary>Types a text in bursts, then measures bursts that alternately type and backspace.</summary>
-    private static double NsPerEdit(int length, int burst)
+    /// <summary>The median cost at each length. Rounds alternate between the texts, so that noise affects both.
+    /// </summary>
+    private static (double Large, double Small) NsPerEdit(int burst)
     {
-        (var text, var random) = (new SharedText(1), new Random(1));
-        while (text.Length < length)
+        var random = new Random(1);
+        (SharedText large, SharedText small) = (Type(1_000_000), Type(100_000));
+        (double Large, double Small)[] rounds =
+            [.. Enumerable.Range(0, Rounds).Select(_ => (Time(large), Time(small)))];
+        return (
+            rounds.Select(static round => round.Large).Order().ElementAt(Rounds / 2),
+            rounds.Select(static round => round.Small).Order().ElementAt(Rounds / 2));
+
+        SharedText Type(int length)
         {
-            Press(text, random, burst, types: true);
+            var text = new SharedText(1);
+            while (text.Length < length)
+            {
+                Press(text, random, burst, types: true);
+            }
+
+            return text;
         }
 
-        double[] times = new double[Rounds];
-        for (int round = 0; round < Rounds; round++)
+        // Typing and backspacing alternate, which keeps the length.
+        double Time(SharedText text)
         {
             long start = Stopwatch.GetTimestamp();
             for (int i = 0; i < EditsPerRound / burst; i++)
@@ -48,10 +61,8 @@ internal static class TextScaleRows
                 Press(text, random, burst, types: i % 2 == 0);
             }
 
-            times[round] = Stopwatch.GetElapsedTime(start).TotalNanoseconds / EditsPerRound;
+            return Stopwatch.GetElapsedTime(start).TotalNanoseconds / EditsPerRound;
         }
-
-        return times.Order().ElementAt(Rounds / 2);
     }
 
     private static void Press(SharedText text, Random random, int keys, bool types)

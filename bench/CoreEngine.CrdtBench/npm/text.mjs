@@ -10,10 +10,10 @@ const paper = read("automerge-paper");
 const friends = read("friendsforever");
 const patches = paper.txns.flatMap((txn) => txn.patches);
 
-// The median of the later half of the rounds that fit in 1.5 s, as in TextRows.cs. Every round's text is checked.
+// The median of the later half of the rounds that fit in 2 s, as in TextRows.cs. Every round's text is checked.
 function measure(expected, round) {
   const times = [];
-  for (let total = 0; total < 1500; total += times.at(-1)) {
+  for (let total = 0; total < 2000; total += times.at(-1)) {
     const start = performance.now();
     const text = round();
     times.push(performance.now() - start);

@@ -84,11 +84,22 @@ public sealed class TextEditor
     public async ValueTask<Reading<IReadOnlyList<TextPatch>>> PullAsync(
         DocumentRead read = default, CancellationToken cancellationToken = default)
     {
+        // Waits for the read level outside the gate, so that an unreachable replica does not hold up flushes.
+        Reading<bool> reached = read == default
+            ? default
+            : await Document.ReadAsync(_target.Handle.Path, static (_, _) => true, read, cancellationToken)
+                .ConfigureAwait(true);
+        if (!reached.IsGranted)
+        {
+            return new(null, default, reached.Guarantee, reached.Refusal);
+        }
+
         await _gate.WaitAsync(cancellationToken).ConfigureAwait(true);
         try
         {
             Reading<TextFeed> feed =
-                await _target.FeedAsync(_session.Position, read, cancellationToken).ConfigureAwait(true);
+                await _target.FeedAsync(_session.Position, default, cancellationToken).ConfigureAwait(true);
+            feed = reached.Value && feed.IsGranted ? feed with { Guarantee = reached.Guarantee } : feed;
             List<TextPatch>? patches = null;
             if (feed.Value is not null)
             {

@@ -15,6 +15,10 @@ internal sealed class RunTree
     private char[] _content;
     private int _used;
 
+    /// <summary>The leaf of the last search by position, and its start. Null once another leaf has changed.</summary>
+    private RunNode? _finger;
+    private int _fingerStart;
+
     /// <param name="capacity">The code units to reserve.</param>
     internal RunTree(int capacity = 0)
     {
@@ -40,19 +44,10 @@ internal sealed class RunTree
     /// <summary>The visible character at a position below <see cref="Points"/>.</summary>
     internal RunSpot Seek(int point)
     {
-        RunNode node = _root;
-        while (!node.IsLeaf)
-        {
-            TextSize[] sizes = node.Sizes;
-            int child = 0;
-            for (; point >= sizes[child].Points; child++)
-            {
-                point = unchecked(point - sizes[child].Points);
-            }
-
-            node = node.Children[child];
-        }
-
+        bool isNear = _finger?.Parent is { } parent
+            && point >= _fingerStart && point - _fingerStart < parent.Sizes[_finger.Slot].Points;
+        RunNode node = isNear ? _finger! : Descend(point);
+        point -= _fingerStart;
         TextRun[] runs = node.Runs;
         int index = 0;
         for (; point >= runs[index].Points; index++)
@@ -231,6 +226,26 @@ internal sealed class RunTree
         }
     }
 
+    /// <summary>Moves the finger to the leaf that holds a position.</summary>
+    private RunNode Descend(int point)
+    {
+        (RunNode node, int rest) = (_root, point);
+        while (!node.IsLeaf)
+        {
+            TextSize[] sizes = node.Sizes;
+            int child = 0;
+            for (; rest >= sizes[child].Points; child++)
+            {
+                rest = unchecked(rest - sizes[child].Points);
+            }
+
+            node = node.Children[child];
+        }
+
+        _fingerStart = point - rest;
+        return _finger = node;
+    }
+
     private int UnitsIn(in TextRun run, int points) =>
         run.Units == run.Length ? points : CodePoints.UnitsOf(_content.AsSpan(run.Content, run.Units), points);
 
@@ -239,6 +254,10 @@ internal sealed class RunTree
         Points += points;
         Units += units;
         leaf.Resize(points, units);
+        if (leaf != _finger)
+        {
+            _finger = null;
+        }
     }
 
     private void Store(ref TextRun run, ReadOnlySpan<char> content)

@@ -14,6 +14,8 @@ internal sealed class TextOutbox
     internal const int Self = 1;
 
     private readonly List<(ulong Id, int Length)> _deleted = [];
+
+    /// <summary>The other editors that the update names. They follow the author in its list.</summary>
     private readonly EditorTable _named = new();
     private readonly ByteBuffer _edits = new(0);
     private long _sent;
@@ -56,7 +58,6 @@ internal sealed class TextOutbox
     {
         _edits.Clear();
         _named.Clear();
-        _ = _named.Add(editors[Self]);
         (long first, int inserts, int deletes) = (_sent, 0, 0);
         for (; _sent < _next && Size < bytesMax; inserts++)
         {
@@ -71,7 +72,8 @@ internal sealed class TextOutbox
 
         _deleted.RemoveRange(0, deletes);
         target.Byte(TextUpdate.Tag);
-        target.Varint((ulong)_named.Count);
+        target.Varint((ulong)_named.Count + 1);
+        target.Varint(editors[Self]);
         for (int i = 1; i <= _named.Count; i++)
         {
             target.Varint(_named[i]);
@@ -88,11 +90,20 @@ internal sealed class TextOutbox
     {
         RunSpot spot = tree.Find(CharId.Of(Self, _sent), out int length);
         ReadOnlySpan<char> content = tree.ContentOf(spot, length);
-        int bytes = Encoding.UTF8.GetByteCount(content);
+        bool isKeystroke = content is [< '\u0080'];
+        int bytes = isKeystroke ? 1 : Encoding.UTF8.GetByteCount(content);
         WriteHead(bytes == 0 ? EditKind.InsertDeleted : EditKind.Insert, bytes == 0 ? length : bytes);
         WriteId(editors, spot.Run.LeftAt(spot.Offset));
         WriteId(editors, spot.Run.Right);
-        _ = Encoding.UTF8.GetBytes(content, _edits.Take(bytes));
+        if (isKeystroke)
+        {
+            _edits.Byte((byte)content[0]);
+        }
+        else
+        {
+            _ = Encoding.UTF8.GetBytes(content, _edits.Take(bytes));
+        }
+
         _sent += length;
     }
 
@@ -102,7 +113,7 @@ internal sealed class TextOutbox
     private void WriteId(EditorTable editors, ulong id)
     {
         int editor = CharId.EditorOf(id);
-        _edits.Varint((ulong)(editor <= Self ? editor : _named.Add(editors[editor])));
+        _edits.Varint((ulong)(editor <= Self ? editor : Self + _named.Add(editors[editor])));
         if (id != 0)
         {
             _edits.Varint((ulong)(editor == Self ? _sent - 1 - CharId.CounterOf(id) : CharId.CounterOf(id)));

@@ -1,4 +1,5 @@
 using System;
+using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Text;
@@ -61,8 +62,12 @@ internal static class TextSnapshot
             return null;
         }
 
-        byte[] body = new byte[length];
-        return LZ4Codec.Decode(block, body) == body.Length ? ReadBody(body, editors) : null;
+        // Pooled, because buffers of this size would otherwise cause full collections.
+        byte[] buffer = ArrayPool<byte>.Shared.Rent((int)length);
+        Span<byte> body = buffer.AsSpan(0, (int)length);
+        TextSequence? text = LZ4Codec.Decode(block, body) == body.Length ? ReadBody(body, editors) : null;
+        ArrayPool<byte>.Shared.Return(buffer);
+        return text;
     }
 
     /// <summary>Reads what is inside the compressed block.</summary>
@@ -87,11 +92,14 @@ internal static class TextSnapshot
             return null;
         }
 
-        string content = Encoding.UTF8.GetString(utf8);
+        char[] buffer = ArrayPool<char>.Shared.Rent(utf8.Length);
+        ReadOnlySpan<char> content = buffer.AsSpan(0, Encoding.UTF8.GetChars(utf8, buffer));
         var text = new TextSequence(editors, new RunTree(content.Length));
         named.ForEach(editor => text.CollectedBelow[editor.Index] = editor.CollectedBelow);
         var runs = new RunCodec(text.Tree, named.ConvertAll(static editor => editor.Index));
-        return runs.TryRead(ref reader, count, content) && reader.IsAtEnd ? text : null;
+        bool isValid = runs.TryRead(ref reader, count, content) && reader.IsAtEnd;
+        ArrayPool<char>.Shared.Return(buffer);
+        return isValid ? text : null;
     }
 
     private static byte[] Compress(ReadOnlySpan<byte> body)

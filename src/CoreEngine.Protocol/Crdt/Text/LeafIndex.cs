@@ -15,6 +15,10 @@ internal sealed class LeafIndex
 
     private readonly Dictionary<ulong, uint[]> _pages = [];
 
+    // Neighbouring runs often share a page.
+    private ulong _recentKey = ulong.MaxValue;
+    private uint[]? _recent;
+
     // The latest assignment is held back, so that typing only extends it.
     private ulong _start;
     private ulong _end;
@@ -47,7 +51,7 @@ internal sealed class LeafIndex
         int offset = (int)(id % PageIds);
         int leaf = 0;
         length = PageIds - offset;
-        if (_pages.TryGetValue(id >> PageBits, out uint[]? page))
+        if (PageAt(id >> PageBits) is { } page)
         {
             int next = FirstFrom(page, offset + 1);
             length = next <= page[0] ? (int)(page[next] >> LeafBits) - offset : length;
@@ -69,13 +73,20 @@ internal sealed class LeafIndex
         }
     }
 
-    private void Assign(ulong key, int from, int to, uint leaf)
+    private uint[]? PageAt(ulong key)
     {
-        if (!_pages.TryGetValue(key, out uint[]? page))
+        if (key != _recentKey)
         {
-            _pages[key] = page = new uint[6];
+            _ = _pages.TryGetValue(key, out _recent);
+            _recentKey = key;
         }
 
+        return _recent;
+    }
+
+    private void Assign(ulong key, int from, int to, uint leaf)
+    {
+        uint[] page = PageAt(key) ?? (_pages[key] = _recent = new uint[10]);
         int count = (int)page[0];
         int first = FirstFrom(page, from);
         int end = first;
@@ -109,7 +120,7 @@ internal sealed class LeafIndex
         if (first + room + tail > page.Length)
         {
             Array.Resize(ref page, (2 * page.Length) + 2);
-            _pages[key] = page;
+            _pages[key] = _recent = page;
         }
 
         page.AsSpan(end, tail).CopyTo(page.AsSpan(first + room));

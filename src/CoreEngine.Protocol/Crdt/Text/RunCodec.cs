@@ -24,9 +24,6 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
     private const int RightIsImplied = 0b1000_0000;
     private const int RightFollows = 0b1100_0000;
 
-    /// <summary>Origins that must exist once all runs are read.</summary>
-    private readonly List<ulong> _origins = [];
-
     /// <param name="named">Receives the editors in the order of their first use.</param>
     /// <returns>The number of runs.</returns>
     internal static int Write(TextSequence text, EditorTable named, ByteBuffer target)
@@ -107,11 +104,8 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
             neighbour = run.End - 1;
         }
 
-        return content.IsEmpty && IsComplete();
+        return content.IsEmpty && !tree.HasDuplicates();
     }
-
-    private bool IsComplete() =>
-        !tree.HasDuplicates() && _origins.TrueForAll(origin => origin == 0 || !tree.Find(origin).IsNone);
 
     private static int HeadOf(RunTree tree, RunSpot spot, ulong neighbour)
     {
@@ -147,6 +141,12 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
         }
 
         run.Length = (ushort)length;
+        return CharId.CounterOf(run.End) < CharId.CounterMax
+            && TryReadLeft(ref reader, head, neighbour, ref run) && TryReadRight(ref reader, head, ref run);
+    }
+
+    private bool TryReadLeft(ref ByteReader reader, int head, ulong neighbour, ref TextRun run)
+    {
         switch (head & LeftMask)
         {
             case LeftIsSettled:
@@ -154,34 +154,25 @@ internal sealed class RunCodec(RunTree tree, List<int> editors)
                 return (head & RightMask) == RightIsNone;
             case LeftIsNeighbour:
                 run.Left = neighbour;
-                return TryReadRight(ref reader, head, ref run);
-            default:
+                return true;
+            case LeftIsPreviousId:
                 run.Left = run.Id - 1;
-                bool isRead = (head & LeftMask) == LeftIsPreviousId || TryReadId(ref reader, run.Id, out run.Left);
-
-                // A left origin comes earlier in the document.
-                return isRead && (run.Left == 0 || !tree.Find(run.Left).IsNone)
-                    && TryReadRight(ref reader, head, ref run);
+                return tree.Contains(run.Left);
+            default:
+                return TryReadId(ref reader, run.Id, out run.Left) && (run.Left == 0 || tree.Contains(run.Left));
         }
     }
 
+    /// <summary>A right origin need not exist: it is only ever compared.</summary>
     private bool TryReadRight(ref ByteReader reader, int head, ref TextRun run)
     {
         if ((head & RightMask) == RightIsImplied)
         {
             run.Right = ImpliedRight(tree, run);
-        }
-        else if ((head & RightMask) != RightFollows)
-        {
-            return true;
-        }
-        else if (!TryReadId(ref reader, run.Id, out run.Right))
-        {
-            return false;
+            return run.Left != 0;
         }
 
-        _origins.Add(run.Right);
-        return true;
+        return (head & RightMask) != RightFollows || TryReadId(ref reader, run.Id, out run.Right);
     }
 
     private bool TryReadId(ref ByteReader reader, ulong known, out ulong id)

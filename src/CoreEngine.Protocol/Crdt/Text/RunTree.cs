@@ -102,6 +102,8 @@ internal sealed class RunTree
             : new(points + spot.Offset, units + UnitsIn(spot.Run, spot.Offset));
     }
 
+    internal bool Contains(ulong id) => _index.Find(id, out _) != 0;
+
     internal RunSpot Find(ulong id) => Find(id, out _);
 
     /// <param name="length">How many IDs from this one on are in the same run, or are unknown too; at least 1.</param>

@@ -137,7 +137,7 @@ internal sealed class TextSequence(EditorTable editors, RunTree tree)
     {
         (ulong left, ulong right) = (run.Left, run.Right);
         RunSpot gap = FugueOrder.Place(tree, editors, ref run);
-        _hasMissed |= run.Left != left || (run.Right != right && tree.Find(right).IsNone);
+        _hasMissed |= run.Left != left || (run.Right != right && !tree.Contains(right));
         RunSpot spot = tree.Insert(gap, ref run, content);
         if (patches is not null && !content.IsEmpty)
         {

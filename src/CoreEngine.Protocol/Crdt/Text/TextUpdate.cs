@@ -64,7 +64,7 @@ internal sealed class TextUpdate
             Edits.Add(edit);
         }
 
-        return Edits.Count == count && reader.IsAtEnd && _counter <= CharId.CounterMax;
+        return Edits.Count == count && reader.IsAtEnd && _counter < CharId.CounterMax;
     }
 
     private bool TryReadHeader(ref ByteReader reader)

@@ -21,7 +21,10 @@ public sealed class CommandPackingTests
     {
         await using Cluster cluster = await Cluster.OpenAsync(3);
         await cluster.LeaderAsync();
-        ulong last = 0;
+
+        // A replica compresses only after it has learned that the first configuration is committed.
+        ulong last = (await cluster.CommitAsync(0)).Coordinate.Index;
+        await SameStates(cluster, last);
         for (uint replica = 1; replica <= 3; replica++)
         {
             // One of them leads, the others hand on.

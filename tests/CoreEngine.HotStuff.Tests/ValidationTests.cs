@@ -240,6 +240,24 @@ public class ValidationTests
     }
 
     [Fact]
+    public void The_proposal_signature_covers_the_batches_of_the_leader_only()
+    {
+        Draft draft = Forge.Child(Forger.Genesis, null, Forge.Batch(0, 1), Forge.Batch(0, 2), Forge.Batch(1, 1));
+        _ = _liar.Propose(3, draft);
+        _liar.Cluster.Run(4 * Cluster.Hop);
+        Assert.True(_liar.HasVoted(3, draft));
+        Assert.Equal(2, Target.Committee.Verifications);
+    }
+
+    [Fact]
+    public void A_leader_whose_proposed_batch_differs_from_the_one_it_sent_is_reported()
+    {
+        _ = _liar.Send(3, MessageType.HotStuffBatch, Forge.Batch(0, 1, 1));
+        _ = _liar.Propose(3, Forge.Child(Forger.Genesis, null, Forge.Batch(0, 1, 2)));
+        Assert.Equal(EvidenceKind.DoubleBatch, Target.Reports.Single().Kind);
+    }
+
+    [Fact]
     public void Bft_D05_Oversized_counts_and_lengths_are_rejected_before_allocation()
     {
         Draft valid = Forge.Child(Forger.Genesis, null, Forge.Batch(0, 1, 7));

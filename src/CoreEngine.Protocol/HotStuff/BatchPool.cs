@@ -93,7 +93,7 @@ internal sealed class BatchPool
             }
 
             sequences[header.Origin] = header.Sequence;
-            if (!VerifySignature(header))
+            if (!IsSignedWithBlock(header, block) && !VerifySignature(header))
             {
                 return DropReason.Forged;
             }
@@ -128,6 +128,11 @@ internal sealed class BatchPool
     private bool IsWellFormed(ReadOnlySpan<byte> batch) =>
         batch.Length >= BatchHeader.Bytes && new BatchHeader(batch).IsInRange(_queues.Length)
         && batch.Length == BatchHeader.Bytes + new BatchHeader(batch).Length;
+
+    /// <summary>The proposal's signature covers the leader's own batches. One that differs from the pooled batch with
+    /// its sequence is still verified, because the two are evidence.</summary>
+    private bool IsSignedWithBlock(BatchHeader header, Block block) =>
+        header.Origin == _state.LeaderOf(block.Term) && _queues[header.Origin].Find(header.Sequence).IsEmpty;
 
     private bool Contains(BatchHeader header) =>
         _queues[header.Origin].Find(header.Sequence).StartsWith(header.Encoded);

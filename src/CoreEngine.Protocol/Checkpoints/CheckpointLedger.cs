@@ -59,6 +59,8 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
             if (kind != LeafItem.Internal)
             {
                 HasNewCommands = true;
+                length += History!.Tail.AddCommands(records[length..], out int following);
+                count += following;
             }
             else if (Execute(rest))
             {

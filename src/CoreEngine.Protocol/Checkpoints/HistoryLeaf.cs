@@ -111,6 +111,30 @@ internal sealed class HistoryLeaf
         return size;
     }
 
+    /// <summary>Does what <see cref="Add"/> does for a run of plain commands in the leaf's current term, and stops
+    /// before the leaf is full. Returns the size of the records added.</summary>
+    internal int AddCommands(ReadOnlySpan<byte> records, out int count)
+    {
+        int size = records.Length;
+        int added = 0;
+        Span<byte> free = _bytes.Take(TargetBytes - _bytes.Length);
+        while (!records.IsEmpty && RecordHeader.TermOf(records) == _term
+            && EntryCodec.TryReadCommand(records, out int recordSize, out ReadOnlySpan<byte> command)
+            && command.Length + Varint.BytesMax < free.Length)
+        {
+            free = free[Varint.Write(free, (ulong)command.Length << KindBits)..];
+            command.CopyTo(free);
+            free = free[command.Length..];
+            records = records[recordSize..];
+            added++;
+        }
+
+        _bytes.Truncate(TargetBytes - free.Length);
+        Next += (ulong)added;
+        count = added;
+        return size - records.Length;
+    }
+
     private static LeafItem Classify(ReadOnlySpan<byte> records, out ReadOnlySpan<byte> payload)
     {
         bool isCommand = EntryCodec.TryRead(RecordHeader.Read(records), records, out Entry entry)

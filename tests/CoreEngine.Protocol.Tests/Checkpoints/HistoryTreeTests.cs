@@ -44,6 +44,34 @@ public sealed class HistoryTreeTests
         }
     }
 
+    [Fact]
+    public void CommandsAddedInRuns_GiveTheSameTreeAsOneByOne()
+    {
+        var single = new HistoryTree(1);
+        var records = new ByteBuffer();
+        for (ulong index = 1; index <= 3000; index++)
+        {
+            byte[] command = new byte[index % 500 == 0 ? 9000 : index % 70];
+            Array.Fill(command, (byte)(index % 251));
+            Span<byte> record = records.Take(EntryCodec.RecordSize(EntryFlags.None, command.Length));
+            EntryCodec.WriteCommand(record, 1, index, 1 + (index / 700), index, command);
+            single.Add(record, out _);
+        }
+
+        var batched = new HistoryTree(1);
+        int inRuns = 0;
+        for (ReadOnlySpan<byte> rest = records.Written; !rest.IsEmpty;)
+        {
+            rest = rest[batched.Add(rest, out _)..];
+            rest = rest[batched.Tail.AddCommands(rest, out int count)..];
+            inRuns += count;
+        }
+
+        Assert.InRange(inRuns, 2900, 2999);
+        Assert.Equal(single.Tail.Next, batched.Tail.Next);
+        Assert.Equal(single.RootOf(single.Version()), batched.RootOf(batched.Version()));
+    }
+
     private static HistoryTree RoundTrip(HistoryTree tree, int window)
     {
         var bytes = new ByteBuffer();

@@ -31,6 +31,11 @@ public sealed class JournalMachine : IKeyedMachine
     public ulong StateDigest =>
         Flaw ^ (Hosted is null ? _digest : unchecked((_digest * 31) + Hosted.Machine.StateDigest));
 
+    internal int Count => _entries.Count;
+
+    /// <summary>How many entries a monitor has compared with other replicas.</summary>
+    internal int Compared { get; set; }
+
     /// <summary>A host's machine behind the journal; null when the journal is all there is.</summary>
     internal HostedMachine? Hosted { get; private init; }
 

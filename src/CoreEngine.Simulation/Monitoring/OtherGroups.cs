@@ -56,7 +56,10 @@ internal sealed class OtherGroups(World world)
     {
         foreach ((GroupRuntime group, JournalMachine machine) in replica.Others)
         {
-            Compare(replica, group, machine);
+            if (machine.Compared < machine.Count)
+            {
+                Compare(replica, group, machine);
+            }
         }
     }
 
@@ -92,8 +95,7 @@ internal sealed class OtherGroups(World world)
     private void Compare(SimulatedReplica replica, GroupRuntime group, JournalMachine machine)
     {
         Trunk trunk = TrunkOf(replica, group);
-        int seen = trunk.Seen.GetValueOrDefault((replica.Number, replica.Life));
-        for (; seen < machine.Entries.Count; seen++)
+        for (int seen = machine.Compared; seen < machine.Count; seen++)
         {
             (ulong index, ulong value) = machine.Entries[seen];
             if (seen == trunk.Entries.Count)
@@ -111,7 +113,7 @@ internal sealed class OtherGroups(World world)
                 $"group {group.Number}: replica {replica.Number} has {value} at {index}, others differ");
         }
 
-        trunk.Seen[(replica.Number, replica.Life)] = seen;
+        machine.Compared = machine.Count;
     }
 
     /// <summary>What a replica has for itself, nobody else has.</summary>
@@ -132,7 +134,5 @@ internal sealed class OtherGroups(World world)
         internal List<(ulong Index, ulong Value)> Entries { get; } = [];
 
         internal Dictionary<ulong, ulong> Places { get; } = [];
-
-        internal Dictionary<(uint Replica, int Life), int> Seen { get; } = [];
     }
 }

@@ -302,6 +302,15 @@ upgrade() {
     run_nemesis upgrade "$tool"
 }
 
+# Gives the tests that start many replicas the tool that users get, which spends far less time in the JIT.
+use_precompiled_tool() {
+    local tests
+    for tests in CoreEngine.Cli.Tests CoreEngine.Nemesis; do
+        cp --remove-destination "$root"/out/cli/{CoreEngine*,System.CommandLine}.dll \
+            "$root/tests/$tests/bin/$configuration/$framework"
+    done
+}
+
 # Lines KEY=VALUE of the project's test.env: what that project's tests need and no other's.
 environment_of() {
     if [ -f "$1/test.env" ]; then
@@ -446,6 +455,7 @@ main() {
         test)
             want_test_tools
             build
+            use_precompiled_tool
             [[ " $*" == *" --filter"* ]] || set -- --filter 'Category!=Long' "$@"
             run_tests "$@"
             ;;

@@ -96,6 +96,12 @@ internal sealed class DocumentSession
             return default;
         }
 
+        if (code == CommandCode.DocumentToken)
+        {
+            WriteToken(output);
+            return default;
+        }
+
         return ExecuteReadAsync(code, reader, document, output);
     }
 
@@ -140,9 +146,6 @@ internal sealed class DocumentSession
                 break;
             case CommandCode.DocumentKeys:
                 Answer(output, await document.KeysAsync(), DocumentReplies.Write);
-                break;
-            case CommandCode.DocumentToken:
-                WriteToken(output);
                 break;
             default:
                 Invariant.Holds(code == CommandCode.DocumentWait);

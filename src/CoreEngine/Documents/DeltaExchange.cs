@@ -226,9 +226,9 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             _ = change.Write(OperationCode.Import, _ledger, [(byte)Mode], imported.Bytes);
         }
 
-        DocumentReceipt receipt = await (_isOrdered
-            ? document.CommitInOrderAsync(change, null, cancellationToken)
-            : document.CommitAsync(change, copies, cancellationToken)).ConfigureAwait(false);
+        DocumentReceipt receipt = _isOrdered
+            ? await document.CommitInOrderAsync(change, null, cancellationToken).ConfigureAwait(false)
+            : await document.CommitAsync(change, copies, cancellationToken).ConfigureAwait(false);
         _applied += receipt.Outcome == Outcome.Refused ? 0 : receipt.Sum;
         if (receipt.Refusal.Code is not (RefusalCode.RefusedByType or RefusalCode.CounterOutOfRange
             or RefusalCode.ChangeTooLarge or RefusalCode.OperationMalformed) || batch is [{ Steps.IsEmpty: true }])

@@ -1,4 +1,3 @@
-using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;

@@ -34,6 +34,10 @@ internal sealed class ByteArena
     /// <summary>Bytes of all pages.</summary>
     internal long BytesReserved => _pageCount == 0 ? 0 : FirstPageBytes + ((_pageCount - 1L) * PageBytes);
 
+    /// <summary>Less than a quarter is in use, apart from the pages that a copy would reserve too.</summary>
+    internal bool IsSparse =>
+        BytesReserved > FirstPageBytes + (BytesInUse < FirstPageBytes / 2 ? 0 : PageBytes + (4 * BytesInUse));
+
     /// <summary>A block for so many bytes, at most 1 MiB, holding whatever was there.</summary>
     internal int Allocate(int length)
     {

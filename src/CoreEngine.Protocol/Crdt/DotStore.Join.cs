@@ -189,7 +189,7 @@ internal sealed partial class DotStore
     /// memory.</summary>
     internal bool IsSparse =>
         (BytesReserved >= SparseBytesMin && Count <= DenseEntriesMax)
-        && (Count < _entries.Length / 4 || Arena.BytesInUse < Arena.BytesReserved / 4)
+        && (Count < _entries.Length / 4 || Arena.IsSparse)
         && _views.Count == 0 && _retired.Count == 0 && _changes.Count == 0;
 
     /// <summary>The same entries with no more memory than they need.</summary>

@@ -41,6 +41,34 @@ public sealed class KernelTests
         }
     }
 
+    /// <summary>A store that stayed sparse would be copied again at every cut.</summary>
+    [Theory]
+    [InlineData(4, 0)]
+    [InlineData(200, 100)]
+    [InlineData(200, 400)]
+    [InlineData(200, 2000)]
+    public void ADenseCopy_IsNotSparse(int valueBytes, int kept)
+    {
+        const int Small = 10_000;
+        const int Large = 50_000;
+        var store = new DotStore();
+        int row = store.Objects.Open(0, ObjectKind.Set, "set"u8);
+        for (int i = 1; i <= Small + Large; i++)
+        {
+            byte[] value = new byte[i > Small ? valueBytes : 0];
+            _ = store.Add(new Dot(1, (ulong)i).Value, row, BitConverter.GetBytes(i), value);
+        }
+
+        for (int i = Small + kept + 1; i <= Small + Large; i++)
+        {
+            _ = store.Remove(new Dot(1, (ulong)i).Value);
+        }
+
+        store.Keep();
+        Assert.True(store.IsSparse);
+        Assert.False(store.ToDense().IsSparse);
+    }
+
     [Fact]
     public void WholeStates_JoinToWhatDeltasGive()
     {

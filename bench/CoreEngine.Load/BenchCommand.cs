@@ -117,14 +117,14 @@ internal static class BenchCommand
         return root;
     }
 
-    private static Option<T[]> List<T>(string name, string description, T[] all) => new(name)
+    internal static Option<T[]> List<T>(string name, string description, T[] all) => new(name)
     {
         Description = description,
         AllowMultipleArgumentsPerToken = true,
         DefaultValueFactory = _ => all,
     };
 
-    private static void Require<T>(Option<T> option, Func<T, bool> holds, string complaint) =>
+    internal static void Require<T>(Option<T> option, Func<T, bool> holds, string complaint) =>
         option.Validators.Add(result =>
         {
             if (!holds(result.GetValueOrDefault<T>()))

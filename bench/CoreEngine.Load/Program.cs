@@ -9,6 +9,7 @@ using System.Threading.Tasks;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Load.Fabric;
 using CoreEngine.Load.Gates;
+using CoreEngine.Load.Hosts;
 using CoreEngine.Load.Peers;
 using CoreEngine.Load.Raw;
 using Spectre.Console;
@@ -24,6 +25,7 @@ internal static class Program
         root.Subcommands.Add(GatesCommand.Create());
         root.Subcommands.Add(PeersCommand.Create());
         root.Subcommands.Add(FailoverCommand.Create());
+        root.Subcommands.Add(HostsCommand.Create());
         root.Subcommands.Add(FabricCommand.Create());
         root.Subcommands.Add(SocketsCommand.Create());
         foreach (Command feature in FeatureCommands.Create())
@@ -161,7 +163,7 @@ internal static class ReplicaCommandLine
             parsed.GetRequiredValue(queueBytes))
         {
             Shape = JsonSerializer.Deserialize<ReplicaShape>(parsed.GetRequiredValue(shape), ReplicaJson.Options)!,
-        }));
+        }, Console.In, Console.Out));
         return command;
     }
 

@@ -25,7 +25,7 @@ internal sealed class LoadCluster : IAsyncDisposable
     private readonly ClusterId _cluster;
     private readonly string _directory;
 
-    private LoadCluster(string directory, ClusterId cluster, List<ReplicaProcess> replicas)
+    internal LoadCluster(string directory, ClusterId cluster, List<ReplicaProcess> replicas)
     {
         _cluster = cluster;
         _directory = directory;
@@ -50,28 +50,37 @@ internal sealed class LoadCluster : IAsyncDisposable
         byte[] id = RandomNumberGenerator.GetBytes(ClusterId.Bytes);
         ClusterId cluster = ClusterId.Read(id);
         int[] ports = [.. LoopbackPorts.Take(replicas).Select(static address => address.Port)];
-        int queueBytes = (int)BitOperations.RoundUpToPowerOf2((uint)long.Max(QueueBytesMin, 2 * pendingBytesMax));
+        int queueBytes = QueueBytesFor(pendingBytesMax);
         var settings = new List<ReplicaSettings>(replicas);
         for (uint replica = 1; replica <= replicas; replica++)
         {
             string home = Path.Combine(directory, $"replica-{replica}");
             Engine.Format(home, cluster, replica);
-            if (shape is { IsTls: true })
-            {
-                TrialFiles files = ReplicaSettings.FilesBeside(home);
-                files.EnsureAuthority(cluster);
-                files.Issue(cluster, replica, CertificateLife);
-            }
-
             settings.Add(new ReplicaSettings(replica, home, ports, queueBytes) { Shape = shape ?? new() });
         }
 
-        if (shape is { Protocol: not GroupProtocol.Raft })
+        WriteCredentials(settings[0], cluster);
+        return new LoadCluster(directory, cluster, [.. settings.Select(ReplicaProcess.Start)]);
+    }
+
+    internal static int QueueBytesFor(long pendingBytesMax) =>
+        (int)BitOperations.RoundUpToPowerOf2((uint)long.Max(QueueBytesMin, 2 * pendingBytesMax));
+
+    /// <summary>Creates the certificates and keys that the replicas need, beside the directory of one.</summary>
+    internal static void WriteCredentials(ReplicaSettings settings, ClusterId cluster)
+    {
+        uint[] replicas = [.. Enumerable.Range(1, settings.Ports.Length).Select(static id => (uint)id)];
+        if (settings.Shape.IsTls)
         {
-            ClusterKeys.Create(directory, [.. settings.Select(static one => one.Replica)]);
+            TrialFiles files = ReplicaSettings.FilesBeside(settings.Directory);
+            files.EnsureAuthority(cluster);
+            Array.ForEach(replicas, replica => files.Issue(cluster, replica, CertificateLife));
         }
 
-        return new LoadCluster(directory, cluster, [.. settings.Select(ReplicaProcess.Start)]);
+        if (settings.Shape.Protocol != GroupProtocol.Raft)
+        {
+            ClusterKeys.Create(Path.GetDirectoryName(settings.Directory)!, replicas);
+        }
     }
 
     /// <summary>Waits until every replica has opened its engine.</summary>

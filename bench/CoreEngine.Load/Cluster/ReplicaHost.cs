@@ -51,9 +51,8 @@ internal sealed class ReplicaHost
 
     /// <summary>The whole life of the process.</summary>
     /// <returns>The process's exit code.</returns>
-    internal static async Task<int> RunAsync(ReplicaSettings settings)
+    internal static async Task<int> RunAsync(ReplicaSettings settings, TextReader input, TextWriter output)
     {
-        TextWriter output = Console.Out;
         try
         {
             // Made before the clock runs: what a machine's first state costs is not the engine's.
@@ -74,7 +73,7 @@ internal sealed class ReplicaHost
             long logBytes = (long)(log.DurableEnd - log.Segments.Oldest.Base);
             var opening = new ReplicaOpening(engineMs, groupsMs, before, resident, logBytes);
             var host = new ReplicaHost(engine, groups, opening, settings, output);
-            await host.ServeAsync(Console.In);
+            await host.ServeAsync(input);
             return 0;
         }
         catch (Exception error) when (error is EngineOpenException or ArgumentException or IOException)

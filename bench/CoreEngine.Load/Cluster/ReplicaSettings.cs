@@ -12,7 +12,7 @@ namespace CoreEngine.Load.Cluster;
 /// <summary>What a replica's process is told on its command line.</summary>
 /// <param name="Replica">From 1.</param>
 /// <param name="Directory">Formatted.</param>
-/// <param name="Ports">Ports of all replicas on loopback, in the order of their numbers.</param>
+/// <param name="Ports">Ports of all replicas, in the order of their numbers.</param>
 /// <param name="QueueBytes">Room of the group's queue.</param>
 internal sealed record ReplicaSettings(uint Replica, string Directory, int[] Ports, int QueueBytes)
 {
@@ -37,7 +37,11 @@ internal sealed record ReplicaSettings(uint Replica, string Directory, int[] Por
         DiskRing = Shape.Ring,
         PeerTransport = Shape.Transport,
         TransportSecurity = Shape.IsTls ? Security() : null,
+        ElectionMin = TimeSpan.FromMilliseconds(Shape.ElectionMs),
+        ElectionMax = TimeSpan.FromMilliseconds(2 * Shape.ElectionMs),
+        TrustedNetwork = Shape.IsTrusted,
         FabricProvider = Shape.Provider,
+        FabricInterface = Shape.Interface,
         SpinFor = TimeSpan.FromMicroseconds(Shape.SpinMicros),
         GatherFor = TimeSpan.FromMicroseconds(Shape.GatherMicros),
         Taps = Shape.IsInMemory ? MemoryRing.Taps() : null,
@@ -77,5 +81,7 @@ internal sealed record ReplicaSettings(uint Replica, string Directory, int[] Por
         "--shape", JsonSerializer.Serialize(Shape, ReplicaJson.Options),
     ];
 
-    internal IPEndPoint AddressOf(uint replica) => new(IPAddress.Loopback, Ports[(int)replica - 1]);
+    internal IPEndPoint AddressOf(uint replica) => new(
+        Shape.Addresses is { } addresses ? IPAddress.Parse(addresses[replica - 1]) : IPAddress.Loopback,
+        Ports[(int)replica - 1]);
 }

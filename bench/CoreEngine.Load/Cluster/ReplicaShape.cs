@@ -42,6 +42,18 @@ internal sealed record ReplicaShape
     /// <summary>The provider, where that is libfabric.</summary>
     public string Provider { get; init; } = "shm";
 
+    /// <summary>The fabric's interface on this host; null for the listen address.</summary>
+    public string? Interface { get; init; }
+
+    /// <summary>The IP address of each replica; null for loopback.</summary>
+    public string[]? Addresses { get; init; }
+
+    /// <summary>The minimum election timeout; the maximum is twice that.</summary>
+    public int ElectionMs { get; init; } = 300;
+
+    /// <summary>Allows unencrypted data outside loopback.</summary>
+    public bool IsTrusted { get; init; }
+
     /// <summary>Microseconds that a shard with nothing to do looks for work before it sleeps.</summary>
     public int SpinMicros { get; init; }
 

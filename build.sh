@@ -5,6 +5,7 @@
 #   ./build.sh test [args]      builds, then runs the tests; args go to "dotnet test" (such as --filter Raft_S1)
 #   ./build.sh test-long        builds, then runs the tests of category Long, which "test" leaves out
 #   ./build.sh test-monitoring  runs only the long tests that use Chromium and Prometheus
+#   ./build.sh test-hosts       runs "bench hosts" across namespaces, for each protocol and transport; needs root
 #   ./build.sh pack             builds the NuGet packages into out/packages
 #   ./build.sh bench [args]     builds, then runs the load tool
 #   ./build.sh bench crdt-peers [sections]
@@ -18,6 +19,7 @@
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
 #   ./build.sh platforms [aot] [arm64] [musl] [windows]
 #                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64
+#   ./build.sh rdma             runs a cluster on Soft-RoCE in a qemu guest; needs Debian on x64
 #   ./build.sh twins [--random COUNT]
 #                               runs all Twins scenarios on the HotStuff core, or random ones
 #   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
@@ -472,6 +474,11 @@ main() {
             build_project tests/CoreEngine.Hosting.Tests
             test_monitoring
             ;;
+        test-hosts)
+            want_nemesis_tools
+            build_project bench/CoreEngine.Load
+            exec "$root/tests/hosts/run.sh" "$@"
+            ;;
         bench)
             [ "${1:-}" != crdt-peers ] || crdt_peers "${@:2}"
             build
@@ -494,6 +501,12 @@ main() {
             build_project src/samples/Orders
             run_nemesis acceptance "$root/src/samples/Orders/bin/$configuration/$framework/Orders"
             ;;
+        rdma)
+            want "the guest cannot run" qemu-system-x86_64:qemu-system-x86 busybox:busybox-static xz:xz-utils \
+                rdma:iproute2 redis-cli:redis-tools /etc/libibverbs.d/rxe.driver:ibverbs-providers
+            build_project src/CoreEngine.Cli
+            exec "$root/tests/rdma/run.sh"
+            ;;
         upgrade) upgrade "${1:-$released}" ;;
         twins)
             build_project tests/CoreEngine.HotStuff.Tests
@@ -514,7 +527,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring pack platforms bench types mutants twins nemesis soak acceptance upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring test-hosts pack platforms bench types mutants twins nemesis soak acceptance rdma upgrade fuzz lint check" ;;
     esac
 }
 

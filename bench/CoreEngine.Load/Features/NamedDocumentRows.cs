@@ -27,7 +27,7 @@ internal sealed class NamedDocumentRows(DocumentTrio trio, CancellationToken can
         await using DocumentTrio trio = await DocumentTrio.OpenAsync(
             Path.Combine(run.Directory, "named"), new NamedDocumentOptions().EventBytes, cancellationToken);
         var rows = new NamedDocumentRows(trio, cancellationToken);
-        int large = (int)run.Size * 1_000;
+        int large = (int)run.Size;
         int small = large / 10;
         await rows.GrowAsync(small);
 

@@ -5,6 +5,9 @@ namespace CoreEngine.Protocol.Crdt.Text;
 /// <summary>Collects tombstones and origins.</summary>
 internal static class TextCollection
 {
+    /// <summary>How many editors without any character left are remembered, in case they repeat a batch.</summary>
+    private const int FormerEditorsMax = 1024;
+
     /// <summary>Copies a text with every run settled: it keeps its IDs and its position, and loses its origins.
     /// </summary>
     /// <param name="earlier">Only characters that are deleted in this tree too are dropped. It must use the same
@@ -30,9 +33,15 @@ internal static class TextCollection
                 target.Tree.Append(ref run, tree.ContentOf(spot, count));
             }
 
-            // Editors without any run left are forgotten.
             target.CollectedBelow[editor] = below;
             spot = spot.Skip(count);
+        }
+
+        // Snapshots keep this order, so the editors that have been without characters the longest are dropped.
+        int limit = target.CollectedBelow.Count + FormerEditorsMax;
+        foreach ((int editor, long below) in source.CollectedBelow)
+        {
+            _ = below > 0 && target.CollectedBelow.Count < limit && target.CollectedBelow.TryAdd(editor, below);
         }
 
         return target;

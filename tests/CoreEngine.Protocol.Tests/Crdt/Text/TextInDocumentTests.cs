@@ -119,6 +119,26 @@ public sealed class TextInDocumentTests
     }
 
     [Fact]
+    public void ABatchRepeatedByAnEditorWithNoCharactersLeft_DoesNotComeBack()
+    {
+        (Editor a, Editor b) = Start("keep");
+        b.Text.Insert(4, " drop");
+        b.Session.Seal();
+        TextEntry batch = b.Session.Pending.Single();
+        b.Text.Delete(4, 5);
+        b.Flush();
+        for (int i = 0; i < 5; i++)
+        {
+            a.Text.Insert(0, "+");
+            a.Flush();
+            CloseAndCompact();
+        }
+
+        _ = _replicas[1].Do(Path, OperationCode.Add, batch.Key, batch.Value);
+        Assert.Equal("+++++keep", b.Pull());
+    }
+
+    [Fact]
     public void ASnapshotOfSeveralParts_CountsOnlyWhenComplete()
     {
         var random = new Random(1);

@@ -1,6 +1,8 @@
 using System;
 using System.Text;
 using CoreEngine.Protocol.Crdt;
+using CoreEngine.Protocol.Crdt.Clients;
+using CoreEngine.Protocol.Crdt.Sequences;
 
 namespace CoreEngine.Documents;
 
@@ -16,19 +18,29 @@ internal static class ChangeNotices
     {
         ObjectTable objects = store.Objects;
         int row = store[slot].Object;
+        if (ClientLedger.Is(objects, row))
+        {
+            return null;
+        }
+
         if (row == watched || ChildToward(objects, watched, row) != 0)
         {
-            bool hasElements = objects[row].Kind
-                is ObjectKind.Set or ObjectKind.GrowSet or ObjectKind.TwoPhaseSet or ObjectKind.RemoveWinsSet
-                or ObjectKind.LwwMap or ObjectKind.UpdateWinsMap;
-            return new DocumentNotice(
-                KeyOf(objects, row, root), hasElements ? Encoding.UTF8.GetString(store.ElementOf(slot)) : "", false);
+            string element = NameOf(objects[row].Kind, store.ElementOf(slot));
+            return new DocumentNotice(KeyOf(objects, row, root), element, false);
         }
 
         return MayHideOrReveal(store, slot, watched)
             ? new DocumentNotice(KeyOf(objects, watched, root), "", false)
             : null;
     }
+
+    private static string NameOf(ObjectKind kind, ReadOnlySpan<byte> element) => kind switch
+    {
+        ObjectKind.Set or ObjectKind.GrowSet or ObjectKind.TwoPhaseSet or ObjectKind.RemoveWinsSet
+            or ObjectKind.LwwMap or ObjectKind.UpdateWinsMap => Encoding.UTF8.GetString(element),
+        ObjectKind.List or ObjectKind.Tree => new ItemId(SequenceEntries.ItemOf(element)).ToString(),
+        _ => "",
+    };
 
     /// <summary>In an update-wins map a tombstone hides everything under its key, and any concurrent change under that
     /// key reveals it again. Neither touches the entries of the watched object.</summary>

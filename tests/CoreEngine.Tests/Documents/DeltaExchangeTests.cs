@@ -1,6 +1,7 @@
 // Goal: clients without an engine exchange deltas with any replica, each change counts once, and bad deltas change
 // nothing. Lists and trees work through the public API. Method: engines in this process, on loopback and real disks.
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
@@ -98,6 +99,24 @@ public sealed class DeltaExchangeTests
         DocumentReceipt repeated = await cart.ImportAsync(first);
         Assert.Equal((Outcome.Acknowledged, 0L), (repeated.Outcome, repeated.Result));
         Assert.Empty((await cart.KeysAsync()).Value!);
+    }
+
+    [Fact]
+    public async Task A_watcher_hears_of_imported_changes_only()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document cart = (await DocumentSteps.OpenAsync(cluster, 1, default))[0];
+        await using IAsyncEnumerator<DocumentNotice> notices = cart.WatchAsync().GetAsyncEnumerator();
+        (LocalDocument client, ItemId item) = (new("carts"), ItemId.New());
+        Commit(client, new DocumentChange().Insert(client.List("list"), item, ItemPosition.Last(), "a"));
+        Commit(client, new DocumentChange().Add(client.Set("cart"), "tea"));
+        await SyncAsync(client, cart);
+        DocumentNotice[] changes = [new("list", $"{item}", false), new("cart", "tea", false)];
+        foreach (DocumentNotice expected in changes)
+        {
+            Assert.True(await notices.MoveNextAsync());
+            Assert.Equal(expected, notices.Current);
+        }
     }
 
     [Fact]

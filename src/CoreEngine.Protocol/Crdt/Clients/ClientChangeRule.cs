@@ -32,8 +32,7 @@ internal static class ClientChangeRule
         result = 0;
         DotStore store = mutation.Store;
         int ledger = mutation.Object;
-        if (ClientChange.Parse(operation.Value) is not { } change
-            || ledger != ClientLedger.Find(store, store.Objects[ledger].Parent))
+        if (ClientChange.Parse(operation.Value) is not { } change || !ClientLedger.Is(store.Objects, ledger))
         {
             return OperationRefusal.Malformed;
         }

@@ -42,6 +42,9 @@ internal static class ClientLedger
     /// <param name="root">The document's row, or -1.</param>
     internal static int Find(DotStore store, int root) => root < 0 ? -1 : store.Objects.Find(root, Kind, Name);
 
+    internal static bool Is(ObjectTable objects, int row) =>
+        objects[row].Kind == Kind && objects.NameOf(row).SequenceEqual(Name);
+
     internal static ChangeStatus StatusOf(DotStore store, int ledger, ChangeId id) =>
         StatusOf(id, LastOf(store, ledger, id.Writer), LastOf(store, ledger, 0));
 

@@ -1,6 +1,6 @@
 namespace CoreEngine.Apply;
 
-/// <summary>An inline state machine that runs on a worker while its state is too large for the shard's thread.</summary>
+/// <summary>An inline state machine that runs on a worker while its state is large.</summary>
 /// <remarks>All members are called on the shard's thread.</remarks>
 internal interface IOffloadingMachine
 {

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Binary;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
@@ -24,6 +25,8 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     private const ulong AskVector = FirstMessage;
     private const ulong TellVector = FirstMessage + 1;
 
+    /// <summary>Waits that were started and that the shard has not seen yet.</summary>
+    private readonly ConcurrentQueue<Wait> _arrivals = new();
     private readonly List<Wait> _waits = [];
     private readonly VersionVector _vector = new();
     private readonly ByteBuffer _body = new(64);
@@ -33,29 +36,58 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     private long _requestAtNs;
     private int _count;
 
+    /// <summary>1 while a request to look at the arrivals is on its way to the shard.</summary>
+    private int _isSignalled;
+
     /// <summary>The next timeout or repeated request. Monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; } = long.MaxValue;
 
     private Refusal Stopped => new(document.Log.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted);
 
+    private Action OnArrival => field ??= () =>
+    {
+        _ = Interlocked.Exchange(ref _isSignalled, 0);
+        document.Wake();
+    };
+
+    private Action OnShardStopped => field ??= () =>
+    {
+        _ = Interlocked.Exchange(ref _isSignalled, 0);
+        EndArrivals();
+    };
+
     /// <summary>Starts waiting until enough replicas have everything that a token covers on disk.</summary>
-    internal Wait ForCopies(in DocumentToken token, int copies) =>
-        Start(new Wait { Token = token, Copies = copies }, default);
+    internal Wait ForCopies(in DocumentToken token, int copies) => ForCopies(new Wait(null), token, copies);
 
     /// <summary>Starts waiting until the local state satisfies a read.</summary>
-    internal Wait ForState(DocumentRead read)
+    internal Wait ForState(DocumentRead read) => ForState(new Wait(null), read);
+
+    /// <summary>Waits for copies without allocating.</summary>
+    internal ValueTask<WaitResult> CopiesAsync(in DocumentToken token, int copies, CancellationToken cancellationToken)
     {
-        Refusal refusal = read.Token.IsValid && read.Token.Document != document.Number
-            ? new Refusal(RefusalCode.TokenOfAnotherDocument, read.Token.Document, document.Number)
-            : read.Replicas > document.Members
-            ? new Refusal(RefusalCode.TooFewMembers, (ulong)read.Replicas, (ulong)document.Members)
-            : default;
-        return Start(new Wait { Token = read.Token, Missing = read.Replicas - 1 }, refusal);
+        var pooled = PooledWait.Rent();
+        ValueTask<WaitResult> result = pooled.AwaitAsync(cancellationToken);
+        _ = ForCopies(pooled.Wait, token, copies);
+        return result;
+    }
+
+    /// <summary>Waits for a state without allocating.</summary>
+    internal ValueTask<WaitResult> StateAsync(in DocumentRead read, CancellationToken cancellationToken)
+    {
+        var pooled = PooledWait.Rent();
+        ValueTask<WaitResult> result = pooled.AwaitAsync(cancellationToken);
+        _ = ForState(pooled.Wait, read);
+        return result;
     }
 
     /// <summary>Completes the waits that are satisfied or timed out, and polls peers for the others.</summary>
     internal void Look(long nowNs)
     {
+        while (_arrivals.TryDequeue(out Wait? arrived))
+        {
+            Begin(arrived);
+        }
+
         DeadlineNs = long.MaxValue;
         int kept = 0;
         ulong round = 0;
@@ -87,6 +119,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     /// <summary>The document has stopped.</summary>
     internal void EndAll()
     {
+        EndArrivals();
         foreach (Wait wait in _waits)
         {
             End(wait, Stopped);
@@ -122,19 +155,47 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         }
     }
 
+    private Wait ForCopies(Wait wait, in DocumentToken token, int copies)
+    {
+        (wait.Token, wait.Copies) = (token, copies);
+        return Start(wait, default);
+    }
+
+    private Wait ForState(Wait wait, in DocumentRead read)
+    {
+        Refusal refusal = read.Token.IsValid && read.Token.Document != document.Number
+            ? new Refusal(RefusalCode.TokenOfAnotherDocument, read.Token.Document, document.Number)
+            : read.Replicas > document.Members
+            ? new Refusal(RefusalCode.TooFewMembers, (ulong)read.Replicas, (ulong)document.Members)
+            : default;
+        (wait.Token, wait.Missing) = (read.Token, read.Replicas - 1);
+        return Start(wait, refusal);
+    }
+
     private Wait Start(Wait wait, Refusal refusal)
     {
         refusal = Interlocked.Increment(ref _count) > WaitsMax ? new Refusal(RefusalCode.QueueFull, WaitsMax) : refusal;
-        if (refusal.Code == RefusalCode.None)
-        {
-            document.Post(() => Begin(wait), () => End(wait, Stopped));
-        }
-        else
+        if (refusal.Code != RefusalCode.None)
         {
             End(wait, refusal);
+            return wait;
+        }
+
+        _arrivals.Enqueue(wait);
+        if (Interlocked.Exchange(ref _isSignalled, 1) == 0)
+        {
+            document.Loop.Post(OnArrival, OnShardStopped);
         }
 
         return wait;
+    }
+
+    private void EndArrivals()
+    {
+        while (_arrivals.TryDequeue(out Wait? arrived))
+        {
+            End(arrived, Stopped);
+        }
     }
 
     private void Begin(Wait wait)
@@ -143,16 +204,20 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         wait.Round = _round + 1;
         wait.Generation = GenerationOf(wait.Token.Dot);
         _waits.Add(wait);
-
-        // It may be satisfied already: check in this turn.
-        document.Wake();
     }
 
     private void End(Wait wait, Refusal refusal)
     {
         _ = Interlocked.Decrement(ref _count);
         wait.Refusal = refusal;
-        _ = wait.Done.TrySetResult(refusal.Code == RefusalCode.None);
+        if (wait.Owner is { } pooled)
+        {
+            document.Loop.Workers.Run(pooled);
+        }
+        else
+        {
+            _ = wait.Done.TrySetResult(refusal.Code == RefusalCode.None);
+        }
     }
 
     /// <summary>One request serves all waits. It is repeated, because a peer may be restarting.</summary>
@@ -202,13 +267,19 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     private ulong GenerationOf(Dot dot) => dot.IsValid ? machine.State.Lives.At(dot.Actor, dot.Sequence) : 0;
 
     /// <summary>One caller's wait, for copies or for a state.</summary>
-    internal sealed class Wait
+    /// <param name="owner">Is run when the wait ends. If null, <see cref="Done"/> completes instead.</param>
+    internal sealed class Wait(PooledWait? owner)
     {
+        private readonly TaskCompletionSource<bool>? _done =
+            owner is null ? new(TaskCreationOptions.RunContinuationsAsynchronously) : null;
+
+        internal PooledWait? Owner => owner;
+
         /// <summary>The events that must be copied, or be visible here.</summary>
-        internal DocumentToken Token { get; init; }
+        internal DocumentToken Token { get; set; }
 
         /// <summary>The replicas that must have the events; 0 when waiting for a state.</summary>
-        internal int Copies { get; init; }
+        internal int Copies { get; set; }
 
         /// <summary>The replicas known to have them, including this one.</summary>
         internal int Holders { get; set; } = 1;
@@ -234,10 +305,17 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         internal Refusal Refusal { get; set; }
 
         /// <summary>True if the wait was satisfied in time.</summary>
-        internal TaskCompletionSource<bool> Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        internal TaskCompletionSource<bool> Done => _done!;
 
         /// <summary>Peers acknowledge our own events by themselves, but not those of other replicas.</summary>
         internal bool NeedsVectors => Copies > 0 ? !Token.Dot.IsValid : Missing > 0;
+
+        internal void Reset()
+        {
+            (Token, Copies, Holders, Missing, Refusal) = (default, 0, 1, 0, default);
+            Wanted.Clear();
+            Answered.Clear();
+        }
 
         internal void Accept(uint peer, ulong round, VersionVector vector)
         {

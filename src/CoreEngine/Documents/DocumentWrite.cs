@@ -68,14 +68,19 @@ internal readonly struct DocumentWrite(
         return snapshot.IsTaken ? made : made with { Outcome = Outcome.Unknown };
     }
 
-    private async ValueTask<DocumentReceipt> AwaitCopiesAsync(DocumentReceipt made)
+    private ValueTask<DocumentReceipt> AwaitCopiesAsync(in DocumentReceipt made) =>
+        PooledCall<CopiesStep, WaitResult, DocumentReceipt>.Start(
+            document.Waits.CopiesAsync(made.Token, copies, cancellationToken), new CopiesStep(made, copies));
+
+    private readonly struct CopiesStep(DocumentReceipt made, int copies) : ICallStep<WaitResult, DocumentReceipt>
     {
-        int held = await document.HeldByAsync(made.Token, copies, cancellationToken).ConfigureAwait(false);
-        return held >= copies ? made with { Copies = held } : made with
-        {
-            Outcome = Outcome.Unknown,
-            Copies = held,
-            Refusal = new Refusal(RefusalCode.TooFewCopies, (ulong)held, (ulong)copies),
-        };
+        public ValueTask<DocumentReceipt> FinishAsync(in WaitResult first) => new(first.Holders >= copies
+            ? made with { Copies = first.Holders }
+            : made with
+            {
+                Outcome = Outcome.Unknown,
+                Copies = first.Holders,
+                Refusal = new Refusal(RefusalCode.TooFewCopies, (ulong)first.Holders, (ulong)copies),
+            });
     }
 }

@@ -18,7 +18,8 @@ internal readonly record struct ObjectRead<TArgument, T>(
     TArgument Argument,
     Func<DotStore, int, TArgument, T> Look,
     DocumentRead Level,
-    CancellationToken CancellationToken) : ICallStep<QueryResult<Reading<T>>, Reading<T>>
+    CancellationToken CancellationToken)
+    : ICallStep<QueryResult<Reading<T>>, Reading<T>>, ICallStep<WaitResult, Reading<T>>
 {
     /// <summary>Null for a numbered document.</summary>
     internal DocumentScope? Scope { get; init; }
@@ -89,6 +90,10 @@ internal readonly record struct ObjectRead<TArgument, T>(
         return isServed ? ReadStoppedAsync() : new ValueTask<Reading<T>>(Refused(first.Point.Refusal));
     }
 
+    public ValueTask<Reading<T>> FinishAsync(in WaitResult first) => first.Refusal.Code == RefusalCode.None
+        ? (this with { HasWaited = true }).QueryAsync()
+        : new ValueTask<Reading<T>>(Refused(first.Refusal));
+
     private static Reading<T> Refused(Refusal refusal) => new(default, default, Guarantee.Floor, refusal);
 
     private Reading<T> Evaluate(DocumentMachine machine) =>
@@ -103,14 +108,10 @@ internal readonly record struct ObjectRead<TArgument, T>(
 
     private T ValueIn(DotStore store) => Look(store, Path.Length == 0 ? 0 : DocumentView.RowOf(store, Path), Argument);
 
-    private async ValueTask<Reading<T>> WaitAsync()
-    {
-        CancellationToken.ThrowIfCancellationRequested();
-        Refusal refusal = await Document.ReachAsync(Level, CancellationToken).ConfigureAwait(false);
-        return refusal.Code == RefusalCode.None
-            ? await (this with { HasWaited = true }).QueryAsync().ConfigureAwait(false)
-            : Refused(refusal);
-    }
+    private ValueTask<Reading<T>> WaitAsync() => CancellationToken.IsCancellationRequested
+        ? ValueTask.FromCanceled<Reading<T>>(CancellationToken)
+        : PooledCall<ObjectRead<TArgument, T>, WaitResult, Reading<T>>.Start(
+            Document.Waits.StateAsync(Level, CancellationToken), this);
 
     /// <summary>Gives no token: no other replica will ever have this state.</summary>
     private async ValueTask<Reading<T>> ReadStoppedAsync()

@@ -162,6 +162,29 @@ public sealed class LargeDocumentTests
     }
 
     [Fact]
+    public async Task Waits_for_an_absent_replica_end_on_cancellation_and_on_disposal()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);
+        DocumentCounter counter = (await OpenAsync(cluster, 2, default))[0].Counter("n");
+        await cluster.StopAsync(2);
+        using var cancel = new CancellationTokenSource();
+        Task[] cancelled =
+        [
+            counter.AddAsync(1, 2, cancel.Token).AsTask(),
+            counter.ReadAsync(DocumentRead.Quorum(2), cancel.Token).AsTask(),
+        ];
+        Task<Reading<long>> read = counter.ReadAsync(DocumentRead.Quorum(2)).AsTask();
+        Task<DocumentReceipt> write = counter.AddAsync(1, 2).AsTask();
+        _ = await counter.AddAsync(1);
+        await cancel.CancelAsync();
+        await Assert.AllAsync(cancelled, static task => Assert.ThrowsAnyAsync<OperationCanceledException>(() => task));
+
+        await cluster.StopAsync(1);
+        Assert.False((await read.WaitAsync(Cluster.Patience)).IsGranted);
+        Assert.Equal((Outcome.Unknown, 1), ((await write.WaitAsync(Cluster.Patience)).Outcome, (await write).Copies));
+    }
+
+    [Fact]
     public async Task Readers_on_other_threads_see_whole_changes_and_no_rolled_back_ones()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

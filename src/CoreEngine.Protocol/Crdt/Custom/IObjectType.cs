@@ -7,7 +7,7 @@ namespace CoreEngine.Protocol.Crdt.Custom;
 /// value.</summary>
 /// <remarks>The type must be deterministic, stateless and the same on every replica. Operations are replayed after a
 /// restart, so a changed rule needs a new <see cref="Kind"/>. Entries always converge; <see cref="ObjectTypeCheck"/>
-/// tests whether their meaning does. The methods run on the shard thread and must not block.</remarks>
+/// tests whether their meaning does. They run on the shard thread or a worker, and must not block.</remarks>
 public interface IObjectType
 {
     /// <summary>The type's permanent ID on the wire and on disk, from 64 to 255.</summary>

@@ -1,5 +1,4 @@
 using System;
-using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using Akka.Actor;
@@ -9,8 +8,7 @@ using Akka.DistributedData;
 
 namespace CoreEngine.CrdtBench;
 
-/// <summary>Three Akka.NET Distributed Data nodes in this process, on loopback. Keys that start with "durable" are
-/// written to LMDB before they are acknowledged; others stay in memory.</summary>
+/// <summary>Three Akka.NET Distributed Data nodes in this process, on loopback. They store nothing.</summary>
 internal sealed class AkkaCluster(ActorSystem[] systems) : IAsyncDisposable
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
@@ -19,10 +17,9 @@ internal sealed class AkkaCluster(ActorSystem[] systems) : IAsyncDisposable
     /// <summary>The node that takes the calls.</summary>
     internal UniqueAddress Self { get; } = Cluster.Get(systems[0]).SelfUniqueAddress;
 
-    internal static async Task<AkkaCluster> StartAsync(string home)
+    internal static async Task<AkkaCluster> StartAsync()
     {
-        ActorSystem[] systems =
-            [.. Enumerable.Range(1, 3).Select(node => ActorSystem.Create("bench", Settings(home, node)))];
+        ActorSystem[] systems = [.. Enumerable.Range(1, 3).Select(static _ => ActorSystem.Create("bench", Settings()))];
         foreach (ActorSystem system in systems)
         {
             _ = DistributedData.Get(system);
@@ -44,10 +41,10 @@ internal sealed class AkkaCluster(ActorSystem[] systems) : IAsyncDisposable
     public async ValueTask DisposeAsync() =>
         await Task.WhenAll(systems.Select(static system => system.Terminate())).WaitAsync(Timeout);
 
-    /// <summary>The defaults, except that a frame can hold the whole set.</summary>
-    private static Config Settings(string home, int node) => ConfigurationFactory.ParseString($$"""
-        akka.loglevel = ERROR
-        akka.stdout-loglevel = ERROR
+    /// <summary>The defaults, except that nothing is logged and a frame can hold the whole set.</summary>
+    private static Config Settings() => ConfigurationFactory.ParseString("""
+        akka.loglevel = OFF
+        akka.stdout-loglevel = OFF
         akka.actor.provider = cluster
         akka.coordinated-shutdown.run-by-actor-system-terminate = off
         akka.remote.dot-netty.tcp {
@@ -56,10 +53,6 @@ internal sealed class AkkaCluster(ActorSystem[] systems) : IAsyncDisposable
           maximum-frame-size = 4000000b
           send-buffer-size = 8000000b
           receive-buffer-size = 8000000b
-        }
-        akka.cluster.distributed-data.durable {
-          keys = ["durable*"]
-          lmdb.dir = "{{Path.Combine(home, $"akka-{node}").Replace('\\', '/')}}"
         }
         """).WithFallback(DistributedData.DefaultConfig());
 }

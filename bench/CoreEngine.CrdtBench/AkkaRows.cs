@@ -22,37 +22,39 @@ internal static class AkkaRows
         Assign,
         Add,
         SerialIncrement,
-        DurableIncrement,
-        DurableSerialIncrement,
+        CopiedIncrement,
+        CopiedSerialIncrement,
     }
 
     internal static async Task RunAsync(Report report, string directory)
     {
         string[] elements = Replicas.Elements(SetSize);
         Dictionary<Row, Cost> ours = await MeasureDocumentAsync(directory, elements);
-        Dictionary<Row, Cost> theirs = await MeasureAkkaAsync(directory, elements);
+        Dictionary<Row, Cost> theirs = await MeasureAkkaAsync(elements);
 
         report.Heading("Local reads, one at a time", "CoreEngine", "Akka.NET");
-        Print("Counter", Row.CounterRead, Row.CounterRead, atLeast: 1);
-        Print("Register", Row.RegisterRead, Row.RegisterRead, atLeast: 1);
-        Print($"Contains, set of {SetSize:N0}", Row.Contains, Row.Contains, atLeast: 1);
-        Print($"Count, set of {SetSize:N0}", Row.Count, Row.Count, atLeast: 1);
+        Print("Counter", Row.CounterRead, atLeast: 1);
+        Print("Register", Row.RegisterRead, atLeast: 1);
+        Print($"Contains, set of {SetSize:N0}", Row.Contains, atLeast: 1);
+        Print($"Count, set of {SetSize:N0}", Row.Count, atLeast: 1);
 
         report.Heading($"Writes, {InFlight:N0} in flight: ours on disk, Akka's in memory", "CoreEngine", "Akka.NET");
-        Print("Increment", Row.Increment, Row.Increment, atLeast: 1);
-        Print("Register", Row.Assign, Row.Assign, atLeast: 1);
-        Print($"Add, set of {SetSize:N0}", Row.Add, Row.Add, atLeast: 1);
+        Print("Increment", Row.Increment, atLeast: 1);
+        Print("Register", Row.Assign, atLeast: 1);
+        Print($"Add, set of {SetSize:N0}", Row.Add, atLeast: 1);
 
         report.Heading("Writes, one at a time: ours on disk, Akka's in memory", "CoreEngine", "Akka.NET");
-        Print("Increment", Row.SerialIncrement, Row.SerialIncrement, atLeast: null);
+        Print("Increment", Row.SerialIncrement, atLeast: null);
 
-        report.Heading("Durable writes: both on disk, Akka's in LMDB", "CoreEngine", "Akka.NET");
-        Print("Increment, one at a time", Row.SerialIncrement, Row.DurableSerialIncrement, atLeast: null);
-        Print($"Increment, {InFlight:N0} in flight", Row.Increment, Row.DurableIncrement, atLeast: null);
+        report.Heading("Durable increments, CoreEngine only", "on one disk", "on two disks");
+        report.Figures(
+            "One at a time", ours[Row.SerialIncrement].PerSecond, ours[Row.CopiedSerialIncrement].PerSecond, "per s");
+        report.Figures(
+            $"{InFlight:N0} in flight", ours[Row.Increment].PerSecond, ours[Row.CopiedIncrement].PerSecond, "per s");
 
-        void Print(string name, Row ourRow, Row theirRow, double? atLeast)
+        void Print(string name, Row row, double? atLeast)
         {
-            (Cost our, Cost their) = (ours[ourRow], theirs[theirRow]);
+            (Cost our, Cost their) = (ours[row], theirs[row]);
             report.Ratio(name, our.PerSecond, their.PerSecond, "per s", our.PerSecond / their.PerSecond, atLeast);
             report.Ratio("  CPU", our.CpuNs, their.CpuNs, "ns", their.CpuNs / our.CpuNs, atLeast);
             report.Figures("  allocated", our.Bytes, their.Bytes, "B");
@@ -76,6 +78,8 @@ internal static class AkkaRows
             [Row.Count] = await Cost.OfAsync(1, _ => set.CountAsync(), static read => read.Value == SetSize),
             [Row.SerialIncrement] = await WriteAsync(1, _ => counter.AddAsync(1)),
             [Row.Increment] = await WriteAsync(InFlight, _ => counter.AddAsync(1)),
+            [Row.CopiedSerialIncrement] = await WriteAsync(1, _ => counter.AddAsync(1, copies: 2)),
+            [Row.CopiedIncrement] = await WriteAsync(InFlight, _ => counter.AddAsync(1, copies: 2)),
             [Row.Assign] = await WriteAsync(InFlight, i => register.SetAsync(elements[i % SetSize])),
             [Row.Add] = await WriteAsync(InFlight, i => set.AddAsync(elements[i % SetSize])),
         };
@@ -89,27 +93,24 @@ internal static class AkkaRows
     }
 
     /// <summary>The set comes last, because its gossip would slow the other rows.</summary>
-    private static async Task<Dictionary<Row, Cost>> MeasureAkkaAsync(string directory, string[] elements)
+    private static async Task<Dictionary<Row, Cost>> MeasureAkkaAsync(string[] elements)
     {
-        await using AkkaCluster akka = await AkkaCluster.StartAsync(directory);
+        await using AkkaCluster akka = await AkkaCluster.StartAsync();
         var counter = new PNCounterKey("counter");
-        var durable = new PNCounterKey("durable");
         var register = new LWWRegisterKey<string>("register");
         var set = new ORSetKey<string>("set");
         var first = new LWWRegister<string>(akka.Self, "value");
-        _ = await Increment(counter);
+        _ = await Increment();
         _ = await akka.UpdateAsync(register, first, static value => value);
         var costs = new Dictionary<Row, Cost>
         {
             [Row.CounterRead] = await Cost.OfAsync(1, _ => akka.GetAsync(counter), got => got.Get(counter).Value == 1),
             [Row.RegisterRead] = await Cost.OfAsync(
                 1, _ => akka.GetAsync(register), got => got.Get(register).Value == "value"),
-            [Row.SerialIncrement] = await WriteAsync(1, _ => Increment(counter)),
-            [Row.Increment] = await WriteAsync(InFlight, _ => Increment(counter)),
+            [Row.SerialIncrement] = await WriteAsync(1, _ => Increment()),
+            [Row.Increment] = await WriteAsync(InFlight, _ => Increment()),
             [Row.Assign] = await WriteAsync(InFlight, i => akka.UpdateAsync(
                 register, first, value => value.WithValue(akka.Self, elements[i % SetSize]))),
-            [Row.DurableSerialIncrement] = await WriteAsync(1, _ => Increment(durable)),
-            [Row.DurableIncrement] = await WriteAsync(InFlight, _ => Increment(durable)),
         };
         _ = await akka.UpdateAsync(set, ORSet<string>.Empty, empty =>
             elements.Aggregate(empty, (filled, element) => filled.Add(akka.Self, element).ResetDelta()));
@@ -121,8 +122,8 @@ internal static class AkkaRows
             set, ORSet<string>.Empty, value => value.Add(akka.Self, elements[i % SetSize])));
         return costs;
 
-        ValueTask<IUpdateResponse> Increment(PNCounterKey key) =>
-            akka.UpdateAsync(key, PNCounter.Empty, value => value.Increment(akka.Self, 1));
+        ValueTask<IUpdateResponse> Increment() =>
+            akka.UpdateAsync(counter, PNCounter.Empty, value => value.Increment(akka.Self, 1));
 
         static Task<Cost> WriteAsync(int inFlight, Func<long, ValueTask<IUpdateResponse>> write) =>
             Cost.OfAsync(inFlight, write, static response => response.IsSuccessful);

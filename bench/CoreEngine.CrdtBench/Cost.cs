@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics;
 using System.Linq;
+using System.Runtime;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -9,7 +10,9 @@ namespace CoreEngine.CrdtBench;
 /// <summary>What an operation costs the whole process, including the replicas that receive it.</summary>
 internal readonly record struct Cost(double PerSecond, double CpuNs, double Bytes)
 {
-    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(0.7);
+    private const int WarmUpStepsMax = 30;
+    private static readonly TimeSpan WarmUpStep = TimeSpan.FromSeconds(0.3);
+    private static readonly TimeSpan WarmUpCpu = TimeSpan.FromSeconds(0.5);
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(1);
 
     /// <summary>Runs callers that each await one operation after another.</summary>
@@ -22,7 +25,7 @@ internal readonly record struct Cost(double PerSecond, double CpuNs, double Byte
         using var stop = new CancellationTokenSource();
         CancellationToken token = stop.Token;
         Task callers = Task.WhenAll(Enumerable.Range(0, inFlight).Select(_ => Task.Run(CallAsync)));
-        await Task.Delay(WarmUp);
+        await WarmUpAsync();
         (long count, long time, TimeSpan cpu, long bytes) = Sample();
         do
         {
@@ -52,6 +55,22 @@ internal readonly record struct Cost(double PerSecond, double CpuNs, double Byte
                 _ = isRight(result)
                     ? Interlocked.Increment(ref completed)
                     : throw new InvalidOperationException($"An operation failed: {result}");
+            }
+        }
+    }
+
+    /// <summary>Waits until the JIT takes less than a twentieth of the CPU time, however busy the machine is.</summary>
+    private static async Task WarmUpAsync()
+    {
+        TimeSpan start = Environment.CpuUsage.TotalTime;
+        for (int step = 0; step < WarmUpStepsMax; step++)
+        {
+            (TimeSpan cpu, TimeSpan jit) = (Environment.CpuUsage.TotalTime, JitInfo.GetCompilationTime());
+            await Task.Delay(WarmUpStep);
+            TimeSpan now = Environment.CpuUsage.TotalTime;
+            if (step > 0 && now - start >= WarmUpCpu && (JitInfo.GetCompilationTime() - jit) * 20 < now - cpu)
+            {
+                return;
             }
         }
     }

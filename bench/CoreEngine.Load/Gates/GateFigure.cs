@@ -209,12 +209,31 @@ internal static class GateFigures
     internal static readonly GateFigure TlsLatency = RingRatio(
         "tls_p50_ratio", "TLS / plaintext p50, one outstanding", isRate: false, 1.15, 1.05);
 
+    internal static readonly GateFigure GroupsRate = RingRatio(
+        "groups_1000_ratio", "1,000 groups / one group, 16 B, 1,024 outstanding", isRate: true, 0.2, 0.5);
+
+    internal static readonly GateFigure GroupsElections = new(
+        "groups_1000_elections", "elections in that row", "", IsRate: false, 0)
+    {
+        IsRingOnly = true,
+    };
+
+    internal static readonly GateFigure GroupsAllocated = new(
+        "groups_1000_bytes_per_op", "bytes allocated per proposal in that row", "B", IsRate: false, 1)
+    {
+        IsRingOnly = true,
+        Digits = 2,
+    };
+
+    internal static readonly GateFigure MostGroupsRate = RingRatio(
+        "groups_10000_ratio", "10,000 groups / 1,000 groups", isRate: true, 0.5, 0.9);
+
     /// <summary>The figures that are judged, then those that are only reported.</summary>
     internal static readonly IReadOnlyList<GateFigure> All =
     [
         AppendLatency, AppendRate, AppendBandwidth, GrowthBandwidth, LatencyRatio, InlineLatencyRatio, RoundTrip,
         BoundShare, TailRatio, DurableRatio, DepthRatio, TicketRatio, LargeRatio, ReadRatio,
-        TlsRate, TlsTail, TlsLatency,
+        TlsRate, TlsTail, TlsLatency, GroupsRate, GroupsElections, GroupsAllocated, MostGroupsRate,
         Allocated, Collections, Idle,
         Awaited64, Awaited1024, Tail1024, Awaited16384, Tickets16384, Large1024, Large16384, Memory1024, MemoryTickets,
         MemoryLatency, InlineMemoryLatency, MachineCpu, Reads, FabricTrip, Scan,

@@ -100,15 +100,28 @@ internal sealed class GateRun(GateSettings settings, GateSheet sheet, Action<str
         await TryAsync(ring, () => ScanAsync(ring, cancellationToken), GateFigures.Scan);
         if (ring != DiskRing.Portable)
         {
-            await TryAsync(ring, () => TripAsync(network, ring, cancellationToken), GateFigures.RoundTrip);
-            await TryAsync(ring, () => FabricAsync(ring, cancellationToken), GateFigures.FabricTrip);
-            await TryAsync(
-                ring,
-                () => cluster.TlsAsync(ring, cancellationToken),
-                GateFigures.TlsRate,
-                GateFigures.TlsTail,
-                GateFigures.TlsLatency);
+            await MeasureRingOnlyAsync(cluster, network, ring, cancellationToken);
         }
+    }
+
+    private async Task MeasureRingOnlyAsync(
+        ClusterGates cluster, PingPong network, DiskRing ring, CancellationToken cancellationToken)
+    {
+        await TryAsync(ring, () => TripAsync(network, ring, cancellationToken), GateFigures.RoundTrip);
+        await TryAsync(ring, () => FabricAsync(ring, cancellationToken), GateFigures.FabricTrip);
+        await TryAsync(
+            ring,
+            () => cluster.TlsAsync(ring, cancellationToken),
+            GateFigures.TlsRate,
+            GateFigures.TlsTail,
+            GateFigures.TlsLatency);
+        await TryAsync(
+            ring,
+            () => new GroupGates(settings, sheet).MeasureAsync(ring, cancellationToken),
+            GateFigures.GroupsRate,
+            GateFigures.GroupsElections,
+            GateFigures.GroupsAllocated,
+            GateFigures.MostGroupsRate);
     }
 
     /// <summary>What cannot be measured is said in its rows; the others are measured all the same.</summary>

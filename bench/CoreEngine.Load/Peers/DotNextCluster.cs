@@ -37,6 +37,9 @@ internal sealed class DotNextCluster : IAsyncDisposable
     /// <summary>The package's version.</summary>
     internal static string Version => typeof(RaftCluster).Assembly.GetName().Version!.ToString(3);
 
+    /// <summary>The nodes.</summary>
+    internal IReadOnlyList<Process> Processes => _processes;
+
     /// <summary>Runs a closed loop in the leader's process.</summary>
     /// <exception cref="IOException">There is no leader, or a node has exited or hangs.</exception>
     internal async Task<Measurement> MeasureAsync(

@@ -133,7 +133,8 @@ internal sealed class PeerRun(PeerSettings settings, Action<string> progress)
         await using var cluster = new DotNextCluster(
             Path.Combine(settings.Directory, DotNext), settings.Outstanding.Max());
         var first = new RowKey(DotNext, settings.Payloads[0], settings.Outstanding.Max());
-        _ = await cluster.MeasureAsync(first, settings.WarmSeconds, settings.WarmSeconds, cancellationToken);
+        await JitWarmUp.RunAsync(
+            cluster.Processes, () => cluster.MeasureAsync(first, 0, settings.WarmSeconds, cancellationToken));
         foreach ((int payload, int outstanding) in Loads())
         {
             var key = new RowKey(DotNext, payload, outstanding);
@@ -145,16 +146,14 @@ internal sealed class PeerRun(PeerSettings settings, Action<string> progress)
     {
         await using var cluster = new RespCluster(Path.Combine(settings.Directory, "resp"));
         await cluster.StartAsync(settings.RespTool, cancellationToken);
-        double warm = settings.WarmSeconds;
-
-        // As for etcd: a row must not measure the JIT.
         var first = new RowKey(Served, settings.Payloads[0], settings.Outstanding.Max());
-        _ = cluster.Measure(first, warm, settings.WarmSeconds, cancellationToken);
+        await JitWarmUp.RunAsync(
+            cluster.Processes,
+            () => Task.FromResult(cluster.Measure(first, 0, settings.WarmSeconds, cancellationToken)));
         foreach ((int payload, int outstanding) in Loads())
         {
             var key = new RowKey(Served, payload, outstanding);
-            Add(key, cluster.Measure(key, warm, settings.Seconds, cancellationToken));
-            warm = settings.WarmSeconds / 2;
+            Add(key, cluster.Measure(key, settings.WarmSeconds / 2, settings.Seconds, cancellationToken));
         }
     }
 
@@ -164,7 +163,7 @@ internal sealed class PeerRun(PeerSettings settings, Action<string> progress)
         long pendingBytesMax = settings.Outstanding.Max() * (settings.Payloads.Max() + 64L);
         await using LoadCluster cluster = LoadCluster.Start(home, pendingBytesMax);
         await cluster.ReadyAsync(cancellationToken);
-        await Warming.RunAsync(cluster, 16, settings.WarmSeconds, () => ++_run, cancellationToken);
+        await Warming.RunAsync(cluster, settings.Payloads[0], settings.WarmSeconds, () => ++_run, cancellationToken);
         foreach ((int payload, int outstanding) in Loads())
         {
             var command = new ReplicaCommand

@@ -39,6 +39,9 @@ internal sealed class RespCluster : IAsyncDisposable
         Directory.CreateDirectory(directory);
     }
 
+    /// <summary>The replicas.</summary>
+    internal IReadOnlyList<Process> Processes => _processes;
+
     /// <summary>Formats directories, writes configurations, starts the processes and waits for a leader.</summary>
     internal async Task StartAsync(string tool, CancellationToken cancellationToken)
     {

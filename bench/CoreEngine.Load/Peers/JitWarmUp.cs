@@ -1,0 +1,57 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics;
+using System.Globalization;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Load.Peers;
+
+/// <summary>Warms up .NET processes that cannot be asked how much they compile, as the engine's replicas can.</summary>
+internal static class JitWarmUp
+{
+    private const int RoundsMax = 10;
+
+    /// <summary>The share of a round that the JIT may take in the busiest process when it counts as done.</summary>
+    private const double CompilingMax = 0.01;
+
+    /// <summary>Repeats a round of load until the runtime's background compiler is idle.</summary>
+    internal static async Task RunAsync(IReadOnlyList<Process> processes, Func<Task> round)
+    {
+        for (int i = 0; i < RoundsMax; i++)
+        {
+            double[] before = [.. processes.Select(CompilerSeconds)];
+            long started = Stopwatch.GetTimestamp();
+            await round();
+            double compiled = processes.Zip(before, static (process, start) => CompilerSeconds(process) - start).Max();
+            if (i > 0 && compiled < CompilingMax * Stopwatch.GetElapsedTime(started).TotalSeconds)
+            {
+                return;
+            }
+        }
+    }
+
+    /// <summary>The CPU time of the compiler's thread, which exits after some idle seconds.</summary>
+    private static double CompilerSeconds(Process process)
+    {
+        double nanoseconds = 0;
+        foreach (string thread in Directory.GetDirectories($"/proc/{process.Id}/task"))
+        {
+            try
+            {
+                if (File.ReadAllText($"{thread}/comm").StartsWith(".NET Tiered", StringComparison.Ordinal))
+                {
+                    string running = File.ReadAllText($"{thread}/schedstat").Split(' ')[0];
+                    nanoseconds += double.Parse(running, CultureInfo.InvariantCulture);
+                }
+            }
+            catch (IOException)
+            {
+                // The thread has exited.
+            }
+        }
+
+        return nanoseconds / 1e9;
+    }
+}

@@ -96,6 +96,7 @@ internal static class ReplayTraceCommand
             ? null
             : $"at offset {at}, expected \"{Excerpt(expected)}\", got \"{Excerpt(actual)}\"";
 
-        string Excerpt(string whole) => whole[at..int.Min(whole.Length, at + ExcerptLength)].ReplaceLineEndings("\\n");
+        string Excerpt(string whole) => string.Concat(whole.Skip(at).Take(ExcerptLength)
+            .Select(static unit => char.IsControl(unit) ? $"\\x{(int)unit:x2}" : $"{unit}"));
     }
 }

@@ -107,9 +107,20 @@ internal static class DocumentKinds
 
     /// <summary>The kind that a host has named.</summary>
     /// <exception cref="ArgumentOutOfRangeException">There is none of that number.</exception>
-    internal static ObjectKind Of<T>(T kind)
+    internal static ObjectKind Of(DocumentCounterKind kind) => Of(kind, (int)kind);
+
+    internal static ObjectKind Of(DocumentSetKind kind) => Of(kind, (int)kind);
+
+    internal static ObjectKind Of(DocumentRegisterKind kind) => Of(kind, (int)kind);
+
+    internal static ObjectKind Of(DocumentFlagKind kind) => Of(kind, (int)kind);
+
+    internal static ObjectKind Of(DocumentMapKind kind) => Of(kind, (int)kind);
+
+    /// <summary>Takes the value too, because converting a generic enum would box it.</summary>
+    private static ObjectKind Of<T>(T kind, int value)
         where T : struct, Enum =>
         Enum.IsDefined(kind)
-            ? (ObjectKind)Convert.ToByte(kind, System.Globalization.CultureInfo.InvariantCulture)
+            ? (ObjectKind)value
             : throw new ArgumentOutOfRangeException(nameof(kind), kind, "Unknown kind of object.");
 }

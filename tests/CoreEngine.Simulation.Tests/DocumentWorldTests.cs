@@ -68,6 +68,8 @@ public sealed class DocumentWorldTests
         Assert.InRange(world.Monitors.Documents.Receipts.Unchanged, 50, long.MaxValue);
         Assert.InRange(world.Monitors.Documents.Removals.Gone, 50, long.MaxValue);
         Assert.InRange(world.Monitors.Documents.Cuts.Cuts, 3, long.MaxValue);
+        Assert.InRange(world.Monitors.Documents.Sequences.Acknowledged, 100, long.MaxValue);
+        Assert.InRange(world.Monitors.Documents.Sequences.CheckedWithHistory, 10, long.MaxValue);
     }
 
     /// <summary>Each found a bug.</summary>

@@ -167,6 +167,7 @@ internal static class DocumentCalm
 
             DocumentState state = replica.Document!.State;
             byte[] bytes = DocumentObjects.Canonical(state);
+            world.Monitors.Documents.Sequences.Check(replica);
             first ??= bytes;
             entries ??= state.Store;
             world.Check(

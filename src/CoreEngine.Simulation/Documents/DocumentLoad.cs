@@ -24,6 +24,7 @@ internal sealed class DocumentLoad
     {
         _world = world;
         Operator = new DocumentOperator(world);
+        Sequences = new SequenceLoad(world);
         _chance = new Prng(unchecked((~world.Options.Seed * 3) + 1));
         NextInstant = world.Options is { Document: not null, DocumentPeriodMs: > 0 } ? world.Now : long.MaxValue;
         for (int i = 0; i < Readers; i++)
@@ -37,6 +38,9 @@ internal sealed class DocumentLoad
 
     /// <summary>Says who has the document.</summary>
     internal DocumentOperator Operator { get; }
+
+    /// <summary>The clients of the text, the list and the trees.</summary>
+    internal SequenceLoad Sequences { get; }
 
     /// <summary>Changes that were acknowledged.</summary>
     internal long Acknowledged { get; private set; }
@@ -59,6 +63,7 @@ internal sealed class DocumentLoad
         }
 
         Operator.Turn();
+        Sequences.Turn();
         NextInstant = _world.Now + _chance.Between(1, 2_000_000L * _world.Options.DocumentPeriodMs);
         SimulatedReplica replica = _world.Replicas[(int)_chance.Between(0, _world.Replicas.Length)];
         long burst = _chance.Chance(1, 4) ? _chance.Between(2, 12) : 1;

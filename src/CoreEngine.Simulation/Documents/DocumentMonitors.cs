@@ -30,6 +30,7 @@ internal sealed class DocumentMonitors
         Receipts = new ReceiptChecker(world, Held);
         Numbers = new NumberChecker(world);
         Rights = new RightsChecker(world);
+        Sequences = new SequenceChecker(world);
     }
 
     /// <summary>What each medium holds.</summary>
@@ -49,6 +50,8 @@ internal sealed class DocumentMonitors
     internal NumberChecker Numbers { get; }
 
     internal RightsChecker Rights { get; }
+
+    internal SequenceChecker Sequences { get; }
 
     /// <summary>A replica has turned.</summary>
     internal void Observe(SimulatedReplica replica)
@@ -78,6 +81,7 @@ internal sealed class DocumentMonitors
             Removals.Observe(replica, part);
             Cuts.Observe(replica, part);
             Numbers.Observe(replica, part);
+            Sequences.Observe(state);
             CheckWhole(replica, state);
             CheckEqual(replica, state);
         }

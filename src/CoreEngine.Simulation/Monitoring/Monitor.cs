@@ -130,6 +130,8 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor CausalDelivery { get; } = new("causal delivery", Monitoring.Component.Documents);
 
+    internal static Monitor SequencesMatchModel { get; } = new("sequence model", Monitoring.Component.Documents);
+
     internal static Monitor WholeTransactions { get; } = new("whole transactions", Monitoring.Component.Documents);
 
     internal static Monitor NoResurrection { get; } = new("no resurrection", Monitoring.Component.Documents);

@@ -55,11 +55,11 @@ internal static class TextCompaction
         TextSequence settled = TextCollection.Settle(text, collects ? earlier.Tree : new RunTree());
         byte[] snapshot = TextSnapshot.Write(settled);
 
-        // A later batch may depend on the origins that are dropped. It will be closed too before the next attempt.
-        _ = feed.Merge(text, static entry => !entry.IsClosed, null);
+        // An open batch may depend on the origins that are dropped, and a closed batch on an open one, because a cut is
+        // not causally closed after a restart. Either changes the text, and has passed once those batches are closed.
         _ = feed.Merge(settled, static entry => !entry.IsClosed, null);
         var differences = new List<TextPatch>();
-        TextDiff.Compare(text.Tree, settled.Tree, differences);
+        TextDiff.Compare(feed.Build(editors, out _).Tree, settled.Tree, differences);
         return differences.Count == 0 ? Operations(feed, snapshot, anchor, time) : [];
     }
 

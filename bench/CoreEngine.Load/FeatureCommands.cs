@@ -38,7 +38,54 @@ internal static class FeatureCommands
 {
     private const long MiB = 1024 * 1024;
 
-    internal static IEnumerable<Command> Create() =>
+    internal static IEnumerable<Command> Create() => [.. UnderLoad(), .. WithLargeState()];
+
+    internal static Command Of(
+        string name,
+        string description,
+        Option<long>? size,
+        long defaultSize,
+        Func<FeatureRun, CancellationToken, Task> run)
+    {
+        var seconds = new Option<double>("--seconds")
+        {
+            Description = "seconds per row",
+            DefaultValueFactory = static _ => 3,
+        };
+        Option<DirectoryInfo> directory = Shared.DirectoryOption();
+        Option<bool> allowMemory = Shared.AllowMemoryOption();
+        var command = new Command(name, description) { seconds, directory, allowMemory };
+        if (size is not null)
+        {
+            size.DefaultValueFactory = _ => defaultSize;
+            size.Validators.Add(result =>
+            {
+                if (result.GetValueOrDefault<long>() is < 1 or > 64 * 1024)
+                {
+                    result.AddError($"{size.Name} must be from 1 to 65536");
+                }
+            });
+            command.Options.Add(size);
+        }
+
+        long unit = size?.Name switch { "--mib" => MiB, "--thousands" => 1_000, _ => 1 };
+        command.SetAction(async (parsed, cancellationToken) =>
+        {
+            IAnsiConsole console = Report.Console();
+            string? home = Shared.DirectoryOf(parsed.GetValue(directory), parsed.GetValue(allowMemory), console);
+            long wanted = size is null ? 0 : parsed.GetValue(size) * unit;
+            return home is null
+                ? 1
+                : await RunAsync(
+                    new FeatureRun(home, parsed.GetValue(seconds), wanted, console.WriteLine) { Arguments = parsed },
+                    run,
+                    console,
+                    cancellationToken);
+        });
+        return command;
+    }
+
+    private static Command[] UnderLoad() =>
     [
         Of("reads", "reads per second at every level, 16 B values", null, 0, ReadRows.RunAsync),
         Of(
@@ -85,6 +132,10 @@ internal static class FeatureCommands
             new Option<long>("--bytes") { Description = "bytes of a large write" },
             65_536,
             GroupRows.RunHogAsync),
+    ];
+
+    private static Command[] WithLargeState() =>
+    [
         Of(
             "snapshot",
             "writes while a snapshot is taken, and without",
@@ -111,51 +162,6 @@ internal static class FeatureCommands
             100,
             DocumentRows.RunAsync),
     ];
-
-    internal static Command Of(
-        string name,
-        string description,
-        Option<long>? size,
-        long defaultSize,
-        Func<FeatureRun, CancellationToken, Task> run)
-    {
-        var seconds = new Option<double>("--seconds")
-        {
-            Description = "seconds per row",
-            DefaultValueFactory = static _ => 3,
-        };
-        Option<DirectoryInfo> directory = Shared.DirectoryOption();
-        Option<bool> allowMemory = Shared.AllowMemoryOption();
-        var command = new Command(name, description) { seconds, directory, allowMemory };
-        if (size is not null)
-        {
-            size.DefaultValueFactory = _ => defaultSize;
-            size.Validators.Add(result =>
-            {
-                if (result.GetValueOrDefault<long>() is < 1 or > 64 * 1024)
-                {
-                    result.AddError($"{size.Name} must be from 1 to 65536");
-                }
-            });
-            command.Options.Add(size);
-        }
-
-        long unit = size?.Name switch { "--mib" => MiB, "--thousands" => 1_000, _ => 1 };
-        command.SetAction(async (parsed, cancellationToken) =>
-        {
-            IAnsiConsole console = Report.Console();
-            string? home = Shared.DirectoryOf(parsed.GetValue(directory), parsed.GetValue(allowMemory), console);
-            long wanted = size is null ? 0 : parsed.GetValue(size) * unit;
-            return home is null
-                ? 1
-                : await RunAsync(
-                    new FeatureRun(home, parsed.GetValue(seconds), wanted, console.WriteLine) { Arguments = parsed },
-                    run,
-                    console,
-                    cancellationToken);
-        });
-        return command;
-    }
 
     private static async Task<int> RunAsync(
         FeatureRun feature,

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Text;
 using System.Threading.Tasks;
@@ -62,6 +63,7 @@ public sealed class NamedDocumentWorldTests
     private static ulong GenerationOf(DocumentPart part, string name) =>
         part.Replication!.Machine.Directory!.Find(name)?.Generation ?? 0;
 
+    [SuppressMessage("Reliability", "CA2025", Justification = "calls advance only while the world steps")]
     private void Run(ulong seed, int steps)
     {
         using var script = new Script(Options(seed));

@@ -63,17 +63,23 @@ internal sealed class SortedIds
         }
     }
 
-    /// <summary>The IDs whose keys are greater than a key, or all for null. Nothing may change meanwhile.</summary>
-    internal IEnumerable<int> After(byte[]? key)
+    /// <summary>The first IDs that pass a filter and whose keys are greater than a key, which may be null.</summary>
+    internal List<int> After(byte[]? key, int limit = int.MaxValue, Predicate<int>? filter = null)
     {
+        var ids = new List<int>();
         (int index, int at) = key is null || _blocks.Count == 0 ? (0, 0) : Seek(key, int.MaxValue);
-        for (; index < _blocks.Count; (index, at) = (index + 1, 0))
+        for (; index < _blocks.Count && ids.Count < limit; (index, at) = (index + 1, 0))
         {
-            for (; at < _blocks[index].Count; at++)
+            for (; at < _blocks[index].Count && ids.Count < limit; at++)
             {
-                yield return _blocks[index][at];
+                if (filter?.Invoke(_blocks[index][at]) != false)
+                {
+                    ids.Add(_blocks[index][at]);
+                }
             }
         }
+
+        return ids;
     }
 
     /// <summary>The position of the first ID that is not less, or the end of the last block.</summary>

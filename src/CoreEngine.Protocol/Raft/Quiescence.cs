@@ -181,11 +181,7 @@ internal static class Quiescence
 
         Progress progress = state.Peers[place];
         bool wasSilent = progress.IsNodeSilent || wasLost;
-        if (state.Role == Role.Leader && (wasLost || level != PeerLiveness.Alive))
-        {
-            SlowHeartbeats.End(state, progress, state.NowNs - state.Options.ElectionMinNs);
-        }
-
+        SlowHeartbeats.OnPeerChanged(state, progress, wasLost || level != PeerLiveness.Alive);
         progress.IsNodeSilent = level != PeerLiveness.Alive;
         if (!state.IsQuiescent && !state.TrustsLeaderNode)
         {

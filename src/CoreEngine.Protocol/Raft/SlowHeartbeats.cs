@@ -56,6 +56,15 @@ internal static class SlowHeartbeats
         peer.AcceptsSlowHeartbeats = false;
     }
 
+    /// <summary>A node that fell silent has not been heard for an election timeout.</summary>
+    internal static void OnPeerChanged(RaftState state, Progress peer, bool wasSilent)
+    {
+        if (state.Role == Role.Leader && wasSilent)
+        {
+            End(state, peer, state.NowNs - state.Options.ElectionMinNs);
+        }
+    }
+
     /// <summary>Leader: when the follower last answered, or now while its node's heartbeats stand in for it.</summary>
     internal static long ContactNs(RaftState state, Progress peer) =>
         IsCovered(state, peer) ? state.NowNs : peer.ContactNs;

@@ -60,7 +60,8 @@ internal sealed class DocumentPart
     internal GroupRuntime ControlLog => _control;
 
     /// <summary>Its groups.</summary>
-    internal IEnumerable<GroupRuntime> Groups => Partition is null ? [_control, _log] : [_control, _log, Partition._log];
+    internal IEnumerable<GroupRuntime> Groups =>
+        Partition is null ? [_control, _log] : [_control, _log, Partition._log];
 
     /// <summary>It was recovered, and runs.</summary>
     internal bool IsOpen => Replication is not null && _log.Fault is null;

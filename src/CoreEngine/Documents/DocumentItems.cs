@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Globalization;
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using CoreEngine.Protocol.Crdt;
@@ -23,9 +22,9 @@ public readonly record struct ItemId(long Value)
     /// <summary>Returns a random ID for a new item.</summary>
     public static ItemId New()
     {
-        Span<long> random = stackalloc long[1];
-        RandomNumberGenerator.Fill(MemoryMarshal.AsBytes(random));
-        return new(long.Max(random[0] & long.MaxValue, SequenceEntries.Trash + 1));
+        Span<byte> random = stackalloc byte[sizeof(long)];
+        RandomNumberGenerator.Fill(random);
+        return new(long.Max(BitConverter.ToInt64(random) & long.MaxValue, SequenceEntries.Trash + 1));
     }
 
     /// <summary>The ID in hexadecimal, which can serve as a key for the item's data in a map.</summary>

@@ -67,7 +67,9 @@ internal static class ObjectScans
         var items = new List<T>();
         int bytes = 0;
         int last = -1;
-        foreach (int id in ObjectItems.Sorted(store, row, after, keepsIndex: true))
+
+        // The IDs beyond the page show whether there is a next page.
+        foreach (int id in ObjectItems.Sorted(store, row, after, keepsIndex: true, int.Min(limit, PageBytesMax) + 2))
         {
             if (items.Count == limit || bytes >= PageBytesMax)
             {

@@ -149,8 +149,7 @@ internal sealed class GroupRecovery(
             return;
         }
 
-        RecoveredGroup group = _recent.Number == header.Group && _recent.Group is { } same ? same : Of(header.Group);
-        _recent = (header.Group, group);
+        RecoveredGroup group = Of(header.Group);
         switch (header.Type)
         {
             case RecordType.Entry when header.Flags == (ushort)EntryFlags.Anchor:
@@ -323,12 +322,18 @@ internal sealed class GroupRecovery(
 
     private RecoveredGroup Of(uint number)
     {
+        if (_recent.Number == number && _recent.Group is { } same)
+        {
+            return same;
+        }
+
         if (!_groups.TryGetValue(number, out RecoveredGroup? group))
         {
             group = Make(number);
             _groups.Add(number, group);
         }
 
+        _recent = (number, group);
         return group;
     }
 

@@ -142,7 +142,9 @@ public sealed class LargeDocumentTests
         using var cancel = new CancellationTokenSource();
         ArrayBufferWriter<byte> untouched = new(), filled = new();
         Task cancelled = register.CopyToAsync(untouched, default, cancel.Token).AsTask();
+#pragma warning disable CA2012 // Dropping the call is what is tested.
         _ = register.ReadAsync().ConfigureAwait(true);
+#pragma warning restore CA2012
         var early = d.Counter("n").ReadAsync().ConfigureAwait(true);
         _ = Assert.Throws<InvalidOperationException>(() => early.GetAwaiter().GetResult());
         Task<Reading<bool>> copy = register.CopyToAsync(filled).AsTask();

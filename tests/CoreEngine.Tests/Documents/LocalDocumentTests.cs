@@ -7,7 +7,6 @@ using System.Linq;
 using System.Text;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Custom;
-using CoreEngine.Protocol.Crdt.Text;
 using Xunit;
 
 namespace CoreEngine.Tests.Documents;

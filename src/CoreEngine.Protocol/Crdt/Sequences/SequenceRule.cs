@@ -170,7 +170,8 @@ internal static class SequenceRule
             if (keys[0].Length > KeyGrowthMax + PositionKey.Spread(below, above, mutation.WriterTag, 1, 0)[0].Length)
             {
                 start = first;
-                keys = [.. PositionKey.Spread(below, above, mutation.WriterTag, last - first + 1, at - first)];
+                keys.Clear();
+                keys.AddRange(PositionKey.Spread(below, above, mutation.WriterTag, last - first + 1, at - first));
             }
         }
 

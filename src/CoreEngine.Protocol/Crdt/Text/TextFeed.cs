@@ -141,7 +141,7 @@ internal sealed record TextFeed(List<TextEntry> Entries, bool IsComplete, TextPo
     /// <summary>Joins a snapshot's parts. Replicas that compact the same cut store the same part twice.</summary>
     private byte[]? Assemble(int first)
     {
-        byte[] key = [.. Entries[first].Key];
+        byte[] key = Entries[first].Key.AsSpan().ToArray();
         if (!Entries.Exists(entry => entry.IsAnchor && TextKey.AnchorOf(key).SequenceEqual(entry.Value)))
         {
             return null;

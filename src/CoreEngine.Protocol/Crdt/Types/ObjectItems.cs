@@ -29,28 +29,27 @@ internal static class ObjectItems
     internal static ReadOnlySpan<byte> KeyOf(DotStore store, int row, int id) =>
         ObjectPath.HoldsObjects(store.Objects[row].Kind) ? store.Objects.NameOf(id) : store.ElementOf(id);
 
-    /// <summary>Lists one ID for each visible item, sorted by key. The store must not change meanwhile.</summary>
+    /// <summary>Lists one ID for each visible item, sorted by key, up to a limit.</summary>
     /// <param name="row">An object that is not hidden, or -1.</param>
     /// <param name="after">Only greater keys are listed; null for all.</param>
     /// <param name="keepsIndex">Keeps the order up to date from now on, so that the next call need not sort.</param>
-    internal static IEnumerable<int> Sorted(DotStore store, int row, byte[]? after, bool keepsIndex)
+    internal static List<int> Sorted(DotStore store, int row, byte[]? after, bool keepsIndex, int limit = int.MaxValue)
     {
         if (row < 0)
         {
-            yield break;
+            return [];
         }
 
         SortedIds sorted = store.Objects.IndexOf(row) ?? Sort(store, row, keepsIndex);
         int last = -1;
-        foreach (int id in sorted.After(after))
+        return sorted.After(after, limit, id =>
         {
             // A key of a map can hold objects of several kinds.
-            if (IsVisible(store, row, id) && (last < 0 || !sorted.KeyOf(id).SequenceEqual(sorted.KeyOf(last))))
-            {
-                last = id;
-                yield return id;
-            }
-        }
+            bool isNext = IsVisible(store, row, id)
+                && (last < 0 || !sorted.KeyOf(id).SequenceEqual(sorted.KeyOf(last)));
+            last = isNext ? id : last;
+            return isNext;
+        });
     }
 
     private static SortedIds Sort(DotStore store, int row, bool keepsIndex)

@@ -82,7 +82,7 @@ public class TreeTests
         Func<SourceFile, IEnumerable<Finding>>[] rules =
         [
             SizeRules.FileLength, SizeRules.FunctionLength, SizeRules.LineLength, WordRules.TypeNames,
-            WordRules.UnsafePlaces, WordRules.NoReminders, WordRules.CatchAll,
+            WordRules.UnsafePlaces, WordRules.NoReminders, WordRules.CatchAll, ClockRules.OneClock,
         ];
         Finding[] findings =
         [

@@ -22,8 +22,9 @@ internal sealed record AllocationCost(
 /// <summary>Runs a closed loop in its steady state and counts bytes.</summary>
 internal static class AllocationMeter
 {
-    /// <summary>Lets pools and queues grow. Far too few to fill a replica's cache of entries.</summary>
-    private const int WarmOperations = 20_000;
+    /// <summary>Lets pools, queues, the log's index and the chunks of the entry cache reach their largest size. On a
+    /// busy machine they still double now and then after a few hundred thousand operations.</summary>
+    private const int WarmOperations = 700_000;
     private const int Operations = 100_000;
 
     /// <summary>Reads write nothing: only pools and queues have to grow.</summary>

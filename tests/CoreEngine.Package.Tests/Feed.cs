@@ -18,7 +18,7 @@ public sealed class Feed : IDisposable
     private static readonly string[] Projects =
     [
         "CoreEngine.Model", "CoreEngine.Protocol", "CoreEngine.IO", "CoreEngine", "CoreEngine.Simulation",
-        "CoreEngine.Crypto", "CoreEngine.Hosting",
+        "CoreEngine.Crypto", "CoreEngine.Hosting", "CoreEngine.Recipes",
     ];
 
     /// <summary>The packages that ours depend on. They are copied into the feed.</summary>

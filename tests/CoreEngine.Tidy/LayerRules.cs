@@ -8,7 +8,7 @@ using Mono.Cecil;
 namespace CoreEngine.Tidy;
 
 /// <summary>
-/// Eight projects on five levels, arrows only downward; the two lowest know neither device, thread nor clock.
+/// Nine projects on five levels, arrows only downward; the two lowest know neither device, thread nor clock.
 /// </summary>
 internal static class LayerRules
 {
@@ -21,8 +21,9 @@ internal static class LayerRules
         ["CoreEngine.Crypto"] = ["CoreEngine.Model"],
         ["CoreEngine"] = ["CoreEngine.Protocol", "CoreEngine.IO"],
         ["CoreEngine.Simulation"] = ["CoreEngine"],
-        ["CoreEngine.Hosting"] = ["CoreEngine", "CoreEngine.Crypto"],
-        ["CoreEngine.Cli"] = ["CoreEngine.Simulation", "CoreEngine", "CoreEngine.Crypto"],
+        ["CoreEngine.Recipes"] = ["CoreEngine"],
+        ["CoreEngine.Hosting"] = ["CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
+        ["CoreEngine.Cli"] = ["CoreEngine.Simulation", "CoreEngine", "CoreEngine.Crypto", "CoreEngine.Recipes"],
     };
 
     private static readonly string[] PureNamespaces = ["System.IO", "System.Net", "System.Threading", "System.Linq"];
@@ -49,7 +50,7 @@ internal static class LayerRules
     {
         if (!Layers.TryGetValue(project, out string[]? allowed))
         {
-            yield return Breach(project, "stands in no layer: architecture and table know eight projects");
+            yield return Breach(project, "stands in no layer: architecture and table know nine projects");
             yield break;
         }
 

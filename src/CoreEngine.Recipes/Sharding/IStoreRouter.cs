@@ -1,0 +1,34 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Recipes.Sharding;
+
+/// <summary>The group that a key was last known to belong to.</summary>
+/// <param name="Group">The group ID, or 0 if no owner is known yet. Requests to group 0 are refused.</param>
+/// <param name="End">The first key after it that may belong elsewhere; empty if there is none.</param>
+internal readonly record struct Route(uint Group, ReadOnlyMemory<byte> End);
+
+/// <summary>Sends commands and queries to the data groups of a store, from any replica. It is thread-safe.</summary>
+/// <remarks>A call is one attempt. After any outcome but <see cref="GroupOutcome.Applied"/>, call
+/// <see cref="BackoffAsync"/> and locate the keys again.</remarks>
+internal interface IStoreRouter
+{
+    TimeProvider Time { get; }
+
+    /// <summary>Returns a random ID, which a test can seed.</summary>
+    UInt128 NewId();
+
+    /// <summary>Looks a key up in the cached map.</summary>
+    Route Locate(ReadOnlySpan<byte> key);
+
+    /// <summary>Proposes a storage command. A reply longer than <paramref name="maxReplyBytes"/> is Unknown.</summary>
+    ValueTask<GroupReply> ProposeAsync(
+        uint group, ReadOnlyMemory<byte> command, int maxReplyBytes, CancellationToken cancellationToken);
+
+    /// <summary>Runs a linearizable storage query, whose reply may have up to 700 KiB.</summary>
+    ValueTask<GroupReply> QueryAsync(uint group, ReadOnlyMemory<byte> query, CancellationToken cancellationToken);
+
+    /// <summary>Starts to refresh the cached map, and waits longer with each attempt, counted from 0.</summary>
+    ValueTask BackoffAsync(int attempt, CancellationToken cancellationToken);
+}

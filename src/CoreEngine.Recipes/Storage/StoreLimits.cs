@@ -1,0 +1,56 @@
+using System;
+
+namespace CoreEngine.Recipes.Storage;
+
+/// <summary>The bounds of a group's state. They decide what commands do, so all replicas must have the same; only
+/// tests use others than <see cref="Default"/>.</summary>
+internal sealed record StoreLimits
+{
+    internal const int KeyBytesMax = 1024;
+    internal const int ValueBytesMax = 32 * 1024;
+
+    /// <summary>The keys and values that a transaction writes, and the keys of the reads that it validates.</summary>
+    internal const int TransactionBytesMax = 256 * 1024;
+
+    internal const int TransactionWritesMax = 4096;
+    internal const int TransactionChecksMax = 4096;
+    internal const int ParticipantsMax = 256;
+
+    /// <summary>Keys that one read examines, including deleted ones.</summary>
+    internal const int PageKeysMax = 1024;
+
+    internal const int PageBytesMax = 56 * 1024;
+    internal const int QueryReplyBytesMax = 64 * 1024;
+    internal const int CommandReplyBytesMax = 12 * 1024;
+
+    /// <summary>How far a client's timestamp may be ahead of a group's clock.</summary>
+    internal static readonly TimeSpan ClockSkewMax = TimeSpan.FromMilliseconds(500);
+
+    internal static readonly TimeSpan PinDurationMax = TimeSpan.FromHours(1);
+
+    internal static StoreLimits Default { get; } = new();
+
+    internal long LiveBytesMax { get; init; } = 4L << 30;
+
+    internal TimeSpan VersionRetention { get; init; } = TimeSpan.FromSeconds(30);
+
+    /// <summary>Above this, old versions are collected before their retention ends, unless they are pinned.</summary>
+    internal long OldBytesMax { get; init; } = 32L << 20;
+
+    /// <summary>Above this, pinned versions are collected too.</summary>
+    internal long PinnedBytesMax { get; init; } = 256L << 20;
+
+    internal int PinsMax { get; init; } = 256;
+
+    internal TimeSpan DecisionRetention { get; init; } = TimeSpan.FromMinutes(10);
+
+    internal int DecisionsMax { get; init; } = 262_144;
+
+    /// <summary>Commit decisions that participants may still need. They are never evicted.</summary>
+    internal int UnfinishedMax { get; init; } = 16_384;
+
+    internal long LockBytesMax { get; init; } = 32L << 20;
+
+    /// <summary>Every write searches the read locks linearly.</summary>
+    internal int ReadLocksMax { get; init; } = 8192;
+}

@@ -1,0 +1,97 @@
+using System.Collections.Generic;
+using System.Linq;
+
+namespace CoreEngine.Recipes.Storage;
+
+/// <summary>Executes the queries of <see cref="StoreOperation"/> for keys that the group owns.</summary>
+internal static class StoreQueries
+{
+    private const int ItemOverheadBytes = 8;
+
+    // With the longest keys, this many fit in one reply.
+    private const int AbandonedLocksMax = 8;
+    private const int AbandonedDecisionsMax = 4;
+
+    internal static StoreReply Execute(StoreState state, StoreRequest request) => request.Operation switch
+    {
+        StoreOperation.Read => Read(state, request),
+        StoreOperation.FindDecision => FindDecision(state, request) ?? new StoreReply(StoreStatus.Undecided),
+        _ => FindAbandoned(state, request),
+    };
+
+    /// <returns>Decided or Expired, or null if the ID can still be decided.</returns>
+    internal static StoreReply? FindDecision(StoreState state, StoreRequest request)
+    {
+        if (state.Decisions.Find(request.Owner.Id) is { } decision)
+        {
+            return StoreReply.Of(decision);
+        }
+
+        return request.Owner.Id.Timestamp <= state.Decisions.Floor ? new StoreReply(StoreStatus.Expired) : null;
+    }
+
+    private static StoreReply Read(StoreState state, StoreRequest request)
+    {
+        ulong timestamp = request.Timestamp == HybridTime.Latest ? state.Clock : request.Timestamp;
+        if (timestamp > state.Clock || timestamp < state.Versions.Horizon)
+        {
+            return new StoreReply(timestamp > state.Clock ? StoreStatus.Behind : StoreStatus.TooOld);
+        }
+
+        StoreReply page = ReadPage(state.Versions, request.Range, timestamp, int.Max(request.Limit, 1));
+        KeyRange examined = request.Range with { End = page.Next ?? request.Range.End };
+        return state.Locks.FindReadBlocker(examined, timestamp, null) is { } intent ? StoreReply.Of(intent) : page;
+    }
+
+    private static StoreReply ReadPage(VersionTable versions, KeyRange range, ulong timestamp, int limit)
+    {
+        var items = new List<KeyWrite>(1);
+        (int examined, int bytes, ulong validFrom, StoreKey? next) = (0, 0, 0, default);
+        foreach (VersionChain chain in versions.Chains.In(range))
+        {
+            int visible = chain.CountUpTo(timestamp);
+            KeyVersion version = visible == 0 ? default : chain.Versions[visible - 1];
+            bytes += version.Value is null ? 0 : ItemOverheadBytes + chain.Key.Length + version.Value.Length;
+            if (items.Count == limit || examined++ == StoreLimits.PageKeysMax || bytes > StoreLimits.PageBytesMax)
+            {
+                next = chain.Key;
+                break;
+            }
+
+            validFrom = ulong.Max(validFrom, version.Timestamp);
+            if (version.Value is not null)
+            {
+                items.Add(new KeyWrite(chain.Key, version.Value));
+            }
+        }
+
+        // A key that is absent may have been deleted at any time up to the horizon.
+        bool isExact = range.IsSingleKey && validFrom != 0;
+        return new StoreReply(StoreStatus.Ok)
+        {
+            Timestamp = timestamp,
+            ValidFrom = isExact ? validFrom : ulong.Max(validFrom, versions.Horizon),
+            Items = items,
+            Next = next,
+        };
+    }
+
+    private static StoreReply FindAbandoned(StoreState state, StoreRequest request) => new(StoreStatus.Ok)
+    {
+        Locks =
+        [
+            .. state.Locks.In(request.Range)
+                .Where(held => held.Timestamp < request.Timestamp)
+                .DistinctBy(static held => held.Owner)
+                .Take(AbandonedLocksMax)
+                .Select(held => held with { Range = held.Range.Intersect(request.Range), Value = null }),
+        ],
+        Decisions =
+        [
+            .. state.Decisions.Unfinished
+                .Where(decision => decision.Timestamp < request.Timestamp && request.Range.Contains(decision.Id.Anchor))
+                .OrderBy(static decision => decision.Id)
+                .Take(AbandonedDecisionsMax),
+        ],
+    };
+}

@@ -32,6 +32,9 @@ internal enum MessageType : byte
     /// <summary>The sender means something else by this group ID; the body is its identity.</summary>
     GroupMismatch = 54,
 
+    /// <summary>An application's request or reply; see <see cref="Wire.CallBody"/>.</summary>
+    Call = 56,
+
     /// <summary>A founder asks the others which life of theirs takes part.</summary>
     FoundRequest = 43,
 

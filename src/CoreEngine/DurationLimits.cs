@@ -25,6 +25,8 @@ internal static class DurationLimits
     internal static SnapshotOptions Apply(SnapshotOptions options) =>
         options with { Age = Cap(options.Age, IntervalDaysMax) };
 
+    internal static TimeSpan Timeout(TimeSpan value) => Cap(value, TimeoutDaysMax);
+
     private static TimeSpan Cap(TimeSpan value, int days) =>
         TimeSpan.FromTicks(long.Clamp(value.Ticks, -days * TimeSpan.TicksPerDay, days * TimeSpan.TicksPerDay));
 }

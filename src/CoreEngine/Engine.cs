@@ -31,7 +31,7 @@ public sealed class Engine : IAsyncDisposable
 
     private readonly EngineHost _host;
 
-    private Engine(EngineHost host) => _host = host;
+    private Engine(EngineHost host) => (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
 
     /// <summary>The shard behind it, for tests and measurements.</summary>
     internal EngineHost Host => _host;
@@ -41,6 +41,9 @@ public sealed class Engine : IAsyncDisposable
 
     /// <summary>This replica's ID.</summary>
     public uint Replica => _host.Options.Replica;
+
+    /// <summary>The IDs of this replica and its <see cref="EngineOptions.Peers"/>, in ascending order.</summary>
+    public IReadOnlyList<uint> Replicas => _host.ConfiguredReplicas();
 
     /// <summary>A random ID assigned at formatting, which distinguishes a wiped directory from its
     /// predecessor.</summary>
@@ -65,6 +68,10 @@ public sealed class Engine : IAsyncDisposable
     /// <summary>The documents that are identified by their name alone. They can be created offline and deleted, and
     /// an idle one costs little more than its data.</summary>
     public DocumentCatalog Documents => _host.Catalog;
+
+    /// <summary>Request/response calls to other replicas, for example to reach a group that this one does not
+    /// host.</summary>
+    public PeerCalls Calls { get; }
 
     /// <summary>Initializes a data directory for one replica. It never overwrites an existing log.</summary>
     /// <param name="directory">The directory, which is created if missing.</param>
@@ -110,6 +117,7 @@ public sealed class Engine : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(options);
         OptionsCheck.Verify(name, options);
         options = options with { Snapshots = DurationLimits.Apply(options.Snapshots) };
+        options = options with { InitialMembers = options.InitialMembers?.Order().ToArray() };
         if (options is { Keys: { } keys, Byzantine: null })
         {
             OptionsCheck.Require(options.Forward, nameof(options.Forward), "must be true, or followers cannot sign");

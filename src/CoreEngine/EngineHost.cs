@@ -145,6 +145,9 @@ internal sealed class EngineHost
         }
     }
 
+    internal uint[] ConfiguredReplicas() =>
+        [.. Options.Peers.Select(static peer => peer.Replica).Append(Options.Replica).Order()];
+
     /// <summary>Any thread.</summary>
     internal bool ReloadCredentials()
     {
@@ -164,8 +167,7 @@ internal sealed class EngineHost
     internal ValueTask<Group> OpenGroupAsync(
         string name, IStateMachine machine, GroupOptions options, CancellationToken cancellationToken)
     {
-        uint[] members = [.. Options.Peers.Select(static peer => peer.Replica).Append(Options.Replica).Order()];
-        var membership = new GroupMembership(members, _seed, Incarnation);
+        var membership = new GroupMembership(ConfiguredReplicas(), _seed, Incarnation);
         EngineShard shard = _shards[_placement.Place(options.Group, options.Shard)];
         RequireProtocol(options.Factory.Kind, name);
         return shard.OpenGroupAsync(new GroupRequest(name, machine, options), membership, cancellationToken);

@@ -234,6 +234,18 @@ public sealed record GroupOptions
     /// an existing group's shard and derives a new group's shard from its ID.</summary>
     public int? Shard { get; init; }
 
+    /// <summary>The IDs of the replicas that bootstrap this Raft group, equal on all of them. Each must be online once.
+    /// A replica that is not listed waits to be added, as with <see cref="Join"/>. The default, null, uses this replica
+    /// and all <see cref="EngineOptions.Peers"/>.</summary>
+    /// <remarks>It overrides <see cref="EngineOptions.Join"/>, and has no effect once the group has formed. Replicas
+    /// whose lists overlap but differ never both form the group. Lists with no common member cannot be detected.
+    /// </remarks>
+    public IReadOnlyList<uint>? InitialMembers { get; init; }
+
+    /// <summary>Whether this replica never bootstraps this Raft group, and waits until a member adds it. It has no
+    /// effect on a member. The default is false.</summary>
+    public bool Join { get; init; }
+
     /// <summary>Whether a follower forwards proposals to the leader. The default is true.</summary>
     public bool Forward { get; init; } = true;
 

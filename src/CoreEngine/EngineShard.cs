@@ -14,6 +14,7 @@ using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Time;
 using CoreEngine.Recovery;
+using CoreEngine.Rpc;
 using CoreEngine.Threading;
 
 namespace CoreEngine;
@@ -47,11 +48,20 @@ internal sealed class EngineShard
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
         Loop.Services.Add(new GroupCatalog(Loop, storage.Recovery, Remove));
         Loop.Services.Add(new GroupReplay(Loop, storage.Recovery, storage.OpenReader));
+        if (Number == 0)
+        {
+            Rpc = new CallService(Loop);
+            Loop.Services.Add(Rpc);
+        }
+
         _meter = new EngineMeter(Loop, Number, storage);
         _thread = new Thread(Run) { IsBackground = true, Name = $"coreengine-{options.Replica}-{Number}" };
     }
 
     internal EngineLoop Loop { get; }
+
+    /// <summary>Null except in the first shard, which carries all calls between replicas.</summary>
+    internal CallService? Rpc { get; }
 
     /// <summary>From 0.</summary>
     internal int Number { get; }
@@ -214,6 +224,7 @@ internal sealed class EngineShard
         }
 
         Guard(Loop.Requests.Close);
+        Guard(() => Rpc?.Stop());
         Guard(Loop.Service<GroupReplay>().Stop);
         Guard(Loop.Service<DocumentTurns>().End);
         _meter.Release();

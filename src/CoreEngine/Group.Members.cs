@@ -125,8 +125,8 @@ public sealed partial class Group
         return AskAsync(done => _runtime.Driver.ChangeMembers(wanted, done), cancellationToken);
     }
 
-    /// <summary>Adds a non-voting member. Its engine must be running with <see cref="EngineOptions.Join"/> and be
-    /// connected to this replica or the leader.</summary>
+    /// <summary>Adds a non-voting member. It must have opened the group with <see cref="GroupOptions.Join"/> or
+    /// <see cref="EngineOptions.Join"/>, and be connected to this replica or the leader.</summary>
     /// <param name="replica">The new member's replica ID.</param>
     /// <param name="address">The endpoint at which other replicas reach it.</param>
     /// <param name="promote">Whether it becomes a voter automatically once it has caught up.</param>

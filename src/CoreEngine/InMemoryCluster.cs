@@ -62,7 +62,8 @@ public sealed class InMemoryCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Opens a group on every replica and waits until all of them know a leader.</summary>
+    /// <summary>Opens a group on every replica, or on its <see cref="GroupOptions.InitialMembers"/>, and waits until
+    /// all of them know a leader.</summary>
     /// <param name="name">The group's name.</param>
     /// <param name="createMachine">Returns a new state machine for each replica.</param>
     /// <param name="options">The settings, or null for a Raft group with ID 1.</param>
@@ -77,7 +78,8 @@ public sealed class InMemoryCluster : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(createMachine);
         options ??= GroupOptions.Raft();
         Dictionary<uint, Group> groups = [];
-        foreach ((_, Engine engine) in _replicas)
+        foreach (Engine engine in options.InitialMembers?.Select(replica => this[replica])
+            ?? _replicas.Select(static replica => replica.Engine))
         {
             groups[engine.Replica] =
                 await engine.OpenGroupAsync(name, createMachine(), options, cancellationToken).ConfigureAwait(false);

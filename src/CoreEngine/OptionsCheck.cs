@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Linq;
 using System.Net;
 using System.Numerics;
 using System.Threading;
@@ -160,6 +161,7 @@ internal static class OptionsCheck
             nameof(name),
             $"has {bytes} bytes, the limit is {Limits.GroupNameBytesMax}");
         Require(options.Group > 0, nameof(options.Group), "must be 1 or more");
+        VerifyMembers(options);
         Require(
             options.QueueBytes >= 64 * 1024 && BitOperations.IsPow2(options.QueueBytes),
             nameof(options.QueueBytes),
@@ -297,5 +299,21 @@ internal static class OptionsCheck
                 _collector ?? throw new ArgumentException($"{setting} {complaint}", setting);
             report(setting, complaint);
         }
+    }
+
+    private static void VerifyMembers(GroupOptions options)
+    {
+        const string NeedsRaft = "needs Raft; a HotStuff group takes its members from its keys";
+        Require(!options.Join || options.Byzantine is null, nameof(options.Join), NeedsRaft);
+        if (options.InitialMembers is not { } members)
+        {
+            return;
+        }
+
+        const string Key = nameof(options.InitialMembers);
+        Require(options.Byzantine is null, Key, NeedsRaft);
+        Require(members.Count is >= 1 and <= Limits.ReplicasMax, Key, $"must list 1 to {Limits.ReplicasMax} replicas");
+        Require(!members.Contains(0u), Key, "contains replica 0; replica IDs start at 1");
+        Require(members.Distinct().Count() == members.Count, Key, "lists a replica twice");
     }
 }

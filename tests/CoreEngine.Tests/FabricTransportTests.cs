@@ -36,6 +36,13 @@ public sealed class FabricTransportTests
     }
 
     [SharedMemoryFact]
+    public async Task Calls_between_replicas_work_over_shared_memory()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(2, Fabric);
+        await Subsets.PeerCallTests.EchoUnderLoadAsync(cluster);
+    }
+
+    [SharedMemoryFact]
     public async Task A_provider_that_is_not_there_and_an_address_that_is_not_local_are_refused_with_the_remedy()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

@@ -5,6 +5,7 @@ using System.Collections.Generic;
 using CoreEngine.IO.Fabric;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Fuzz.Targets;
 
@@ -22,7 +23,25 @@ internal static class TransportTargets
         new("frames", Frames, [Frame(16, 0), Frame(20, 100), [.. Frame(16, 8), .. Frame(17, 30)]], SealFrames),
         new("slots", Slots, [Slot(64, 64), Slot(200, 200), Slot(0, SlotCodec.Skip), Cell()], SealSlot),
         new("hello", Hello, [HelloFrame()], SealFrames),
+        new("calls", Call, [CallBody.Request(1000, "echo"u8, [1, 2]), CallBody.Reply(1, [3]), [.. CallBody.Credit]]),
     ];
+
+    /// <summary>A body that is accepted encodes to the same bytes again.</summary>
+    private static bool Call(ReadOnlySpan<byte> bytes)
+    {
+        if (!CallBody.TryRead(bytes, out CallBody body))
+        {
+            return false;
+        }
+
+        Invariant.Holds(bytes.SequenceEqual(body.Kind switch
+        {
+            CallKind.Request => CallBody.Request(body.TimeoutMs, body.Name, body.Payload),
+            CallKind.Reply => CallBody.Reply(body.Status, body.Payload),
+            _ => CallBody.Credit,
+        }));
+        return true;
+    }
 
     /// <summary>Frames cut from one piece and from two are the same.</summary>
     private static bool Frames(ReadOnlySpan<byte> bytes)

@@ -112,6 +112,7 @@ internal sealed class SettingsBinder(string? contentRoot)
         _ when type == typeof(TransportSecurity) =>
             Bind(setting, new TransportSecurity { CertificateFile = "", KeyFile = "", TrustFile = "" }),
         _ when type == typeof(IReadOnlyList<int>) => Children(setting).Select(Get<int>).ToArray(),
+        _ when type == typeof(IReadOnlyList<uint>) => Children(setting).Select(Get<uint>).ToArray(),
         _ => Parse(setting, Nullable.GetUnderlyingType(type) ?? type),
     };
 

@@ -1,3 +1,4 @@
+using System.Collections.Generic;
 using System.Linq;
 using CoreEngine.IO;
 using CoreEngine.Model;
@@ -8,16 +9,16 @@ namespace CoreEngine.Context;
 internal static class BootstrapWait
 {
     /// <param name="missing">See <see cref="Protocol.CoreProgress.MissingInitialMembers"/>.</param>
-    internal static string Describe(EngineOptions options, ulong missing) =>
+    internal static string Describe(GroupContext group, ulong missing) =>
         "bootstrap needs every initial member and is waiting for "
-        + string.Join(", ", IdsOf(options, missing).Select(static id => $"replica {id}"))
+        + string.Join(", ", IdsOf(group, missing).Select(static id => $"replica {id}"))
         + "; each must be running and reachable, and must open this group with the same name and the same members"
         + " (after a restore, all must come from the same backup)";
 
     /// <summary>The shard's thread: adds the first missing member to a NoLeader refusal.</summary>
     internal static Refusal Annotate(GroupContext group, in Refusal refusal) =>
         refusal.Code == RefusalCode.NoLeader && group.Core.Progress.MissingInitialMembers is var missing and not 0
-            ? refusal with { Second = IdsOf(group.EngineOptions, missing).FirstOrDefault() }
+            ? refusal with { Second = IdsOf(group, missing).FirstOrDefault() }
             : refusal;
 
     /// <summary>The shard's thread: logs a wait that has become long, and again when the missing set changes.</summary>
@@ -27,13 +28,35 @@ internal static class BootstrapWait
         long due = now.LeaderlessSinceNs + shard.LeaderlessPatienceNs;
         if (missing != 0 && now.TurnNs >= due && (before.TurnNs < due || before.Core.MissingInitialMembers != missing))
         {
-            group.Report(LogEvent.BootstrapWaiting, Describe(shard.Options, missing));
+            group.Report(LogEvent.BootstrapWaiting, Describe(group, missing));
         }
     }
 
-    private static uint[] IdsOf(EngineOptions options, ulong missing) =>
-    [
-        .. options.Peers.Select(static peer => peer.Replica).Append(options.Replica).Order()
-            .Where((_, index) => ((missing >> index) & 1) != 0),
-    ];
+    /// <summary>The shard's thread: reports, once, that a peer tries to bootstrap the group differently.</summary>
+    internal static void ReportDisagreement(GroupContext group, uint peer) => ReportConflict(
+        group,
+        $"replica {peer} does not agree with the initial members [{string.Join(", ", InitialMembers(group))}], or has "
+        + "another feature level or backup. If the members differ, create the group under a new ID with the same "
+        + "GroupOptions.InitialMembers on every replica");
+
+    /// <summary>The shard's thread: reports, once, that the group exists and this replica is not a member.</summary>
+    internal static void ReportExclusion(GroupContext group, uint peer) => ReportConflict(
+        group,
+        $"this replica expected the initial members [{string.Join(", ", InitialMembers(group))}], but the group "
+        + $"already exists on replica {peer} without it. It takes part only if a member adds it");
+
+    private static void ReportConflict(GroupContext group, string message)
+    {
+        if (group.BootstrapConflict is null)
+        {
+            group.BootstrapConflict = message;
+            group.Report(LogEvent.IdentityMismatch, message);
+        }
+    }
+
+    private static IEnumerable<uint> IdsOf(GroupContext group, ulong missing) =>
+        InitialMembers(group).Where((_, index) => ((missing >> index) & 1) != 0);
+
+    private static IReadOnlyList<uint> InitialMembers(GroupContext group) => group.Options.InitialMembers
+        ?? [.. group.EngineOptions.Peers.Select(static peer => peer.Replica).Append(group.Shard.Replica).Order()];
 }

@@ -95,6 +95,9 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
         }
     }
 
+    /// <summary>Any thread. The first disagreement with a peer about the initial members, or null.</summary>
+    internal string? BootstrapConflict { get; set; }
+
     /// <summary>The options of the engine.</summary>
     internal EngineOptions EngineOptions => shard.Options;
 

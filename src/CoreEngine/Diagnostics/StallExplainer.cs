@@ -1,4 +1,5 @@
 using System;
+using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -54,9 +55,12 @@ internal static class StallExplainer
         }
 
         ulong missing = notes.Core.MissingInitialMembers;
-        if (missing != 0 && failing is ProgressCondition.Quorum or ProgressCondition.Authority)
+        string? conflict = group.Configuration.Epoch == 0 ? group.Context.BootstrapConflict : null;
+        bool isBootstrapping = missing != 0 || conflict is not null;
+        if (isBootstrapping && failing is ProgressCondition.Quorum or ProgressCondition.Authority)
         {
-            return Report(failing, nowNs - since, BootstrapWait.Describe(group.EngineOptions, missing));
+            string?[] causes = [conflict, missing != 0 ? BootstrapWait.Describe(group.Context, missing) : null];
+            return Report(failing, nowNs - since, string.Join("; ", causes.OfType<string>()));
         }
 
         return Report(failing, failing == ProgressCondition.None ? 0 : nowNs - since, Text(failing, at, status, notes));

@@ -212,6 +212,10 @@ internal sealed class EngineLoop
         Identities.Add(group.Context);
         group.Publish();
         PeerConnections.Opened(group.Configuration);
+        if (group.Options.InitialMembers is not null || group.Options.Join)
+        {
+            PeerConnections.KeepConfigured();
+        }
     }
 
     /// <summary>Takes a stopped group out of the shard. Late calls can still signal it, and are refused.</summary>

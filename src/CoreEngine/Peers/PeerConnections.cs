@@ -21,6 +21,22 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
     private readonly List<uint> _leaving = [];
     private long _nextCallNs;
     private Configuration? _inherited;
+    private bool _keepsConfigured;
+
+    /// <summary>From now on, all configured peers stay connected, even those that are in none of the shard's groups.
+    /// </summary>
+    internal void KeepConfigured()
+    {
+        _keepsConfigured = true;
+        foreach (Peer peer in shard.Options.Peers)
+        {
+            if (_wanted.Add(peer.Replica))
+            {
+                observer.PeerAdded(peer.Replica);
+                shard.Transport.SetPeer(peer.Replica, peer.EndPoint);
+            }
+        }
+    }
 
     /// <summary>The shard also serves the members of a group that runs in another shard.</summary>
     internal void Inherit(Configuration configuration)
@@ -148,7 +164,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
     /// <param name="isMember">The newest configuration of a group names it: it stays.</param>
     private bool IsNamed(uint replica, out bool isMember)
     {
-        isMember = _inherited?.Find(replica) is not null;
+        isMember = _inherited?.Find(replica) is not null || (_keepsConfigured && shard.AddressOf(replica) is not null);
         bool isNamed = isMember || shard.Groups.Count == 0
             || (_inherited is { Epoch: 0 } && shard.AddressOf(replica) is not null);
         foreach (GroupContext group in shard.Groups)

@@ -118,10 +118,13 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             case MessageType.MemberRequest or MessageType.MemberReply:
                 MemberChanges.Receive(header, body);
                 break;
+            case MessageType.FoundRequest or MessageType.FoundReply:
+                ReceiveBootstrap(header, body);
+                break;
             case MessageType.AppendEntries when LacksSpaceFor(header, body):
                 break;
             default:
-                PassToCore(header, body);
+                _ = PassToCore(header, body);
                 break;
         }
     }
@@ -227,7 +230,21 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         && append.EntryCount > 0
         && (group.Suffix.LastTerm == header.Term || append.Proof.Term == header.Term);
 
-    private void PassToCore(in FrameHeader header, ReadOnlySpan<byte> body)
+    private void ReceiveBootstrap(in FrameHeader header, ReadOnlySpan<byte> body)
+    {
+        bool wasWaiting = group.Suffix.Configurations.Latest.Epoch == 0 && core.Status.RemovedAt == 0;
+        ReceiveResult result = PassToCore(header, body);
+        if (result == ReceiveResult.Stranger && core.Progress.MissingInitialMembers != 0)
+        {
+            BootstrapWait.ReportDisagreement(group.Context, header.From);
+        }
+        else if (wasWaiting && core.Status.RemovedAt != 0)
+        {
+            BootstrapWait.ReportExclusion(group.Context, header.From);
+        }
+    }
+
+    private ReceiveResult PassToCore(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         var type = (MessageType)header.Type;
         var message = new MessageHeader(
@@ -259,5 +276,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
                 $"replica {header.From} sent a {type} of term {header.Term} that contradicts what is proven here; "
                 + "compare the replicas' logs before restarting", null));
         }
+
+        return result;
     }
 }

@@ -74,6 +74,11 @@ internal static class GroupOpening
             RestorePoint.Verify(recovered, wanted, request.Options);
             Check(recovered, wanted, request.Options);
             CheckLevel(recovered, wanted, loop.Options.MaxFeatureLevel);
+            if (request.Options.InitialMembers is not null && recovered.IsUntouched)
+            {
+                CheckReachable(loop, wanted);
+            }
+
             bool hasBegun = !request.Options.BeginsAnew || FreshStart.TryStage(loop, recovered, group);
             step = hasBegun && TryGoOn(loop.Log, recovered, group) ? OpeningStep.Joined : step;
         }
@@ -166,7 +171,7 @@ internal static class GroupOpening
         Invariant.Holds(options.IsLocal || !options.BeginsAnew);
         if (!options.BeginsAnew)
         {
-            CheckDamage(recovered, wanted, options.Group);
+            CheckDamage(recovered, wanted, options);
         }
 
         GroupDescriptor? found = recovered.Descriptor;
@@ -215,19 +220,22 @@ internal static class GroupOpening
     }
 
     /// <summary>What cannot be read is asked of the others; who has none refuses, and says what is lost.</summary>
-    private static void CheckDamage(RecoveredGroup recovered, GroupDescriptor wanted, uint group)
+    private static void CheckDamage(RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options)
     {
         if (recovered.Complaint is not null)
         {
             throw new EngineOpenException(
-                $"the log of group {group} contradicts itself: {recovered.Complaint}; "
+                $"the log of group {options.Group} contradicts itself: {recovered.Complaint}; "
                 + "restore this replica from its peers")
             {
                 IsDamage = true,
             };
         }
 
-        if (recovered.LostBase > 0 && wanted.Members.Length == 1)
+        // A group that began with one listed member may have grown since.
+        bool hasGrown = options.InitialMembers is not null && recovered.Suffix.Configurations.Latest.Members.Length > 1;
+        bool isAlone = wanted.Members.Length == 1 && !hasGrown;
+        if (recovered.LostBase > 0 && isAlone)
         {
             throw new EngineOpenException(
                 $"the log of group '{wanted.Name}' begins after entry {recovered.LostBase}, the snapshot that holds "
@@ -238,7 +246,7 @@ internal static class GroupOpening
             };
         }
 
-        if (recovered.IsDamaged && wanted.Members.Length == 1)
+        if (recovered.IsDamaged && isAlone)
         {
             throw new EngineOpenException(
                 $"acknowledged entries of group '{wanted.Name}' are damaged ({WhatIsLost(recovered)}), and there is no "
@@ -251,7 +259,7 @@ internal static class GroupOpening
 
     private static GroupDescriptor WantedOf(EngineLoop loop, GroupRequest request, GroupMembership membership)
     {
-        uint[] members = loop.Options.Join ? [] : membership.Members;
+        uint[] members = BootstrapMembers(loop.Options, request.Options, membership);
         IProtocolFactory factory = request.Options.Factory;
         if (loop.Groups is [var first, ..])
         {
@@ -264,6 +272,29 @@ internal static class GroupOpening
             request.Options.IsLocal ? [loop.Replica] : members,
             factory.Kind);
         return factory.Describe(request.Options, descriptor);
+    }
+
+    /// <returns>Empty if this replica waits to be added.</returns>
+    private static uint[] BootstrapMembers(EngineOptions engine, GroupOptions group, GroupMembership membership)
+    {
+        if (group.InitialMembers is { } listed)
+        {
+            return group.Join || !listed.Contains(engine.Replica) ? [] : [.. listed];
+        }
+
+        return group.Join || engine.Join ? [] : membership.Members;
+    }
+
+    /// <summary>The list is permanent once it is stored, so a mistyped ID is refused before that.</summary>
+    private static void CheckReachable(EngineLoop loop, GroupDescriptor wanted)
+    {
+        uint unknown = Array.Find(wanted.Members, id => loop.Shard.AddressOf(id) is null && !loop.Peers.IsLinked(id));
+        if (unknown != 0)
+        {
+            throw new EngineOpenException(
+                $"group '{wanted.Name}' lists replica {unknown} in GroupOptions.InitialMembers, but that replica is "
+                + "neither in EngineOptions.Peers nor connected; correct the list or add the peer");
+        }
     }
 
     /// <summary>Notes where the log goes on when it cannot be joined, and that a new group has lost nothing.</summary>

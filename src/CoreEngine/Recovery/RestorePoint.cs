@@ -52,7 +52,8 @@ internal sealed record RestorePoint(ulong Backup, ulong Incarnation, string Name
             ? $"it is {new Context.GroupIdentity(point.Name, 0, point.IsDocument)} there; use that name or another ID"
             : group.Snapshot!.Manifest.Commit.Contract != wanted.Contract
             ? "it had another protocol or GroupOptions.Lease; use the original settings"
-            : wanted.Members.Length == 0 ? "EngineOptions.Join is set; a joining replica needs an empty directory"
+            : wanted.Members.Length == 0
+            ? "Join is set or InitialMembers omits this replica; a joining replica needs an empty directory"
             : null;
         if (problem is not null)
         {

@@ -1,4 +1,4 @@
-using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 
@@ -27,8 +27,12 @@ internal enum ReadClass : byte
 }
 
 /// <summary>Reads of one turn that share an answer of the core. Pooled.</summary>
+/// <remarks>The reads are linked, so that pooled batches have no lists that each grow to the largest size.</remarks>
 internal sealed class ReadBatch
 {
+    private IReadRequest? _first;
+    private IReadRequest? _last;
+
     internal ulong Id { get; set; }
 
     internal ReadClass Class { get; set; }
@@ -56,7 +60,7 @@ internal sealed class ReadBatch
     /// <summary>The answer holds for keys that no undecided entry touches.</summary>
     internal bool IsOfKeys { get; set; }
 
-    internal List<IReadRequest> Requests { get; } = [];
+    internal int Count { get; private set; }
 
     internal bool IsGranted => Refusal.Code == RefusalCode.None;
 
@@ -73,7 +77,36 @@ internal sealed class ReadBatch
         Proof = default;
         Refusal = default;
         IsOfKeys = false;
-        Requests.Clear();
+    }
+
+    internal void Add(IReadRequest request)
+    {
+        if (_last is null)
+        {
+            _first = request;
+        }
+        else
+        {
+            _last.Next = request;
+        }
+
+        _last = request;
+        Count++;
+    }
+
+    /// <summary>Removes the oldest read.</summary>
+    internal bool TryTake([NotNullWhen(true)] out IReadRequest? request)
+    {
+        request = _first;
+        if (request is null)
+        {
+            return false;
+        }
+
+        (_first, request.Next) = (request.Next, null);
+        _last = _first is null ? null : _last;
+        Count--;
+        return true;
     }
 }
 

@@ -14,6 +14,9 @@ internal interface IReadRequest : IResumable
     /// <summary>How fresh it must be.</summary>
     Read Level { get; }
 
+    /// <summary>The next read of its <see cref="ReadBatch"/>.</summary>
+    IReadRequest? Next { get; set; }
+
     /// <summary>Before it is queued: names the monitor that receives its result.</summary>
     void Observe(CallMonitor? monitor, string group);
 
@@ -61,6 +64,8 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
     private SampleStart _start;
 
     public Read Level { get; private set; }
+
+    public IReadRequest? Next { get; set; }
 
     internal static QuerySource<TMachine, TArgument, TResult> Rent(
         Func<TMachine, TArgument, TResult> query, TArgument argument, Read level)

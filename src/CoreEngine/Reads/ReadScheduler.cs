@@ -184,7 +184,6 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             {
                 MoveTo(ready, batch);
                 _batches.RemoveAt(i);
-                batch.Requests.Clear();
                 FreeBatches.Push(batch);
             }
         }
@@ -225,7 +224,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         var point = ReadResult.Refused(refusal);
         foreach (ReadBatch batch in _batches)
         {
-            foreach (IReadRequest request in batch.Requests)
+            while (batch.TryTake(out IReadRequest? request))
             {
                 request.Run(group.Machine, point);
                 completions.Add(request);
@@ -286,10 +285,10 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             case ReadLevel.StaleEntries:
                 ReadBatch lax = Open(ReadClass.Entries, shard.Now);
                 lax.Slack = ulong.Min(lax.Slack, read.Amount);
-                lax.Requests.Add(request);
+                lax.Add(request);
                 break;
             default:
-                Open(ClassOf(read), shard.Now).Requests.Add(request);
+                Open(ClassOf(read), shard.Now).Add(request);
                 break;
         }
     }
@@ -317,7 +316,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
         else
         {
-            Open(ReadClass.Stale, shard.Now).Requests.Add(request);
+            Open(ReadClass.Stale, shard.Now).Add(request);
         }
     }
 
@@ -365,7 +364,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private void MoveTo(List<ReadyRead> ready, ReadBatch batch)
     {
         ulong applied = group.Frontiers.Applied;
-        foreach (IReadRequest request in batch.Requests)
+        while (batch.TryTake(out IReadRequest? request))
         {
             ready.Add(batch.Class == ReadClass.Stale ? AnswerStale(request)
                 : !batch.IsGranted ? new ReadyRead(request, ReadResult.Refused(batch.Refusal))
@@ -393,22 +392,19 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     {
         var machine = (IKeyedMachine)group.Machine;
         ReadBatch? deferred = null;
-        int kept = 0;
-        for (int i = 0; i < batch.Requests.Count; i++)
+        for (int left = batch.Count; left > 0 && batch.TryTake(out IReadRequest? request); left--)
         {
-            IReadRequest request = batch.Requests[i];
             if (LimboRegion.MayTouch(group.Suffix, batch.Index + 1, limboLast, machine, request.Level.Key))
             {
                 deferred ??= Make(ReadClass.Barrier, shard.Now);
-                deferred.Requests.Add(request);
+                deferred.Add(request);
             }
             else
             {
-                batch.Requests[kept++] = request;
+                batch.Add(request);
             }
         }
 
-        batch.Requests.RemoveRange(kept, batch.Requests.Count - kept);
         batch.IsOfKeys = true;
     }
 

@@ -162,25 +162,11 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     /// <summary>Recycles finished chunks and sends help to those that are stuck.</summary>
     private void Rescue(long now)
     {
-        Chunk? previous = null;
-        Chunk? chunk = _running;
+        RecycleFinished();
         IsWaiting = false;
-        while (chunk is not null)
+        for (Chunk? chunk = _running; chunk is not null; chunk = chunk.Next)
         {
-            Chunk? next = chunk.Next;
-            if (chunk.IsFinished)
-            {
-                Unlink(previous, next);
-                chunk.Next = _free;
-                _free = chunk;
-            }
-            else
-            {
-                IsWaiting |= chunk.HelpIfStuck(workers, now, RescueAfterNs);
-                previous = chunk;
-            }
-
-            chunk = next;
+            IsWaiting |= chunk.HelpIfStuck(workers, now, RescueAfterNs);
         }
     }
 
@@ -196,8 +182,33 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         }
     }
 
+    private void RecycleFinished()
+    {
+        Chunk? previous = null;
+        for (Chunk? chunk = _running, next; chunk is not null; chunk = next)
+        {
+            next = chunk.Next;
+            if (chunk.IsFinished)
+            {
+                Unlink(previous, next);
+                chunk.Next = _free;
+                _free = chunk;
+            }
+            else
+            {
+                previous = chunk;
+            }
+        }
+    }
+
     private Chunk Take()
     {
+        if (_free is null)
+        {
+            // Short turns would otherwise allocate a chunk each until the next look.
+            RecycleFinished();
+        }
+
         Chunk? chunk = _free;
         if (chunk is null)
         {

@@ -16,6 +16,7 @@
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
 #   ./build.sh acceptance       takes the Orders sample through crashes, new addresses and a restore; needs root
+#   ./build.sh postgres         runs the tests that need PostgreSQL, on a private server
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
 #   ./build.sh platforms [aot] [arm64] [musl] [windows]
 #                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64
@@ -418,6 +419,44 @@ want_prometheus() {
         || say "build.sh: put prometheus on the PATH; otherwise: its tests are skipped"
 }
 
+# Unpacks Debian's PostgreSQL into the given directory, because installing the package would start a service.
+unpack_postgres() {
+    local cache=$root/out/postgres package libraries
+    has apt-get || return 1
+    apt-cache show postgresql >/dev/null 2>&1 || apt update || return 1
+    package=$(apt-cache depends postgresql | sed -n 's/^ *Depends: \(postgresql-[0-9]*\)$/\1/p' | head -n 1)
+    mkdir -p "$cache"
+    compgen -G "$cache/${package}_*.deb" >/dev/null \
+        || (cd "$cache" && { apt-get -qq download "$package" || { apt update && apt-get -qq download "$package"; }; }) \
+        || return 1
+    dpkg-deb -x "$(compgen -G "$cache/${package}_*.deb" | tail -n 1)" "$1" || return 1
+    if ldd "$1"/usr/lib/postgresql/*/bin/{postgres,initdb} | grep 'not found' >/dev/null; then
+        # LLVM is large, and only the JIT needs it.
+        mapfile -t libraries < <(apt-cache depends "$package" | sed -n 's/^ *Depends: \(lib.*\)$/\1/p' | grep -v llvm)
+        install "${libraries[@]}"
+    fi
+}
+
+# Sets COREENGINE_POSTGRES to the directory of initdb and postgres, unless the caller has.
+need_postgres() {
+    [ -z "${COREENGINE_POSTGRES:-}" ] || return 0
+    # Not under out/: root runs the server as "nobody", who may be unable to read this tree.
+    postgres_files=$(mktemp -d)
+    trap 'rm -rf "$postgres_files"' EXIT
+    chmod 755 "$postgres_files"
+    unpack_postgres "$postgres_files" \
+        || stop "PostgreSQL could not be downloaded; install it, and set COREENGINE_POSTGRES to its bin directory"
+    COREENGINE_POSTGRES=$(echo "$postgres_files"/usr/lib/postgresql/*/bin)
+    export COREENGINE_POSTGRES
+}
+
+test_postgres() {
+    local tests=CoreEngine.Recipes.Tests
+    need_postgres
+    build_project "tests/$tests"
+    dotnet test "$root/tests/$tests/bin/$configuration/$framework/$tests.dll" --nologo --filter Category=Postgres
+}
+
 # Runs in a network namespace that has only loopback, so the browser cannot reach other hosts.
 test_monitoring() {
     local isolate=(unshare --net) tests=CoreEngine.Hosting.Tests
@@ -507,6 +546,7 @@ main() {
             build_project src/CoreEngine.Cli
             exec "$root/tests/rdma/run.sh"
             ;;
+        postgres) test_postgres "$@" ;;
         upgrade) upgrade "${1:-$released}" ;;
         twins)
             build_project tests/CoreEngine.HotStuff.Tests
@@ -527,7 +567,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring test-hosts pack platforms bench types mutants twins nemesis soak acceptance rdma upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring test-hosts pack platforms bench types mutants twins nemesis soak acceptance postgres rdma upgrade fuzz lint check" ;;
     esac
 }
 

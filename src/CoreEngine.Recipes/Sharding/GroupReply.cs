@@ -28,6 +28,9 @@ internal readonly record struct GroupReply(GroupOutcome Outcome, ReadOnlyMemory<
     /// <summary>The timestamp of the command's log entry; 0 for a query.</summary>
     internal ulong Stamp { get; init; }
 
+    /// <summary>The group's leader, as far as the answering replica knows; or 0.</summary>
+    internal uint Leader { get; init; }
+
     /// <summary>The engine's reason. It is <c>default</c> if the request did not get as far as the group.</summary>
     internal Refusal Refusal { get; init; }
 }

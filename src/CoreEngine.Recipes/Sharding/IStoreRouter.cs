@@ -1,13 +1,14 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Sharding;
 
 /// <summary>The group that a key was last known to belong to.</summary>
 /// <param name="Group">The group ID, or 0 if no owner is known yet. Requests to group 0 are refused.</param>
-/// <param name="End">The first key after it that may belong elsewhere; empty if there is none.</param>
-internal readonly record struct Route(uint Group, ReadOnlyMemory<byte> End);
+/// <param name="Range">The keys around it that have the same route.</param>
+internal readonly record struct Route(uint Group, KeyRange Range);
 
 /// <summary>Sends commands and queries to the data groups of a store, from any replica. It is thread-safe.</summary>
 /// <remarks>A call is one attempt. After any outcome but <see cref="GroupOutcome.Applied"/>, call
@@ -16,11 +17,14 @@ internal interface IStoreRouter
 {
     TimeProvider Time { get; }
 
+    /// <summary>The store was disposed, and every request is refused.</summary>
+    bool IsClosed { get; }
+
     /// <summary>Returns a random ID, which a test can seed.</summary>
     UInt128 NewId();
 
     /// <summary>Looks a key up in the cached map.</summary>
-    Route Locate(ReadOnlySpan<byte> key);
+    Route Locate(StoreKey key);
 
     /// <summary>Proposes a storage command. A reply longer than <paramref name="maxReplyBytes"/> is Unknown.</summary>
     ValueTask<GroupReply> ProposeAsync(

@@ -1,0 +1,138 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Storage;
+
+namespace CoreEngine.Recipes;
+
+/// <summary>An ordered key-value store whose key ranges are spread over many groups. All members are thread-safe.
+/// </summary>
+/// <remarks>Open it on every replica. Each replica hosts the groups that the map assigns to it, and reaches all
+/// others. Cancelling a call stops the wait only. Dispose the store before its engine.</remarks>
+public sealed class ShardedStore : IAsyncDisposable
+{
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly StoreRouter _router;
+    private readonly MapClient _map;
+    private readonly Lazy<Task> _disposal;
+
+    private ShardedStore(EngineReplica replica, StoreSettings settings)
+    {
+        Name = settings.Name;
+        _router = new StoreRouter(replica, settings.MapGroup, settings.MapReplicas);
+        _map = new MapClient(replica, _router, settings);
+        Task running = new StoreNode(replica, _router, settings).RunAsync(_stopping.Token);
+        _disposal = new(() => StopAsync(replica, running));
+    }
+
+    /// <summary>The store's name.</summary>
+    public string Name { get; }
+
+    internal IStoreRouter Router => _router;
+
+    /// <summary>Opens or creates a store on this replica. It waits for the local disk only.</summary>
+    /// <param name="engine">The replica's engine.</param>
+    /// <param name="name">The permanent name, equal on all replicas: at most 32 bytes, without <c>@</c>.</param>
+    /// <param name="options">The settings, or null for the defaults.</param>
+    /// <param name="cancellationToken">Cancels the opening.</param>
+    /// <exception cref="ArgumentException">The name or an option is invalid, the initial ranges overlap or leave a gap,
+    /// or the store is already open.</exception>
+    /// <exception cref="EngineOpenException">A stored group cannot be opened, or another group has one of the store's
+    /// IDs.</exception>
+    public static async Task<ShardedStore> OpenAsync(
+        Engine engine, string name, ShardedStoreOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(engine);
+        var settings = new StoreSettings(name, options ?? new(), engine.Replicas);
+        var replica = new EngineReplica(engine, settings);
+        try
+        {
+            await replica.StartAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch
+        {
+            await replica.StopAsync().ConfigureAwait(false);
+            throw;
+        }
+
+        return new ShardedStore(replica, settings);
+    }
+
+    /// <summary>Reads the map linearizably. For a new store, it waits until the first groups exist.</summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    public Task<MapResult> GetMapAsync(CancellationToken cancellationToken = default) =>
+        _map.GetAsync(cancellationToken);
+
+    /// <summary>Moves the keys from <paramref name="key"/> to the end of its range into a new group.</summary>
+    /// <param name="key">The first key of the new range.</param>
+    /// <param name="expectedVersion">The version of the map that the decision was based on.</param>
+    /// <param name="replicas">The new group's replicas, or null for the running ones with the fewest groups.</param>
+    /// <param name="cancellationToken">Stops the wait, not the split.</param>
+    public Task<MapResult> SplitAsync(
+        StoreKey key,
+        ulong expectedVersion,
+        IReadOnlyCollection<uint>? replicas = null,
+        CancellationToken cancellationToken = default) =>
+        _map.SplitAsync(key, expectedVersion, replicas?.ToArray(), cancellationToken);
+
+    /// <summary>Moves the range that starts at <paramref name="key"/> into the group of the range before it.</summary>
+    /// <param name="key">The boundary to remove.</param>
+    /// <param name="expectedVersion">The version of the map that the decision was based on.</param>
+    /// <param name="cancellationToken">Stops the wait, not the merge.</param>
+    public Task<MapResult> MergeAsync(
+        StoreKey key, ulong expectedVersion, CancellationToken cancellationToken = default) =>
+        _map.MergeAsync(key, expectedVersion, cancellationToken);
+
+    /// <summary>Moves keys into a new group.</summary>
+    /// <param name="range">A range of the map, or a part of one.</param>
+    /// <param name="expectedVersion">The version of the map that the decision was based on.</param>
+    /// <param name="replicas">The new group's replicas, or null for the running ones with the fewest groups.</param>
+    /// <param name="cancellationToken">Stops the wait, not the move.</param>
+    public Task<MapResult> MoveAsync(
+        KeyRange range,
+        ulong expectedVersion,
+        IReadOnlyCollection<uint>? replicas = null,
+        CancellationToken cancellationToken = default) =>
+        _map.MoveAsync(range, 0, replicas?.ToArray(), expectedVersion, cancellationToken);
+
+    /// <summary>Moves keys into another group of the map.</summary>
+    /// <param name="range">A range of the map, or a part of one.</param>
+    /// <param name="expectedVersion">The version of the map that the decision was based on.</param>
+    /// <param name="group">The target's <see cref="RangeAssignment.Group"/>.</param>
+    /// <param name="cancellationToken">Stops the wait, not the move.</param>
+    /// <exception cref="ArgumentOutOfRangeException">The group is 0.</exception>
+    public Task<MapResult> MoveToGroupAsync(
+        KeyRange range, ulong expectedVersion, uint group, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfZero(group);
+        return _map.MoveAsync(range, group, null, expectedVersion, cancellationToken);
+    }
+
+    /// <summary>Ends the pending split, merge or move after the slice in flight. Keys that have moved stay moved.
+    /// </summary>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <returns>Stopped; or Completed if nothing was moving or the move finished first.</returns>
+    public Task<MapResult> CancelMoveAsync(CancellationToken cancellationToken = default) =>
+        _map.CancelAsync(cancellationToken);
+
+    /// <summary>Closes the store's groups on this replica and keeps their data.</summary>
+    public ValueTask DisposeAsync() => new(_disposal.Value);
+
+    private async Task StopAsync(EngineReplica replica, Task running)
+    {
+        _router.Close();
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        try
+        {
+            await running.ConfigureAwait(false);
+        }
+        finally
+        {
+            await replica.StopAsync().ConfigureAwait(false);
+            _stopping.Dispose();
+        }
+    }
+}

@@ -1,0 +1,232 @@
+using System;
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Linq;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace CoreEngine.Recipes.Sharding;
+
+/// <summary>Runs a store's groups in an engine, and serves them to the other replicas.</summary>
+internal sealed partial class EngineReplica(Engine engine, StoreSettings settings) : IReplicaPort
+{
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(30);
+
+    /// <summary>The shared pool keeps too few buffers for hundreds of proposals in flight.</summary>
+    private static readonly ArrayPool<byte> ReplyBuffers = ArrayPool<byte>.Create(Limits.ReplyBytesMax, 1024);
+
+    private readonly ConcurrentDictionary<uint, (Group Group, IStoreMachine Machine)> _groups = new();
+    private readonly Dictionary<uint, long> _failedAt = [];
+    private readonly ILogger _logger = settings.Options.Logger ?? NullLogger.Instance;
+    private readonly string _service = "coreengine.store." + settings.Name;
+    private IDisposable? _handler;
+
+    public uint Replica => engine.Replica;
+
+    public IReadOnlyList<uint> Replicas => engine.Replicas;
+
+    public TimeProvider Time => TimeProvider.System;
+
+    public bool LeadsMap => _groups.TryGetValue(settings.MapGroup, out var map) && map.Group.Status.Leader == Replica;
+
+    public IReadOnlyList<GroupState> Hosted =>
+        [.. _groups.Values.Select(static open => open.Machine).OfType<DataMachine>().Select(static data => data.State)];
+
+    public Action? Woken { get; set; }
+
+    public UInt128 NewId()
+    {
+        Span<byte> bytes = stackalloc byte[16];
+        RandomNumberGenerator.Fill(bytes);
+        return MemoryMarshal.Read<UInt128>(bytes);
+    }
+
+    public ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken) =>
+        replica == Replica ? ServeAsync(call, cancellationToken) : CallPeerAsync(replica, call, cancellationToken);
+
+    public async Task OpenAsync(Placement group)
+    {
+        if (_failedAt.Remove(group.Group, out long failed) && Time.GetElapsedTime(failed) < OpenRetryDelay)
+        {
+            _failedAt[group.Group] = failed;
+            return;
+        }
+
+        try
+        {
+            await OpenDataGroupAsync(group, CancellationToken.None).ConfigureAwait(false);
+            LogOpened(_logger, group.NameIn(settings.Name));
+        }
+        catch (Exception error) when (error is EngineOpenException or ArgumentException or InvalidOperationException)
+        {
+            _failedAt[group.Group] = Time.GetTimestamp();
+            LogFailed(_logger, error, "open", group.Group, settings.Name);
+        }
+    }
+
+    public async Task DeleteAsync(uint group)
+    {
+        try
+        {
+            _ = _groups.TryRemove(group, out var deleted);
+            await engine.DeleteGroupAsync(group).ConfigureAwait(false);
+            LogDeleted(_logger, deleted.Group.Name);
+        }
+        catch (Exception error) when (error is ArgumentException or InvalidOperationException)
+        {
+            LogFailed(_logger, error, "delete", group, settings.Name);
+        }
+    }
+
+    /// <summary>Opens the map's group and the stored data groups. It needs no other replica.</summary>
+    internal async Task StartAsync(CancellationToken cancellationToken)
+    {
+        _handler = engine.Calls.Register(_service, HandleAsync);
+        IReadOnlyList<StoredGroup> stored = await engine.ListGroupsAsync(cancellationToken).ConfigureAwait(false);
+        string mapName = settings.Name + "@map";
+        foreach (StoredGroup group in stored)
+        {
+            bool isOurs = group.Name == mapName || Placement.FromName(settings.Name, group) is not null;
+            bool isInRange = group.Id >= settings.MapGroup && group.Id - settings.MapGroup < MapState.GroupIds;
+            if (isOurs != isInRange || (group.Name == mapName && group.Id != settings.MapGroup))
+            {
+                throw new EngineOpenException(
+                    $"Store '{settings.Name}' uses the group IDs from {settings.MapGroup}, but group '{group.Name}' is "
+                    + $"stored with ID {group.Id}. Set {nameof(ShardedStoreOptions.MapGroup)} to the ID that the store "
+                    + $"was created with, or for a new store to the first of {MapState.GroupIds} unused IDs.");
+            }
+        }
+
+        if (settings.MapReplicas.Contains(Replica))
+        {
+            var options = new GroupOptions { Group = settings.MapGroup, InitialMembers = settings.Options.MapReplicas };
+            await OpenGroupAsync(mapName, new MapMachine(settings.MapGroup), options, cancellationToken)
+                .ConfigureAwait(false);
+        }
+
+        foreach (Placement group in stored.Select(it => Placement.FromName(settings.Name, it)).OfType<Placement>())
+        {
+            await OpenDataGroupAsync(group, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    internal async Task StopAsync()
+    {
+        _handler?.Dispose();
+        Task[] closing = [.. _groups.Keys.Select(CloseAsync)];
+        await Task.WhenAll(closing).ConfigureAwait(false);
+
+        async Task CloseAsync(uint group)
+        {
+            try
+            {
+                await engine.CloseGroupAsync(group).ConfigureAwait(false);
+            }
+            catch (InvalidOperationException)
+            {
+                // The engine was disposed or its shard has faulted, so the group has stopped already.
+            }
+        }
+    }
+
+    [LoggerMessage(1, LogLevel.Information, "Opened data group '{Group}'.")]
+    private static partial void LogOpened(ILogger logger, string group);
+
+    [LoggerMessage(2, LogLevel.Information, "Deleted data group '{Group}', which no longer owns a range.")]
+    private static partial void LogDeleted(ILogger logger, string group);
+
+    [LoggerMessage(3, LogLevel.Error, "Cannot {Action} data group {Group} of store '{Store}' on this replica.")]
+    private static partial void LogFailed(ILogger logger, Exception error, string action, uint group, string store);
+
+    private static async ValueTask<GroupReply> ProposeAsync(
+        Group group, GroupCall call, CancellationToken cancellationToken)
+    {
+        byte[] buffer = ReplyBuffers.Rent(int.Min(call.MaxReplyBytes, Limits.ReplyBytesMax - 1) + 1);
+        Receipt receipt = await group.ProposeAsync(call.Request.Span, buffer, cancellationToken).ConfigureAwait(false);
+        GroupReply reply = receipt.Outcome switch
+        {
+            Outcome.Committed when receipt.ReplyLength <= buffer.Length =>
+                MachineReplies.Read(buffer[..receipt.ReplyLength]) with
+                {
+                    Coordinate = receipt.Coordinate,
+                    Stamp = receipt.Stamp,
+                },
+            Outcome.Refused => new GroupReply(GroupOutcome.Refused) { Refusal = receipt.Refusal },
+            _ => default,
+        };
+        ReplyBuffers.Return(buffer);
+        return reply;
+    }
+
+    private static async ValueTask<GroupReply> QueryAsync(
+        Group group, GroupCall call, CancellationToken cancellationToken)
+    {
+        (ReadResult point, GroupReply reply) = await group.QueryAsync(
+            static (IStoreMachine machine, ReadOnlyMemory<byte> query) =>
+            {
+                var writer = new ArrayBufferWriter<byte>();
+                return new GroupReply(machine.Query(query.Span, writer), writer.WrittenMemory);
+            },
+            call.Request,
+            Read.Linearizable,
+            cancellationToken).ConfigureAwait(false);
+        return point.IsGranted
+            ? reply with { Coordinate = new(group.Number, point.Certificate.ConfigEpoch, point.Term, point.Index) }
+            : new GroupReply(GroupOutcome.Refused) { Refusal = point.Refusal };
+    }
+
+    private Task OpenDataGroupAsync(Placement group, CancellationToken cancellationToken)
+    {
+        var options = new GroupOptions
+        {
+            Group = group.Group,
+            InitialMembers = group.Replicas,
+            Snapshots = settings.Options.Snapshots,
+        };
+        return OpenGroupAsync(group.NameIn(settings.Name), new DataMachine(group), options, cancellationToken);
+    }
+
+    private async Task OpenGroupAsync(
+        string name, IStoreMachine machine, GroupOptions options, CancellationToken cancellationToken) =>
+        _groups[options.Group] =
+            (await engine.OpenGroupAsync(name, machine, options, cancellationToken).ConfigureAwait(false), machine);
+
+    private async ValueTask<GroupReply> CallPeerAsync(uint replica, GroupCall call, CancellationToken cancellationToken)
+    {
+        CallResult result = await engine.Calls
+            .CallAsync(replica, _service, CallCodec.Encode(call), CallTimeout, cancellationToken).ConfigureAwait(false);
+        return result.Status == CallStatus.Replied
+            ? CallCodec.DecodeReply(result.Reply)
+            : new GroupReply(result.MayHaveRun ? GroupOutcome.Unknown : GroupOutcome.Refused);
+    }
+
+    private async ValueTask<ReadOnlyMemory<byte>> HandleAsync(
+        uint caller, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
+        CallCodec.Encode(await ServeAsync(CallCodec.DecodeCall(request), cancellationToken).ConfigureAwait(false));
+
+    private async ValueTask<GroupReply> ServeAsync(GroupCall call, CancellationToken cancellationToken)
+    {
+        switch (call.Kind)
+        {
+            case CallKind.Survey:
+                return new GroupReply(GroupOutcome.Applied, GroupState.EncodeAll(Hosted));
+            case CallKind.Wake:
+                Woken?.Invoke();
+                return new GroupReply(GroupOutcome.Applied);
+            case CallKind.Propose or CallKind.Query when _groups.TryGetValue(call.Group, out var open):
+                GroupReply reply = call.Kind == CallKind.Propose
+                    ? await ProposeAsync(open.Group, call, cancellationToken).ConfigureAwait(false)
+                    : await QueryAsync(open.Group, call, cancellationToken).ConfigureAwait(false);
+                return reply with { Leader = open.Group.Status.Leader };
+            default:
+                return new GroupReply(GroupOutcome.Refused);
+        }
+    }
+}

@@ -1,0 +1,55 @@
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Recipes.Sharding;
+
+/// <summary>The values are sent between replicas.</summary>
+internal enum CallKind : byte
+{
+    Propose = 1,
+
+    /// <summary>A linearizable query.</summary>
+    Query = 2,
+
+    /// <summary>Returns the local state of the replica's data groups. It needs no quorum.</summary>
+    Survey = 3,
+
+    /// <summary>Makes the replica read the map now.</summary>
+    Wake = 4,
+}
+
+internal readonly record struct GroupCall(
+    CallKind Kind, uint Group = 0, ReadOnlyMemory<byte> Request = default, int MaxReplyBytes = 0);
+
+/// <summary>Everything that a store needs from its replica: the engine, or a deterministic fake.</summary>
+internal interface IReplicaPort
+{
+    uint Replica { get; }
+
+    /// <summary>This replica and its peers.</summary>
+    IReadOnlyList<uint> Replicas { get; }
+
+    TimeProvider Time { get; }
+
+    bool LeadsMap { get; }
+
+    /// <summary>What each data group on this replica has applied.</summary>
+    IReadOnlyList<GroupState> Hosted { get; }
+
+    /// <summary>Handles <see cref="CallKind.Wake"/>.</summary>
+    Action? Woken { get; set; }
+
+    UInt128 NewId();
+
+    /// <summary>Makes one attempt at a replica, which may be this one. It ends within a bounded time, and throws only
+    /// when cancelled.</summary>
+    ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken);
+
+    /// <summary>Opens a data group on this replica. A failure is logged, and the group stays out of
+    /// <see cref="Hosted"/>.</summary>
+    Task OpenAsync(Placement group);
+
+    Task DeleteAsync(uint group);
+}

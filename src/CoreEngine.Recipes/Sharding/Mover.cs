@@ -1,0 +1,165 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Encoding;
+
+namespace CoreEngine.Recipes.Sharding;
+
+/// <summary>Carries out what the map has decided: it creates the first groups, and moves ranges slice by slice.</summary>
+/// <remarks>It has no state. Every step is fenced by the map version in the group that applies it, so any number of
+/// movers may run, stop and start again at any point. A slice is unavailable from its freeze to its last import.
+/// </remarks>
+internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings settings)
+{
+    private const int RetryMs = 25;
+
+    /// <summary>Works until the map has nothing to do, cannot be read, or has another leader.</summary>
+    internal async Task RunAsync(MapState? map, CancellationToken cancellationToken)
+    {
+        while (map is { HasWork: true } && port.LeadsMap)
+        {
+            Task<ReadOnlyMemory<byte>?> step = map switch
+            {
+                { Move: { } move } => MoveSliceAsync(map, move, cancellationToken),
+                { Version: 0 } => ChooseLayoutAsync(cancellationToken),
+                _ => CreateGroupsAsync(map, cancellationToken),
+            };
+            if (await step.ConfigureAwait(false) is not { } command
+                || await router.ProposeToMapAsync(command, cancellationToken).ConfigureAwait(false)
+                    is not { Outcome: GroupOutcome.Applied, Payload.Span: [(byte)StoreRefusalCode.None] })
+            {
+                await router.DelayAsync(RetryMs, cancellationToken).ConfigureAwait(false);
+            }
+
+            map = await router.ReadMapAsync(cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Delivers the slices that this replica's groups have frozen. This does not need the map.</summary>
+    internal async Task DeliverFrozenAsync(CancellationToken cancellationToken)
+    {
+        foreach ((Placement source, _, Transfer transfer) in port.Hosted)
+        {
+            if (transfer.Phase == TransferPhase.Frozen
+                && await SendAsync(
+                    transfer.Target.Group, transfer.Version, DataCommands.Prepare(transfer.Version), cancellationToken)
+                    .ConfigureAwait(false) is { } received)
+            {
+                _ = await DeliverAsync(source.Group, transfer, received, cancellationToken).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task<ReadOnlyMemory<byte>?> ChooseLayoutAsync(CancellationToken cancellationToken)
+    {
+        // Data groups that exist already mean that the map was lost, which the next read of it records.
+        _ = await router.SurveyAsync(cancellationToken).ConfigureAwait(false);
+        if (router.Routes.HighestVersion > 0)
+        {
+            return null;
+        }
+
+        return MapCommands.Create(settings.Layout);
+    }
+
+    private async Task<ReadOnlyMemory<byte>?> CreateGroupsAsync(MapState map, CancellationToken cancellationToken)
+    {
+        router.WakeReplicas();
+        IEnumerable<Task<Transfer?>> creations = Enumerable.Range(0, map.Owners.Count).Select(index =>
+            SendAsync(map.Owners[index], 1, DataCommands.Create(map.Owners.RangeOf(index)), cancellationToken));
+        if (Array.IndexOf(await Task.WhenAll(creations).ConfigureAwait(false), null) >= 0)
+        {
+            return null;
+        }
+
+        return MapCommands.Advance(map.Version, null);
+    }
+
+    /// <returns>The command that records the result in the map, or null to try again.</returns>
+    private async Task<ReadOnlyMemory<byte>?> MoveSliceAsync(
+        MapState map, PendingMove move, CancellationToken cancellationToken)
+    {
+        ulong version = map.Version;
+        if (move.Stop != StoreRefusalCode.None)
+        {
+            switch (await SendAsync(move.Source, version, DataCommands.Fence(version), cancellationToken)
+                .ConfigureAwait(false))
+            {
+                case null:
+                    return null;
+                case { Phase: TransferPhase.None }:
+                    return MapCommands.Advance(version, null);
+            }
+        }
+
+        // The target answers first, so that nothing is frozen for a group that is down or full.
+        Transfer? target = await SendAsync(move.Target, version, DataCommands.Prepare(version), cancellationToken)
+            .ConfigureAwait(false);
+        if (target is null)
+        {
+            return null;
+        }
+
+        if (target.Phase == TransferPhase.None)
+        {
+            return MapCommands.Stop(move.Id, StoreRefusalCode.StoreFull);
+        }
+
+        ReadOnlyMemory<byte> freeze =
+            DataCommands.Freeze(version, move.Remaining, map.Groups[move.Target], settings.SliceBytes);
+        Transfer? source = await SendAsync(move.Source, version, freeze, cancellationToken).ConfigureAwait(false);
+        if (source?.Target.Group != move.Target
+            || !await DeliverAsync(move.Source, source, target, cancellationToken).ConfigureAwait(false))
+        {
+            return null;
+        }
+
+        return MapCommands.Advance(version, source.Slice);
+    }
+
+    /// <summary>Copies a frozen slice to its target, then deletes it at the source.</summary>
+    private async Task<bool> DeliverAsync(
+        uint group, Transfer frozen, Transfer? target, CancellationToken cancellationToken)
+    {
+        ulong version = frozen.Version;
+        while (target is { Phase: TransferPhase.Receiving })
+        {
+            var export = new GroupCall(
+                CallKind.Query, group, DataCommands.Export(version, target.Cursor.Span, settings.ChunkBytes));
+            GroupReply import = await router.SendAsync(export, cancellationToken).ConfigureAwait(false);
+            target = import.Outcome != GroupOutcome.Applied
+                ? null
+                : await SendAsync(frozen.Target.Group, version, import.Payload, cancellationToken)
+                    .ConfigureAwait(false);
+        }
+
+        Transfer? source = target is { Phase: TransferPhase.Received } ? frozen : null;
+        while (source is { Phase: TransferPhase.Frozen or TransferPhase.Dropping })
+        {
+            source = await SendAsync(group, version, DataCommands.Drop(version), cancellationToken)
+                .ConfigureAwait(false);
+        }
+
+        return source is { Phase: TransferPhase.Dropped };
+    }
+
+    /// <returns>The group's transfer after the command, or null unless it is the one of this version.</returns>
+    private async Task<Transfer?> SendAsync(
+        uint group, ulong version, ReadOnlyMemory<byte> command, CancellationToken cancellationToken)
+    {
+        GroupReply reply = await router
+            .SendAsync(new(CallKind.Propose, group, command, Transfer.MaxBytes), cancellationToken)
+            .ConfigureAwait(false);
+        var reader = new WireReader(reply.Payload.Span);
+        Transfer transfer = Transfer.Read(ref reader);
+        if (reply.Outcome != GroupOutcome.Applied || !reader.IsComplete)
+        {
+            return null;
+        }
+
+        router.Routes.Observe(transfer.Version);
+        return transfer.Version == version ? transfer : null;
+    }
+}

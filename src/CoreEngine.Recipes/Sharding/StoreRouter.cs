@@ -1,0 +1,167 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Recipes.Storage;
+
+namespace CoreEngine.Recipes.Sharding;
+
+/// <summary>Finds a replica for each request, and keeps the routes fresh.</summary>
+/// <remarks>Routes are hints: a data group refuses the keys that it does not own, whatever a client believes.</remarks>
+internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyList<uint> mapReplicas) : IStoreRouter
+{
+    /// <summary>After this many failed attempts, a client stops relying on the map alone.</summary>
+    private const int SurveyAfterAttempts = 5;
+
+    private const int MaxBackoffMs = 100;
+
+    private readonly GroupHosts _mapHosts = new(mapReplicas, port.Replica);
+    private volatile CachedMap? _map;
+    private volatile bool _isClosed;
+    private int _isReading;
+    private int _isSurveying;
+
+    public TimeProvider Time => port.Time;
+
+    public bool IsClosed => _isClosed;
+
+    internal RouteCache Routes { get; } = new(port.Replica);
+
+    internal uint MapGroup => mapGroup;
+
+    public UInt128 NewId() => port.NewId();
+
+    public Route Locate(StoreKey key) => Routes.Locate(key);
+
+    public ValueTask<GroupReply> ProposeAsync(
+        uint group, ReadOnlyMemory<byte> command, int maxReplyBytes, CancellationToken cancellationToken) =>
+        SendAsync(new(CallKind.Propose, group, DataCommands.Storage(command.Span), maxReplyBytes), cancellationToken);
+
+    public ValueTask<GroupReply> QueryAsync(
+        uint group, ReadOnlyMemory<byte> query, CancellationToken cancellationToken) =>
+        SendAsync(new(CallKind.Query, group, DataCommands.Storage(query.Span)), cancellationToken);
+
+    public ValueTask BackoffAsync(int attempt, CancellationToken cancellationToken)
+    {
+        if (Interlocked.Exchange(ref _isReading, 1) == 0)
+        {
+            _ = RefreshFromMapAsync();
+        }
+
+        if (attempt >= SurveyAfterAttempts && Interlocked.Exchange(ref _isSurveying, 1) == 0)
+        {
+            _ = RefreshFromGroupsAsync();
+        }
+
+        return new(DelayAsync(int.Min(1 << int.Min(attempt, 7), MaxBackoffMs), cancellationToken));
+    }
+
+    internal void Close() => _isClosed = true;
+
+    internal Task DelayAsync(int milliseconds, CancellationToken cancellationToken) =>
+        Task.Delay(TimeSpan.FromMilliseconds(milliseconds), Time, cancellationToken);
+
+    /// <summary>Makes one attempt at a group, passing over the replicas that are unreachable or do not run it.</summary>
+    internal async ValueTask<GroupReply> SendAsync(GroupCall call, CancellationToken cancellationToken)
+    {
+        GroupHosts? hosts = call.Group == mapGroup ? _mapHosts : Routes.HostsOf(call.Group);
+        for (int left = hosts?.Count ?? 0; left > 0 && !_isClosed; left--)
+        {
+            uint replica = hosts!.Preferred;
+            GroupReply reply = await port.CallAsync(replica, call, cancellationToken).ConfigureAwait(false);
+            if (reply.Outcome is GroupOutcome.Applied or GroupOutcome.WrongOwner)
+            {
+                hosts.Follow(replica, reply.Leader);
+                return reply;
+            }
+
+            hosts.Skip(replica);
+            if (reply.Outcome == GroupOutcome.Unknown || reply.Refusal.Code != RefusalCode.None)
+            {
+                return reply;
+            }
+        }
+
+        return new GroupReply(GroupOutcome.Refused);
+    }
+
+    internal ValueTask<GroupReply> ProposeToMapAsync(
+        ReadOnlyMemory<byte> command, CancellationToken cancellationToken) =>
+        SendAsync(new(CallKind.Propose, mapGroup, command, MaxReplyBytes: 1), cancellationToken);
+
+    /// <summary>Makes one attempt to read the map linearizably.</summary>
+    /// <remarks>A map below a version that was seen before the read has been rolled back. It is marked as outdated in
+    /// the result and in its own log, so that it never reuses a version or a group ID.</remarks>
+    internal async ValueTask<MapState?> ReadMapAsync(CancellationToken cancellationToken)
+    {
+        ulong seen = Routes.HighestVersion;
+        CachedMap? cached = _map;
+        var read = new GroupCall(CallKind.Query, mapGroup, MapCommands.Read(cached?.Digest ?? 0));
+        GroupReply reply = await SendAsync(read, cancellationToken).ConfigureAwait(false);
+        if (reply.Outcome != GroupOutcome.Applied
+            || (reply.Payload.IsEmpty ? cached?.State : MapState.Decode(reply.Payload.Span)) is not { } map)
+        {
+            return null;
+        }
+
+        if (!reply.Payload.IsEmpty)
+        {
+            _map = new CachedMap(map, ShardingWire.Hash(reply.Payload.Span));
+        }
+
+        if (map.OutdatedBy == 0 && map.Version < seen)
+        {
+            _ = await ProposeToMapAsync(MapCommands.Observe(seen), cancellationToken).ConfigureAwait(false);
+            return map with { OutdatedBy = seen };
+        }
+
+        Routes.Learn(map);
+        return map;
+    }
+
+    /// <summary>Learns routes from the data groups of every replica, and returns the replicas that answered.</summary>
+    internal async Task<uint[]> SurveyAsync(CancellationToken cancellationToken)
+    {
+        uint[] answered = await Task.WhenAll(port.Replicas.Select(SurveyOneAsync)).ConfigureAwait(false);
+        return [.. answered.Where(static replica => replica != 0)];
+
+        async Task<uint> SurveyOneAsync(uint replica)
+        {
+            GroupReply reply = await port.CallAsync(replica, new(CallKind.Survey), cancellationToken)
+                .ConfigureAwait(false);
+            if (reply.Outcome != GroupOutcome.Applied || GroupState.DecodeAll(reply.Payload.Span) is not { } groups)
+            {
+                return 0;
+            }
+
+            groups.ForEach(Routes.Learn);
+            return replica;
+        }
+    }
+
+    /// <summary>Saves the replicas the wait for their next poll of the map.</summary>
+    internal void WakeReplicas()
+    {
+        foreach (uint replica in port.Replicas)
+        {
+            _ = port.CallAsync(replica, new(CallKind.Wake), CancellationToken.None).AsTask();
+        }
+    }
+
+    private async Task RefreshFromMapAsync()
+    {
+        _ = await ReadMapAsync(CancellationToken.None).ConfigureAwait(false);
+        Volatile.Write(ref _isReading, 0);
+    }
+
+    private async Task RefreshFromGroupsAsync()
+    {
+        _ = await SurveyAsync(CancellationToken.None).ConfigureAwait(false);
+        await DelayAsync(MaxBackoffMs, CancellationToken.None).ConfigureAwait(false);
+        Volatile.Write(ref _isSurveying, 0);
+    }
+
+    private sealed record CachedMap(MapState State, ulong Digest);
+}

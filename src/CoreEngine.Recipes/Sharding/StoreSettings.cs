@@ -1,0 +1,105 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.Recipes.Storage;
+
+namespace CoreEngine.Recipes.Sharding;
+
+/// <summary>Validated options, with their defaults filled in.</summary>
+internal sealed record StoreSettings
+{
+    internal const int MaxNameBytes = 32;
+
+    /// <summary>The engine keeps the highest IDs for its own groups.</summary>
+    private const uint MaxMapGroup = 0xFF00_0000;
+
+    /// <exception cref="ArgumentException">The name or an option is invalid.</exception>
+    internal StoreSettings(string name, ShardedStoreOptions options, IReadOnlyList<uint> replicas)
+    {
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        byte[] utf8 = System.Text.Encoding.UTF8.GetBytes(name);
+        if (utf8.Length > MaxNameBytes || name.Contains('@', StringComparison.Ordinal))
+        {
+            throw new ArgumentException($"A store's name has at most {MaxNameBytes} bytes and no '@'.", nameof(name));
+        }
+
+        Name = name;
+        Options = options;
+        MapGroup = options.MapGroup ?? 0x8000_0000 + ((uint)(ShardingWire.Hash(utf8) % 2000) * MapState.GroupIds);
+        MapReplicas = [.. options.MapReplicas ?? replicas];
+        ReplicasPerGroup = options.ReplicasPerGroup ?? int.Min(3, replicas.Count);
+        SliceBytes = options.SliceBytes;
+        Require(MapGroup is > 0 and <= MaxMapGroup, nameof(options.MapGroup), $"must be from 1 to {MaxMapGroup}");
+        Require(SliceBytes is >= 1024 and <= 64 << 20, nameof(options.SliceBytes), "must be from 1 KiB to 64 MiB");
+        Require(options.Snapshots is not null, nameof(options.Snapshots), "must not be null");
+        Require(
+            options.Timeout > TimeSpan.Zero && options.Timeout <= TimeSpan.FromDays(1),
+            nameof(options.Timeout),
+            "must be positive and at most a day");
+        Require(
+            ReplicasPerGroup > 0 && ReplicasPerGroup <= int.Min(Placement.MaxReplicas, replicas.Count),
+            nameof(options.ReplicasPerGroup),
+            $"must be from 1 to {Placement.MaxReplicas}, and at most the cluster's {replicas.Count} replicas");
+        Require(
+            MapReplicas.Count > 0 && MapReplicas.Intersect(replicas).Count() == MapReplicas.Count,
+            nameof(options.MapReplicas),
+            $"must be distinct replicas of the cluster ({string.Join(", ", replicas)})");
+        Layout = PlaceRanges(options.InitialRanges is { Count: > 0 } ranges ? ranges : [new(KeyRange.All)], replicas);
+    }
+
+    internal string Name { get; }
+
+    internal ShardedStoreOptions Options { get; }
+
+    internal uint MapGroup { get; }
+
+    internal IReadOnlyList<uint> MapReplicas { get; }
+
+    internal int ReplicasPerGroup { get; }
+
+    internal int SliceBytes { get; init; }
+
+    /// <summary>With one oversized item on top, a chunk still fits in a command.</summary>
+    internal int ChunkBytes { get; init; } = 192 * 1024;
+
+    internal IReadOnlyList<(StoreKey Start, uint[] Replicas)> Layout { get; }
+
+    private static void Require(bool condition, string option, string error)
+    {
+        if (!condition)
+        {
+            throw new ArgumentException($"{nameof(ShardedStoreOptions)}.{option} {error}.", option);
+        }
+    }
+
+    private List<(StoreKey, uint[])> PlaceRanges(IReadOnlyList<InitialRange> ranges, IReadOnlyList<uint> replicas)
+    {
+        const string Option = nameof(ShardedStoreOptions.InitialRanges);
+        Require(ranges.Count <= MapState.MaxRanges, Option, $"has more than {MapState.MaxRanges} ranges");
+        List<(StoreKey Start, uint[] Replicas)> layout = [];
+        StoreKey? end = default(StoreKey);
+        foreach ((KeyRange range, IReadOnlyList<uint>? wanted) in ranges.OrderBy(static it => it.Range.Start))
+        {
+            int order = KeyRange.CompareEnds(range.Start, end);
+            Require(MapClient.IsValid(range), Option, $"has the range {range}, which is empty or has too long a key");
+            Require(order >= 0, Option, $"has the range {range}, which overlaps the one before it");
+            Require(order == 0, Option, $"leaves a gap before the range {range}");
+            Require(
+                wanted is null || (Placement.IsValid(wanted) && wanted.All(replicas.Contains)),
+                Option,
+                $"must place {range} on 1 to {Placement.MaxReplicas} distinct replicas of the cluster");
+            uint[] hosts = wanted is null
+                ? Placement.Choose(replicas, ReplicasPerGroup, layout.Select(static placed => placed.Replicas))
+                : [.. wanted.Order()];
+            layout.Add((range.Start, hosts));
+            end = range.End;
+        }
+
+        Require(end is null, Option, "leaves a gap after the last range, which must have no end");
+        Require(
+            MapCommands.Create(layout).Length <= MapState.MaxBytes / 2,
+            Option,
+            $"needs more than {MapState.MaxBytes / 2} bytes; use fewer ranges or shorter keys");
+        return layout;
+    }
+}

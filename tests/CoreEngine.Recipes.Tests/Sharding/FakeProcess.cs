@@ -1,0 +1,68 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Sharding;
+using Xunit;
+
+namespace CoreEngine.Recipes.Tests.Sharding;
+
+/// <summary>One run of a replica or of a client, with the real router. After a kill, none of its code continues.
+/// </summary>
+internal sealed class FakeProcess : IReplicaPort
+{
+    private readonly FakeCluster _cluster;
+
+    internal FakeProcess(FakeCluster cluster, uint id)
+    {
+        _cluster = cluster;
+        Replica = id;
+        Clock = new FakeClock(cluster.Scheduler);
+        Router = new StoreRouter(this, cluster.Settings.MapGroup, cluster.Settings.MapReplicas);
+        Map = new MapClient(this, Router, cluster.Settings);
+    }
+
+    public uint Replica { get; }
+
+    public IReadOnlyList<uint> Replicas => _cluster.Replicas;
+
+    public TimeProvider Time => Clock;
+
+    /// <summary>Several processes may believe it at once.</summary>
+    public bool LeadsMap { get; set; }
+
+    public IReadOnlyList<GroupState> Hosted =>
+        [.. _cluster.DataGroups.Where(group => group.IsOn(Replica)).Select(static group => group.Data.State)];
+
+    public Action? Woken { get; set; }
+
+    internal FakeClock Clock { get; }
+
+    internal StoreRouter Router { get; }
+
+    internal MapClient Map { get; }
+
+    internal bool IsAlive => Clock.IsAlive;
+
+    public UInt128 NewId() => new((ulong)_cluster.Random.NextInt64(), (ulong)_cluster.Random.NextInt64());
+
+    public ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken) =>
+        new(_cluster.SendAsync(new FakeCall(this, replica, call)));
+
+    public Task OpenAsync(Placement group)
+    {
+        FakeGroup opened = _cluster.Create(group);
+        Assert.True(opened.Opened.Add(Replica), $"Replica {Replica} opened group {group.Group} twice.");
+        return Task.CompletedTask;
+    }
+
+    public Task DeleteAsync(uint group)
+    {
+        FakeGroup deleted = _cluster.Groups[group];
+        Assert.All(deleted.Data.State.Owned.Ranges, static range => Assert.Equal(0u, range.Value));
+        Assert.False(deleted.Data.State.Transfer.IsInFlight);
+        Assert.True(deleted.Deleted.Add(Replica));
+        return Task.CompletedTask;
+    }
+}

@@ -64,7 +64,7 @@ public sealed class CoreEngineBuilder
         }
     }
 
-    private void Add<T>(string name, Func<IServiceProvider, T> create)
+    internal void Add<T>(string name, Func<IServiceProvider, T> create)
         where T : class
     {
         bool isOnly = !Services.Any(static service => service.ServiceType == typeof(T));

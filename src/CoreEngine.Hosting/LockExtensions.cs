@@ -1,0 +1,33 @@
+using System;
+using CoreEngine.Recipes.Locks;
+using Medallion.Threading;
+using Microsoft.Extensions.DependencyInjection;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>Registers distributed locks.</summary>
+public static class LockExtensions
+{
+    /// <summary>Adds a group of locks. Inject it as <see cref="LockProvider"/>, <see cref="IDistributedLockProvider"/>
+    /// or <see cref="IDistributedSemaphoreProvider"/>, with its name as the service key if there are several.</summary>
+    /// <param name="builder">The hosted engine.</param>
+    /// <param name="name">The group's permanent name, equal on all replicas.</param>
+    /// <param name="options">The settings, or null for the defaults.</param>
+    /// <param name="configure">Changes the group's options read from <c>Groups:name</c>.</param>
+    /// <exception cref="ArgumentException">The name is empty or taken.</exception>
+    public static CoreEngineBuilder AddLocks(
+        this CoreEngineBuilder builder,
+        string name = "locks",
+        LockOptions? options = null,
+        Func<GroupOptions, GroupOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.AddGroup<LockStateMachine>(name, configure);
+        builder.Add(name, services => new LockProvider(services.GetRequiredKeyedService<Group>(name), options));
+        builder.Add<IDistributedLockProvider>(name, Provider);
+        builder.Add<IDistributedSemaphoreProvider>(name, Provider);
+        return builder;
+
+        LockProvider Provider(IServiceProvider services) => services.GetRequiredKeyedService<LockProvider>(name);
+    }
+}

@@ -1,0 +1,55 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Recipes.Locks;
+
+/// <summary>How a client reaches a lock table. Failures are replies; only cancellation throws.</summary>
+internal interface ILockTransport
+{
+    /// <summary>Makes one attempt to commit a command.</summary>
+    ValueTask<LockReply> SendAsync(LockCommand command, CancellationToken cancellationToken);
+
+    /// <summary>Waits for the grant or end of a queued request. It may also return Queued, to be called again, or
+    /// Unknown, to have the Acquire command repeated.</summary>
+    ValueTask<LockReply> WatchAsync(SessionKey session, ulong request, CancellationToken cancellationToken);
+}
+
+/// <summary>Repeats commands whose outcome is unknown.</summary>
+internal static class LockRetries
+{
+    internal static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(50);
+
+    private const int AttemptMsMin = 1000;
+    private const int AttemptMsMax = 16_000;
+
+    /// <summary>Sends a command until it is decided. The first attempt starts before this returns.</summary>
+    /// <returns>The reply, and the time before the attempt that got it.</returns>
+    internal static async ValueTask<(LockReply Reply, TimeSpan SentAt)> DecideAsync(
+        this ILockTransport transport, LockCommand command, Func<TimeSpan> clock, CancellationToken cancellationToken)
+    {
+        int attemptMs = AttemptMsMin;
+        while (true)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            using var attempt = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            attempt.CancelAfter(attemptMs);
+            try
+            {
+                TimeSpan sentAt = clock();
+                LockReply reply = await transport.SendAsync(command, attempt.Token).ConfigureAwait(false);
+                if (reply.Status != LockStatus.Unknown)
+                {
+                    return (reply, sentAt);
+                }
+
+                await Task.Delay(Delay, cancellationToken).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+            {
+                // The command may be lost, or the group may be slow.
+                attemptMs = int.Min(attemptMs * 2, AttemptMsMax);
+            }
+        }
+    }
+}

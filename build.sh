@@ -24,6 +24,7 @@
 #   ./build.sh twins [--random COUNT]
 #                               runs all Twins scenarios on the HotStuff core, or random ones
 #   ./build.sh mutants [args]   builds, then checks that the simulator detects each mutant; --search, --only Name
+#   ./build.sh test-mutants     builds, then checks that ordinary tests detect the mutants that name them; [Name...]
 #   ./build.sh fuzz [targets]   fuzzes decoders and whole replicas; --seconds S, --seed N, --corpus DIR, --keep
 #   ./build.sh lint             checks the C# formatting and the shell scripts; the analyzers run in the build
 #   ./build.sh check            lint, then build
@@ -468,6 +469,17 @@ test_monitoring() {
         --filter "Category=Long&FullyQualifiedName~$tests.Monitoring"
 }
 
+# Builds a mutated copy of each project that a mutant with a test edits, then runs those tests against the copies.
+test_mutants() {
+    local project
+    grep -lZ '^test: ' "$root"/tests/CoreEngine.Mutants/Mutants/*.mutant \
+        | xargs -0 sed -n 's|^@@ src/\([^/]*\)/.*|\1|p' | sort -u | while read -r project; do
+        dotnet build "$root/src/$project" -c "$configuration" --nologo -v q --no-restore --no-dependencies \
+            -p:Mutate="$project" </dev/null || exit 1
+    done
+    "$root/tests/CoreEngine.Mutants.Weaver/bin/$configuration/$framework/CoreEngine.Mutants.Weaver" test "$root" "$@"
+}
+
 crdt_peers() {
     if [[ -n ${COREENGINE_DATA:-} && ($# = 0 || " $* " = *" text "*) ]]; then
         want "Yjs and Loro cannot be measured" node:nodejs npm:npm
@@ -554,7 +566,12 @@ main() {
             ;;
         mutants)
             build
+            [ $# != 0 ] || test_mutants
             exec "$root/tests/CoreEngine.Mutants/bin/$configuration/$framework/CoreEngine.Mutants" "$@"
+            ;;
+        test-mutants)
+            build
+            test_mutants "$@"
             ;;
         fuzz)
             want_fuzzer
@@ -567,7 +584,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring test-hosts pack platforms bench types mutants twins nemesis soak acceptance postgres rdma upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring test-hosts pack platforms bench types mutants test-mutants twins nemesis soak acceptance postgres rdma upgrade fuzz lint check" ;;
     esac
 }
 

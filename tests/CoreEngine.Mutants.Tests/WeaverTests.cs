@@ -35,6 +35,18 @@ public sealed class WeaverTests
         Assert.Contains("Is(2)", woven[Source], StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void AMutantWithATest_IsSwitchedByTheEnvironment()
+    {
+        string text = "project: P.Tests\ntest: T\nabout: a\n@@ src/P/A.cs\n<<<\nold\n===\nMUTANT\n>>>\n";
+        MutantFile mutant = MutantFile.Parse("Name", "Name.mutant", text);
+        SortedDictionary<string, string> woven =
+            MutantWeaver.Weave([], [mutant], new Dictionary<string, string> { ["src/P/A.cs"] = "old" });
+        Assert.Equal(["P"], mutant.Projects);
+        Assert.Contains("{ \"Name\" }", woven["Mutation.g.cs"], StringComparison.Ordinal);
+        Assert.Contains("COREENGINE_MUTANT", woven["Mutation.g.cs"], StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("if (b)", "stands 0 times")]
     [InlineData("if (a) if (a)", "stands 2 times")]
@@ -55,6 +67,8 @@ public sealed class WeaverTests
 
     [Theory]
     [InlineData("class: c\n", "missing")]
+    [InlineData("test: t\nabout: a\n", "\"project\" is missing")]
+    [InlineData(Fields + "@@ A.cs\n<<<\nold\n===\nMUTANT\n>>>\n", "not under src/")]
     [InlineData(Fields, "edits nothing")]
     [InlineData(Fields + "colour: red\n", "expected a field")]
     [InlineData(Fields + "class: d\n", "appears twice")]

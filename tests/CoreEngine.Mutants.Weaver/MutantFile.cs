@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 
 namespace CoreEngine.Mutants.Weaver;
 
@@ -21,7 +22,9 @@ internal sealed class MutantFile
     private const string NewMark = "===";
     private const string EndMark = ">>>";
 
-    private static readonly string[] FieldNames = ["class", "source", "monitor", "component", "about"];
+    private static readonly string[] SimulatorFields = ["class", "source", "monitor", "component", "about"];
+    private static readonly string[] TestFields = ["project", "test", "about"];
+    private static readonly string[] FieldNames = [.. SimulatorFields.Union(TestFields)];
 
     private readonly Dictionary<string, string> _fields = new(StringComparer.Ordinal);
     private readonly List<Edit> _edits = [];
@@ -42,7 +45,13 @@ internal sealed class MutantFile
 
     internal IReadOnlyList<Edit> Edits => _edits;
 
-    /// <summary>One of class, source, monitor, component, about.</summary>
+    /// <summary>Whether an ordinary test must detect it, instead of the simulator.</summary>
+    internal bool HasTest => _fields.ContainsKey("test");
+
+    /// <summary>The projects under <c>src</c> that it edits.</summary>
+    internal IEnumerable<string> Projects => _edits.Select(static edit => edit.Path.Split('/')[1]).Distinct();
+
+    /// <summary>One of class, source, monitor, component, about; or, with a test, project, test, about.</summary>
     internal string this[string field] => _fields[field];
 
     /// <exception cref="WeaveException">The text is no mutant: the message says where and why.</exception>
@@ -130,12 +139,17 @@ internal sealed class MutantFile
 
     private void Verify()
     {
-        foreach (string field in FieldNames)
+        foreach (string field in HasTest ? TestFields : SimulatorFields)
         {
             if (_isMutant && !_fields.ContainsKey(field))
             {
                 throw Error(1, $"\"{field}\" is missing");
             }
+        }
+
+        if (_edits.Find(static edit => !edit.Path.StartsWith("src/", StringComparison.Ordinal)) is { } outside)
+        {
+            throw Error(outside.Line, $"{outside.Path} is not under src/");
         }
 
         if (_edits.Count == 0)

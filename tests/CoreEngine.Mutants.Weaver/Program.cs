@@ -5,29 +5,33 @@ using System.Linq;
 
 namespace CoreEngine.Mutants.Weaver;
 
-/// <summary>
-/// Copies the sources of the simulation build with every mutant woven in as a switch. Arguments: the repository's root,
-/// the folder of the mutants, the folder to write to, then the projects' folders.
-/// </summary>
+/// <summary>Copies sources with every mutant woven in as a switch, and runs the mutants that name a test.</summary>
 internal static class Program
 {
+    private const string Usage = """
+        usage: CoreEngine.Mutants.Weaver simulation <root> <output> <project folder>...
+               CoreEngine.Mutants.Weaver project <root> <output> <project name>
+               CoreEngine.Mutants.Weaver test <root> [<mutant>...]
+        """;
+
     private static int Main(string[] arguments)
     {
-        if (arguments.Length < 4)
-        {
-            Console.Error.WriteLine("usage: CoreEngine.Mutants.Weaver <root> <mutants> <output> <project folder>...");
-            return 2;
-        }
-
-        string root = Path.GetFullPath(arguments[0]);
         try
         {
-            string folder = Path.GetFullPath(arguments[1]);
-            List<MutantFile> plain = ReadAll(folder, "*.edits", false);
-            List<MutantFile> mutants = ReadAll(folder, "*.mutant", true);
-            Dictionary<string, string> sources = ReadSources(root, arguments[3..]);
-            Write(Path.GetFullPath(arguments[2]), MutantWeaver.Weave(plain, mutants, sources));
-            return 0;
+            switch (arguments)
+            {
+                case ["simulation", var root, var output, _, ..]:
+                    WeaveSimulation(Path.GetFullPath(root), Path.GetFullPath(output), arguments[3..]);
+                    return 0;
+                case ["project", var root, var output, var project]:
+                    Write(Path.GetFullPath(output), WeaveProject(Path.GetFullPath(root), project));
+                    return 0;
+                case ["test", var root, .. var names]:
+                    return Test(Path.GetFullPath(root), names);
+                default:
+                    Console.Error.WriteLine(Usage);
+                    return 2;
+            }
         }
         catch (WeaveException error)
         {
@@ -36,9 +40,58 @@ internal static class Program
         }
     }
 
-    private static List<MutantFile> ReadAll(string folder, string pattern, bool isMutant) =>
+    private static void WeaveSimulation(string root, string output, string[] projects)
+    {
+        // The results are discarded: this fails every build in which such a mutant no longer matches its source.
+        foreach (string project in ReadMutants(root, hasTest: true).SelectMany(static one => one.Projects).Distinct())
+        {
+            _ = WeaveProject(root, project);
+        }
+
+        List<MutantFile> plain = ReadAll(root, "*.edits", false);
+        Write(output, MutantWeaver.Weave(plain, ReadMutants(root, hasTest: false), ReadSources(root, projects)));
+    }
+
+    /// <summary>One project's sources, with the mutants that name a test.</summary>
+    private static SortedDictionary<string, string> WeaveProject(string root, string project)
+    {
+        List<MutantFile> mutants = ReadMutants(root, hasTest: true).FindAll(one => one.Projects.Contains(project));
+        if (mutants.Count == 0)
+        {
+            throw new WeaveException($"error MUTANT: no mutant with a test edits src/{project}");
+        }
+
+        IEnumerable<string> folders =
+            mutants.SelectMany(static one => one.Projects).Distinct().Select(name => Path.Combine(root, "src", name));
+        SortedDictionary<string, string> woven =
+            MutantWeaver.Weave([], mutants, ReadSources(root, folders.Where(Directory.Exists)));
+        return new(
+            woven.Where(file => file.Key == MutantWeaver.ListPath || file.Key.Split('/')[1] == project).ToDictionary(),
+            StringComparer.Ordinal);
+    }
+
+    private static int Test(string root, string[] names)
+    {
+        List<MutantFile> mutants = ReadMutants(root, hasTest: true);
+        string[] known = [.. mutants.Select(static one => one.Name)];
+        if (names.Except(known).FirstOrDefault() is { } unknown)
+        {
+            Console.Error.WriteLine($"no mutant \"{unknown}\" names a test; one of: {string.Join(", ", known)}");
+            return 2;
+        }
+
+        List<MutantFile> chosen = mutants.FindAll(one => names.Length == 0 || names.Contains(one.Name));
+        int killed = chosen.Count(mutant => TestTrial.Run(root, mutant, Console.Out));
+        Console.WriteLine($"{chosen.Count} mutants with a test, {killed} killed");
+        return killed == chosen.Count ? 0 : 1;
+    }
+
+    private static List<MutantFile> ReadMutants(string root, bool hasTest) =>
+        ReadAll(root, "*.mutant", true).FindAll(mutant => mutant.HasTest == hasTest);
+
+    private static List<MutantFile> ReadAll(string root, string pattern, bool isMutant) =>
     [
-        .. Directory.EnumerateFiles(folder, pattern)
+        .. Directory.EnumerateFiles(Path.Combine(root, "tests", "CoreEngine.Mutants", "Mutants"), pattern)
             .Order(StringComparer.Ordinal)
             .Select(path => MutantFile.Parse(
                 Path.GetFileNameWithoutExtension(path), path, File.ReadAllText(path), isMutant)),

@@ -5,6 +5,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
+using CoreEngine.Recipes.Transactions;
 
 namespace CoreEngine.Recipes;
 
@@ -12,7 +13,7 @@ namespace CoreEngine.Recipes;
 /// </summary>
 /// <remarks>Open it on every replica. Each replica hosts the groups that the map assigns to it, and reaches all
 /// others. Cancelling a call stops the wait only. Dispose the store before its engine.</remarks>
-public sealed class ShardedStore : IAsyncDisposable
+public sealed partial class ShardedStore : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private readonly StoreRouter _router;
@@ -24,7 +25,10 @@ public sealed class ShardedStore : IAsyncDisposable
         Name = settings.Name;
         _router = new StoreRouter(replica, settings.MapGroup, settings.MapReplicas);
         _map = new MapClient(replica, _router, settings);
-        Task running = new StoreNode(replica, _router, settings).RunAsync(_stopping.Token);
+        _client = new StoreClient(_router, settings.Options.Timeout);
+        var running = Task.WhenAll(
+            new StoreNode(replica, _router, settings).RunAsync(_stopping.Token),
+            _client.SweepPeriodicallyAsync(_stopping.Token));
         _disposal = new(() => StopAsync(replica, running));
     }
 

@@ -173,17 +173,7 @@ internal static class StoreCommands
         }
 
         state.AdvanceClock(request.Timestamp);
-        ulong until = request.Timestamp;
-        foreach (RangeCheck check in request.Checks)
-        {
-            until = ulong.Min(until, state.Versions.UnchangedUntil(check));
-            foreach (KeyLock intent in state.Locks.Intents.In(check.Range))
-            {
-                until = ulong.Min(until, ulong.Max(intent.Timestamp, check.Since + 1) - 1);
-            }
-        }
-
-        return Ok with { Timestamp = until };
+        return Ok;
     }
 
     private static StoreReply Pin(StoreState state, StoreRequest request, ulong stamp)

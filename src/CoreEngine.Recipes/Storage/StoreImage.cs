@@ -40,8 +40,10 @@ internal sealed class StoreImage(StoreState state) : ISnapshot
                 return;
             }
 
-            if (length is < 0 or > ChunkBytesMax
-                || !StoreChunk.TryImport(state, await TakeAsync(reader, length, cancellationToken).ConfigureAwait(false)))
+            byte[] chunk = length is < 0 or > ChunkBytesMax
+                ? []
+                : await TakeAsync(reader, length, cancellationToken).ConfigureAwait(false);
+            if (!StoreChunk.TryImport(state, chunk))
             {
                 throw new InvalidDataException(
                     "The store's snapshot is malformed or was written by a newer version. Upgrade this replica.");

@@ -13,8 +13,18 @@ internal sealed record StoreLimits
     internal const int TransactionBytesMax = 256 * 1024;
 
     internal const int TransactionWritesMax = 4096;
-    internal const int TransactionChecksMax = 4096;
+    internal const int TransactionReadsMax = 4096;
+
+    /// <summary>Validation visits every scanned key again, within one entry.</summary>
+    internal const int TransactionScannedKeysMax = 65_536;
+
     internal const int ParticipantsMax = 256;
+
+    /// <summary>More than a transaction's reads, because the boundaries of the map divide them.</summary>
+    internal const int RequestChecksMax = 2 * TransactionReadsMax;
+
+    /// <summary>Leaves space for an envelope in a log entry.</summary>
+    internal const int RequestBytesMax = 500 * 1024;
 
     /// <summary>Keys that one read examines, including deleted ones.</summary>
     internal const int PageKeysMax = 1024;

@@ -16,6 +16,7 @@ internal static class StoreQueries
     {
         StoreOperation.Read => Read(state, request),
         StoreOperation.FindDecision => FindDecision(state, request) ?? new StoreReply(StoreStatus.Undecided),
+        StoreOperation.Validate => Validate(state, request),
         _ => FindAbandoned(state, request),
     };
 
@@ -74,6 +75,31 @@ internal static class StoreQueries
             Items = items,
             Next = next,
         };
+    }
+
+    private static StoreReply Validate(StoreState state, StoreRequest request)
+    {
+        if (request.Timestamp > state.Clock)
+        {
+            return new StoreReply(StoreStatus.Behind);
+        }
+
+        ulong until = request.Timestamp;
+        foreach (RangeCheck check in request.Checks)
+        {
+            if (state.Versions.UnchangedUntil(check) is not { } unchanged)
+            {
+                return new StoreReply(StoreStatus.TooOld);
+            }
+
+            until = ulong.Min(until, unchanged);
+            foreach (KeyLock intent in state.Locks.Intents.In(check.Range))
+            {
+                until = ulong.Min(until, ulong.Max(intent.Timestamp, check.Since + 1) - 1);
+            }
+        }
+
+        return new StoreReply(StoreStatus.Ok) { Timestamp = until };
     }
 
     private static StoreReply FindAbandoned(StoreState state, StoreRequest request) => new(StoreStatus.Ok)

@@ -42,14 +42,17 @@ internal enum StoreStatus : byte
     /// <summary>The group holds as much live data as it may.</summary>
     Full = 11,
 
-    Malformed = 12,
+    /// <summary>The request exceeds a limit, so the client did not send it.</summary>
+    TooLarge = 12,
+
+    Malformed = 13,
 }
 
 /// <summary>The reply to a <see cref="StoreRequest"/>.</summary>
 internal sealed record StoreReply(StoreStatus Status)
 {
-    /// <summary>Prepare: the lowest commit timestamp. Advance: up to where the checks hold. Read: up to where the
-    /// result is known to hold.</summary>
+    /// <summary>Prepare: the lowest commit timestamp. Validate and Read: up to where the checks or the result
+    /// are known to hold.</summary>
     internal ulong Timestamp { get; init; }
 
     /// <summary>Read: from when the result holds.</summary>

@@ -25,7 +25,7 @@ internal enum StoreOperation : byte
     /// <summary>Notes that all locks of a commit are resolved, so that its decision can be evicted.</summary>
     Finish = 5,
 
-    /// <summary>Advances the clock to Timestamp, and returns how far up to there the checks hold.</summary>
+    /// <summary>Advances the clock to Timestamp.</summary>
     Advance = 6,
 
     /// <summary>Keeps the versions of Timestamp for Limit milliseconds. A Limit of 0 removes the pin.</summary>
@@ -39,6 +39,9 @@ internal enum StoreOperation : byte
 
     /// <summary>Query: some locks and unfinished decisions in Range that are older than Timestamp.</summary>
     FindAbandoned = 10,
+
+    /// <summary>Query: how far, up to Timestamp, the checks hold.</summary>
+    Validate = 11,
 }
 
 /// <summary>A command or query. All operations have the same fields, and ignore those that they do not need.</summary>
@@ -65,15 +68,13 @@ internal sealed record StoreRequest(StoreOperation Operation)
     {
         var reader = new WireReader(bytes);
         reader.Require(reader.ReadByte() == StoreWire.Version);
-        var request = new StoreRequest((StoreOperation)reader.ReadVarint((ulong)StoreOperation.FindAbandoned))
+        var request = new StoreRequest((StoreOperation)reader.ReadVarint((ulong)StoreOperation.Validate))
         {
             Owner = reader.ReadOwner(),
             Timestamp = reader.ReadTimestamp(),
             Range = reader.ReadRange(),
             Limit = (int)reader.ReadVarint(int.MaxValue),
-
-            // Shard boundaries can divide a transaction's ranges.
-            Checks = reader.ReadList(2 * StoreLimits.TransactionChecksMax, StoreWire.ReadCheck),
+            Checks = reader.ReadList(StoreLimits.RequestChecksMax, StoreWire.ReadCheck),
             Writes = reader.ReadList(StoreLimits.TransactionWritesMax, StoreWire.ReadKeyWrite),
             Prepares = reader.ReadList(StoreLimits.ParticipantsMax, StoreWire.ReadEntry),
         };
@@ -100,7 +101,7 @@ internal sealed record StoreRequest(StoreOperation Operation)
     {
         bool isOwned = Operation switch
         {
-            StoreOperation.Prepare or StoreOperation.Advance => true,
+            StoreOperation.Prepare or StoreOperation.Advance or StoreOperation.Validate => true,
             StoreOperation.Resolve or StoreOperation.Pin or StoreOperation.Read or StoreOperation.FindAbandoned =>
                 ownership.Owns(Range),
             _ => ownership.Owns(Owner.Id.Anchor),

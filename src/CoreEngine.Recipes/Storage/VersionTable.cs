@@ -118,12 +118,13 @@ internal sealed class VersionTable
         return check.Since < Horizon ? StoreStatus.TooOld : StoreStatus.Ok;
     }
 
-    /// <summary>Returns the last timestamp before the range is known or suspected to have changed.</summary>
-    internal ulong UnchangedUntil(RangeCheck check)
+    /// <summary>Returns the last timestamp before the range changed, or null if that may have been collected.
+    /// </summary>
+    internal ulong? UnchangedUntil(RangeCheck check)
     {
         if (check.Since < Horizon)
         {
-            return Validate(check) == StoreStatus.Ok ? HybridTime.Max : check.Since;
+            return Validate(check) == StoreStatus.Ok ? HybridTime.Max : null;
         }
 
         ulong until = HybridTime.Max;

@@ -1,0 +1,199 @@
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Storage;
+
+namespace CoreEngine.Recipes.Transactions;
+
+/// <summary>Commits one transaction: it prepares the keys outside the anchor's group, and then validates, writes and
+/// decides in one entry of that group (two-phase commit with the last-agent optimization).</summary>
+/// <remarks>It keeps nothing that must survive it. Whenever a group does not own its keys, what is not prepared yet is
+/// divided again.</remarks>
+internal sealed class Coordinator
+{
+    private readonly StoreClient _client;
+    private readonly StoreCall _call;
+    private readonly LockOwner _owner;
+    private readonly List<EntryCoordinate> _prepares = [];
+
+    /// <summary>Where the transaction may hold locks, including where a prepare got no reply.</summary>
+    private readonly List<KeyRange> _locked = [];
+
+    private IReadOnlyList<RangeCheck> _checks;
+    private IReadOnlyList<KeyWrite> _writes;
+
+    /// <summary>The highest prepare timestamp.</summary>
+    private ulong _least;
+
+    /// <summary>Whether a commit with this ID may have been applied, or may still be, without this one knowing.
+    /// </summary>
+    private bool _isInDoubt;
+
+    /// <param name="client">The client.</param>
+    /// <param name="call">The deadline.</param>
+    /// <param name="id">The transaction's ID.</param>
+    /// <param name="checks">What must be unchanged.</param>
+    /// <param name="writes">One write for each key.</param>
+    /// <param name="isIdSupplied">Whether the application chose the ID, so that it may have been used before.</param>
+    internal Coordinator(
+        StoreClient client,
+        StoreCall call,
+        RequestId id,
+        IReadOnlyList<RangeCheck> checks,
+        IReadOnlyList<KeyWrite> writes,
+        bool isIdSupplied)
+    {
+        ulong hash = 0;
+        for (int i = 0; i < writes.Count; i++)
+        {
+            hash ^= default(StableHash).Add(writes[i].Key.Span).AddValue(writes[i].Value).Value;
+        }
+
+        (_client, _call, _checks, _writes, _isInDoubt) = (client, call, checks, writes, isIdSupplied);
+        _owner = new LockOwner(id, hash | 1);
+    }
+
+    private TransactionId Id => new(_owner.Id);
+
+    internal async ValueTask<TransactionResult> RunAsync()
+    {
+        while (true)
+        {
+            uint home = _call.Router.Locate(_owner.Id.Anchor).Group;
+            StoreReply? reply = _call.Router.IsAllIn(home, _checks, _writes)
+                ? await DecideAsync(home).ConfigureAwait(false)
+                : await PrepareAsync(home).ConfigureAwait(false);
+            if (reply?.Status is StoreStatus.Decided or StoreStatus.Expired)
+            {
+                return await ConcludeAsync(reply, null).ConfigureAwait(false);
+            }
+
+            if (!await OvercomeAsync(reply).ConfigureAwait(false))
+            {
+                return await AbortAsync(_call.RefusalOf(reply)).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Orders what stops a round of prepares: first what is final, then what needs new routes.</summary>
+    private static int UrgencyOf(StoreReply? reply) => reply?.Status switch
+    {
+        StoreStatus.Ok => 0,
+        StoreStatus.Busy or StoreStatus.Locked => 1,
+        null => 2,
+        _ => 3,
+    };
+
+    private async ValueTask<StoreReply?> DecideAsync(uint home)
+    {
+        var commit = new StoreRequest(StoreOperation.Commit)
+        {
+            Owner = _owner,
+            Timestamp = _least,
+            Range = _locked.Count == 0 ? default : _locked.Aggregate(static (a, b) => a.Cover(b)),
+            Checks = _checks,
+            Writes = _writes,
+            Prepares = [.. _prepares],
+        };
+        (GroupOutcome outcome, StoreReply? reply) = await _call.SendAsync(home, commit).ConfigureAwait(false);
+        _isInDoubt |= outcome == GroupOutcome.Unknown || reply?.Status == StoreStatus.Malformed;
+        return reply;
+    }
+
+    /// <summary>Makes one attempt at each other participant, in parallel.</summary>
+    /// <returns>The most urgent reply.</returns>
+    private async ValueTask<StoreReply?> PrepareAsync(uint home)
+    {
+        List<Participant> parts = Participant.Divide(_call.Router, _checks, _writes);
+        List<Participant> others = parts.FindAll(part => part.Group != home);
+        if (others.Count == 0)
+        {
+            // The routes have just changed, or a scan spans adjacent ranges of the anchor's group.
+            _checks = [.. parts.SelectMany(static part => part.Checks)];
+            return new StoreReply(StoreStatus.Ok);
+        }
+
+        if (_prepares.Count + others.Count >= StoreLimits.ParticipantsMax)
+        {
+            return new StoreReply(StoreStatus.TooLarge);
+        }
+
+        var prepare = new StoreRequest(StoreOperation.Prepare) { Owner = _owner };
+        (GroupOutcome Outcome, StoreReply? Reply)[] results = await Task.WhenAll(others.Select(part =>
+                _call.SendAsync(part.Group, prepare with { Checks = part.Checks, Writes = part.Writes }).AsTask()))
+            .ConfigureAwait(false);
+        foreach ((Participant part, (GroupOutcome outcome, StoreReply? reply)) in others.Zip(results))
+        {
+            if ((outcome == GroupOutcome.Unknown || reply?.Status == StoreStatus.Ok) && !_locked.Contains(part.Cover))
+            {
+                _locked.Add(part.Cover);
+            }
+
+            if (reply is { Status: StoreStatus.Ok })
+            {
+                _prepares.Add(reply.Entry);
+                _least = ulong.Max(_least, reply.Timestamp);
+                parts.Remove(part);
+            }
+        }
+
+        _checks = [.. parts.SelectMany(static part => part.Checks)];
+        _writes = [.. parts.SelectMany(static part => part.Writes)];
+        return results.Select(static result => result.Reply).MaxBy(UrgencyOf);
+    }
+
+    /// <returns>Whether to make another attempt.</returns>
+    private async ValueTask<bool> OvercomeAsync(StoreReply? reply) => reply switch
+    {
+        null or { Status: StoreStatus.Busy } => await _call.BackOffAsync().ConfigureAwait(false),
+        { Status: StoreStatus.Locked, Locks: [var held] } => await _client.Resolver
+            .ClearAsync(_call, held, _locked.Count > 0 ? _owner.Id : null).ConfigureAwait(false),
+        _ => reply.Status == StoreStatus.Ok,
+    };
+
+    /// <summary>Records an abort, which also tells whether an earlier attempt committed.</summary>
+    private async ValueTask<TransactionResult> AbortAsync(StoreRefusal reason)
+    {
+        if (_isInDoubt || _locked.Count > 0)
+        {
+            var abort = new StoreRequest(StoreOperation.Abort) { Owner = _owner };
+            StoreReply? reply = await _call.AskAsync(_owner.Id.Anchor, abort).ConfigureAwait(false);
+            if (reply?.Status is StoreStatus.Decided or StoreStatus.Expired)
+            {
+                return await ConcludeAsync(reply, reason).ConfigureAwait(false);
+            }
+        }
+
+        return _isInDoubt
+            ? TransactionResult.Unknown(Id, _call.RefusalOf(null))
+            : TransactionResult.Refused(Id, reason);
+    }
+
+    /// <param name="reply">Decided or Expired.</param>
+    /// <param name="reason">Why this coordinator aborted, if it did.</param>
+    private async ValueTask<TransactionResult> ConcludeAsync(StoreReply reply, StoreRefusal? reason)
+    {
+        Decision? decision = reply.Decisions is [var found] ? found : null;
+        if (_locked.Count > 0)
+        {
+            await _client.Resolver.StartCleanup(_owner, decision, _locked).ConfigureAwait(false);
+        }
+
+        if (decision is null)
+        {
+            StoreRefusal expired = Refusals.Of(StoreStatus.Expired);
+            return _isInDoubt ? TransactionResult.Unknown(Id, expired) : TransactionResult.Refused(Id, expired);
+        }
+
+        if (decision.Owner.Hash != 0 && decision.Owner != _owner)
+        {
+            return TransactionResult.Refused(Id, Refusals.IdReused);
+        }
+
+        _client.Clock.Observe(decision.CommitTimestampOf(_owner));
+        return decision.Status != StoreStatus.Ok && reason is { } own
+            ? TransactionResult.Refused(Id, own)
+            : TransactionResult.Of(decision);
+    }
+}

@@ -1,0 +1,100 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Storage;
+
+namespace CoreEngine.Recipes.Transactions;
+
+/// <summary>The requests of one operation, which share a deadline and a backoff.</summary>
+internal sealed class StoreCall(IStoreRouter router, TimeSpan timeout, CancellationToken cancellationToken)
+{
+    private const int PauseMaxMs = 50;
+    private const int SmallReplyBytes = 64;
+
+    private readonly long _start = router.Time.GetTimestamp();
+    private int _backoffs;
+    private int _pauses;
+
+    internal IStoreRouter Router => router;
+
+    internal bool IsOver => router.IsClosed || router.Time.GetElapsedTime(_start) >= timeout;
+
+    /// <summary>The reason for giving up after a reply, or after none.</summary>
+    internal StoreRefusal RefusalOf(StoreReply? reply) =>
+        router.IsClosed ? StoreRefusal.Closed : reply is null ? Refusals.Unavailable : Refusals.Of(reply.Status);
+
+    /// <summary>Makes one attempt. The reply is null unless the outcome is Applied.</summary>
+    internal async ValueTask<(GroupOutcome Outcome, StoreReply? Reply)> SendAsync(uint group, StoreRequest request)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        ReadOnlyMemory<byte> bytes = request.Encode();
+        if (bytes.Length > StoreLimits.RequestBytesMax || request.Checks.Count > StoreLimits.RequestChecksMax)
+        {
+            return (GroupOutcome.Applied, new StoreReply(StoreStatus.TooLarge));
+        }
+
+        int replyBytes = request.Operation is StoreOperation.Commit or StoreOperation.Prepare or StoreOperation.Abort
+            ? StoreLimits.CommandReplyBytesMax
+            : SmallReplyBytes;
+        GroupReply reply = await (request.IsQuery
+            ? router.QueryAsync(group, bytes, cancellationToken)
+            : router.ProposeAsync(group, bytes, replyBytes, cancellationToken)).ConfigureAwait(false);
+        return (reply.Outcome, reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null);
+    }
+
+    /// <summary>Repeats a request until the group that owns a key replies.</summary>
+    /// <returns>Null if the deadline passed.</returns>
+    internal async ValueTask<StoreReply?> AskAsync(StoreKey key, StoreRequest request)
+    {
+        StoreReply? reply;
+        do
+        {
+            (_, reply) = await SendAsync(router.Locate(key).Group, request).ConfigureAwait(false);
+        }
+        while (reply is null && await BackOffAsync().ConfigureAwait(false));
+        return reply;
+    }
+
+    /// <summary>Sends a request for each part of its range, in order, to the part's owner.</summary>
+    /// <returns>Null if every reply was Ok; otherwise the reason for stopping.</returns>
+    internal async ValueTask<StoreRefusal?> BroadcastAsync(StoreRequest request)
+    {
+        for (KeyRange? rest = request.Range; rest is { } range;)
+        {
+            (uint group, KeyRange part) = router.FirstPart(range);
+            (_, StoreReply? reply) = await SendAsync(group, request with { Range = part }).ConfigureAwait(false);
+            if (reply is { Status: StoreStatus.Ok })
+            {
+                rest = range.After(part);
+            }
+            else if (reply is not null || !await BackOffAsync().ConfigureAwait(false))
+            {
+                return RefusalOf(reply);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Refreshes the routes and waits, after an attempt that got no reply.</summary>
+    /// <returns>False if the deadline has passed.</returns>
+    internal async ValueTask<bool> BackOffAsync()
+    {
+        if (IsOver)
+        {
+            return false;
+        }
+
+        await router.BackoffAsync(_backoffs++, cancellationToken).ConfigureAwait(false);
+        return true;
+    }
+
+    /// <summary>Waits for other transactions: for a random time, whose range doubles with each call.</summary>
+    internal Task PauseAsync()
+    {
+        int range = int.Min(1 << int.Min(_pauses++, 8), PauseMaxMs);
+        var pause = TimeSpan.FromMilliseconds(1 + (int)(router.NewId() % (uint)range));
+        return Task.Delay(pause, router.Time, cancellationToken);
+    }
+}

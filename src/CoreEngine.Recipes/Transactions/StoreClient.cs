@@ -1,0 +1,205 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Storage;
+
+namespace CoreEngine.Recipes.Transactions;
+
+/// <summary>The data operations of a sharded store: plain reads and writes, snapshots and transactions. It is
+/// thread-safe.</summary>
+internal sealed class StoreClient
+{
+    internal static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(5);
+
+    private readonly IStoreRouter _router;
+    private readonly TimeSpan _timeout;
+
+    /// <param name="router">Reaches the groups.</param>
+    /// <param name="timeout">How long one read or commit retries.</param>
+    internal StoreClient(IStoreRouter router, TimeSpan timeout)
+    {
+        (_router, _timeout) = (router, timeout);
+        Clock = new ClientClock(router.Time);
+        Resolver = new LockResolver(router, Clock, timeout);
+    }
+
+    internal ClientClock Clock { get; }
+
+    internal LockResolver Resolver { get; }
+
+    internal StoreCall NewCall(CancellationToken cancellationToken) => new(_router, _timeout, cancellationToken);
+
+    /// <remarks>It takes the wall clock, so that one group's fast clock cannot spoil the IDs for the others.</remarks>
+    internal TransactionId NewId(StoreKey anchor)
+    {
+        Refusals.ThrowIf(Refusals.IfTooLarge(anchor));
+        return new(new RequestId(anchor, ulong.Max(Clock.Wall, 1), (ulong)(_router.NewId() & ulong.MaxValue)));
+    }
+
+    /// <summary>Reads a key linearizably.</summary>
+    /// <exception cref="StoreException">The read was refused.</exception>
+    internal async ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default) =>
+        (await this.ReadAsync(NewCall(cancellationToken), KeyRange.Of(key), HybridTime.Latest, 1)
+            .ConfigureAwait(false)).FirstValue;
+
+    /// <summary>Reads a page from one group linearizably. It is empty only at the end of the range.</summary>
+    /// <exception cref="StoreException">The read was refused.</exception>
+    internal async ValueTask<ScanPage> ScanAsync(
+        KeyRange range, int limit, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
+        for (KeyRange? rest = range; rest is { IsEmpty: false } next;)
+        {
+            ReadPage page = await this.ReadAsync(NewCall(cancellationToken), next, HybridTime.Latest, limit)
+                .ConfigureAwait(false);
+            rest = next.After(page.Range);
+            if (page.Items.Count > 0)
+            {
+                return new ScanPage([.. page.Pairs], rest);
+            }
+        }
+
+        return new ScanPage([], null);
+    }
+
+    /// <summary>Sets a key once, however often the request is sent. The value is copied.</summary>
+    internal ValueTask<TransactionResult> PutAsync(
+        StoreKey key, ReadOnlySpan<byte> value, CancellationToken cancellationToken = default) =>
+        Refusals.IfTooLarge(key, value.Length) is { } refusal
+            ? new(TransactionResult.Refused(default, refusal))
+            : WriteAsync(new KeyWrite(key, value.ToArray()), cancellationToken);
+
+    internal ValueTask<TransactionResult> DeleteAsync(StoreKey key, CancellationToken cancellationToken = default) =>
+        Refusals.IfTooLarge(key) is { } refusal
+            ? new(TransactionResult.Refused(default, refusal))
+            : WriteAsync(new KeyWrite(key, null), cancellationToken);
+
+    internal Transaction Begin(TransactionOptions? options = null)
+    {
+        options ??= TransactionOptions.Default;
+        string? error = options switch
+        {
+            { Isolation: not (Isolation.Serializable or Isolation.Snapshot) } => "Isolation is not a defined level.",
+            { Id.IsValid: false } => "Id is default. Make one with NewTransactionId, or leave it null.",
+            { MaxAttempts: < 1 } => "MaxAttempts must be at least 1.",
+            _ => null,
+        };
+        return error is null ? new Transaction(this, options) : throw new ArgumentException(error, nameof(options));
+    }
+
+    /// <summary>Runs and commits a transaction, again after each conflict, but never after an unknown outcome.
+    /// </summary>
+    internal async ValueTask<TransactionResult> RunAsync(
+        Func<Transaction, ValueTask> body,
+        TransactionOptions? options = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(body);
+        options ??= TransactionOptions.Default;
+        if (options.Id.HasValue)
+        {
+            throw new ArgumentException(
+                "Each attempt needs a new ID. Leave Id null and read Transaction.Id after the first write.",
+                nameof(options));
+        }
+
+        StoreCall? pauses = null;
+        for (int attempt = 1; ; attempt++)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            Transaction transaction = Begin(options);
+            TransactionResult result;
+            try
+            {
+                await body(transaction).ConfigureAwait(false);
+                result = await transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+            }
+            catch (StoreException error)
+            {
+                result = TransactionResult.Refused(transaction.Id, error.Refusal);
+            }
+
+            if (result.Outcome != Outcome.Refused || !Refusals.IsTransient(result.Refusal)
+                || attempt == options.MaxAttempts)
+            {
+                return result;
+            }
+
+            await (pauses ??= NewCall(cancellationToken)).PauseAsync().ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Returns a transaction's outcome, and aborts it if it has none yet.</summary>
+    internal async ValueTask<TransactionResult> ResolveAsync(
+        TransactionId id, CancellationToken cancellationToken = default)
+    {
+        if (!id.IsValid)
+        {
+            throw new ArgumentException("The ID is default. A transaction has an ID once it has a write.", nameof(id));
+        }
+
+        StoreCall call = NewCall(cancellationToken);
+        var abort = new StoreRequest(StoreOperation.Abort) { Owner = new LockOwner(id.Value, 0) };
+        StoreReply? reply = await call.AskAsync(id.Anchor, abort).ConfigureAwait(false);
+        if (reply?.Decisions is not [var decision])
+        {
+            return TransactionResult.Unknown(id, call.RefusalOf(reply));
+        }
+
+        Clock.Observe(decision.CommitTimestampOf(decision.Owner));
+        return TransactionResult.Of(decision);
+    }
+
+    internal StoreSnapshot OpenSnapshot(ulong? timestamp = null) => new(this, SnapshotTimestamp(timestamp), null);
+
+    /// <exception cref="StoreException">A group refused the pin.</exception>
+    internal async ValueTask<StoreSnapshot> PinSnapshotAsync(
+        TimeSpan duration, ulong? timestamp = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThan(duration, TimeSpan.FromMilliseconds(1));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(duration, StoreLimits.PinDurationMax);
+        var unpin = new StoreRequest(StoreOperation.Pin)
+        {
+            Owner = new LockOwner(NewId(default).Value, 0),
+            Timestamp = SnapshotTimestamp(timestamp),
+        };
+        StoreCall call = NewCall(cancellationToken);
+        if (await call.BroadcastAsync(unpin with { Limit = (int)duration.TotalMilliseconds }).ConfigureAwait(false)
+            is { } refusal)
+        {
+            await call.BroadcastAsync(unpin).ConfigureAwait(false);
+            throw new StoreException(refusal);
+        }
+
+        return new StoreSnapshot(this, unpin.Timestamp, unpin);
+    }
+
+    /// <summary>Sweeps the store periodically until the token is cancelled.</summary>
+    internal async Task SweepPeriodicallyAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            while (true)
+            {
+                await Task.Delay(SweepInterval, _router.Time, cancellationToken).ConfigureAwait(false);
+                await Resolver.SweepAsync(cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // The store is being disposed. The other replicas continue to sweep.
+        }
+    }
+
+    private ulong SnapshotTimestamp(ulong? timestamp)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(timestamp ?? 0, HybridTime.Max, nameof(timestamp));
+        return timestamp ?? Clock.Now;
+    }
+
+    private ValueTask<TransactionResult> WriteAsync(KeyWrite write, CancellationToken cancellationToken) =>
+        new Coordinator(this, NewCall(cancellationToken), NewId(write.Key).Value, [], [write], isIdSupplied: false)
+            .RunAsync();
+}

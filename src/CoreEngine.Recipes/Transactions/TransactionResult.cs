@@ -1,0 +1,66 @@
+using System.Collections.Generic;
+using CoreEngine.Model;
+using CoreEngine.Recipes.Sharding;
+using CoreEngine.Recipes.Storage;
+
+namespace CoreEngine.Recipes.Transactions;
+
+/// <summary>Evidence that a transaction committed: the log entry of its decision, and those that prepared it.</summary>
+/// <remarks>The certificate is not signed, so third parties cannot verify it.</remarks>
+/// <param name="Id">The transaction.</param>
+/// <param name="Timestamp">The commit timestamp.</param>
+/// <param name="Decision">The entry that committed it, in the group that owned the anchor key.</param>
+/// <param name="Participants">The entry that prepared each participant. The last one is <paramref name="Decision"/>,
+/// because the anchor's group prepares and decides in one entry.</param>
+public sealed record TransactionCertificate(
+    TransactionId Id, ulong Timestamp, EntryCoordinate Decision, IReadOnlyList<EntryCoordinate> Participants);
+
+/// <summary>The outcome of a transaction or a plain write.</summary>
+public sealed record TransactionResult
+{
+    /// <summary>Committed; Refused if nothing was or will be written; or Unknown.</summary>
+    public required Outcome Outcome { get; init; }
+
+    /// <summary>The ID with which to resolve an unknown outcome. It is <c>default</c> if there were no writes.
+    /// </summary>
+    public TransactionId Id { get; init; }
+
+    /// <summary>If committed, the transaction's position in the serial order: Unix milliseconds in the upper 48 bits
+    /// and a counter in the lower 16. A snapshot at this timestamp includes it.</summary>
+    public ulong Timestamp { get; init; }
+
+    /// <summary>The evidence of the commit, or null if nothing was written.</summary>
+    public TransactionCertificate? Certificate { get; init; }
+
+    /// <summary>Why the transaction was refused, or why its outcome is unknown.</summary>
+    public StoreRefusal Refusal { get; init; }
+
+    /// <summary>Whether <see cref="Outcome"/> is Committed.</summary>
+    public bool IsCommitted => Outcome == Outcome.Committed;
+
+    /// <summary>Formats the outcome with its entry or reason.</summary>
+    public override string ToString() => Outcome switch
+    {
+        Outcome.Committed => Certificate is null ? "Committed without writes" : $"Committed at {Certificate.Decision}",
+        Outcome.Refused => $"Refused ({Refusal})",
+        _ => $"Unknown, ID {Id} ({Refusal})",
+    };
+
+    internal static TransactionResult Refused(TransactionId id, StoreRefusal refusal) =>
+        new() { Outcome = Outcome.Refused, Id = id, Refusal = refusal };
+
+    internal static TransactionResult Unknown(TransactionId id, StoreRefusal reason) =>
+        new() { Outcome = Outcome.Unknown, Id = id, Refusal = reason };
+
+    internal static TransactionResult Of(Decision decision)
+    {
+        var id = new TransactionId(decision.Id);
+        return decision.Status != StoreStatus.Ok ? Refused(id, Refusals.Of(decision.Status)) : new TransactionResult
+        {
+            Outcome = Outcome.Committed,
+            Id = id,
+            Timestamp = decision.Timestamp,
+            Certificate = new(id, decision.Timestamp, decision.Entry, [.. decision.Prepares, decision.Entry]),
+        };
+    }
+}

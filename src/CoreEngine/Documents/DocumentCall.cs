@@ -1,9 +1,9 @@
 using System;
 using System.Buffers.Binary;
-using System.Collections.Concurrent;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Documents;
 
@@ -26,14 +26,12 @@ internal enum ChangeEffect : byte
 /// <summary>One change on its way: its command, and the room for the answer. Pooled.</summary>
 internal sealed class DocumentCall
 {
-    private const int PooledMax = 4096;
     private const int ReplyBytes = 64;
 
     /// <summary>So many pooled calls may keep a large buffer.</summary>
     private const int LargeMax = 256;
     private const int LargeBytesMax = 64 * 1024;
     private const int SmallBytesMax = 2 * 1024;
-    private static readonly ConcurrentQueue<DocumentCall> Pool = new();
     private readonly byte[] _reply = new byte[ReplyBytes];
 
     internal ByteBuffer Command { get; private set; } = new(256);
@@ -45,21 +43,17 @@ internal sealed class DocumentCall
     /// <summary>Valid once the change is applied.</summary>
     internal ChangeEffect Effect => (ChangeEffect)_reply[DocumentMachine.ReplyHeadBytes];
 
-    internal static DocumentCall Rent() => Pool.TryDequeue(out DocumentCall? call) ? call : new DocumentCall();
+    internal static DocumentCall Rent() => CallPool<DocumentCall>.Take() ?? new DocumentCall();
 
     internal void Return()
     {
-        int pooled = Pool.Count;
-        if (Command.Length > (pooled < LargeMax ? LargeBytesMax : SmallBytesMax))
+        if (Command.Length > (CallPool<DocumentCall>.Count < LargeMax ? LargeBytesMax : SmallBytesMax))
         {
             Command = new ByteBuffer(256);
         }
 
         Command.Clear();
-        if (pooled < PooledMax)
-        {
-            Pool.Enqueue(this);
-        }
+        CallPool<DocumentCall>.Return(this);
     }
 
     /// <summary>What the local log's receipt and the machine's reply say together.</summary>

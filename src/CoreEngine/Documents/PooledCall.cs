@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Concurrent;
 using System.Threading;
 using System.Threading.Tasks;
 using System.Threading.Tasks.Sources;
@@ -22,9 +21,7 @@ internal interface ICallStep<TFirst, TResult>
 internal sealed class PooledCall<TStep, TFirst, TResult> : IValueTaskSource<TResult>
     where TStep : struct, ICallStep<TFirst, TResult>
 {
-    private const int PooledMax = 4096;
     private const int Consumed = -1;
-    private static readonly ConcurrentQueue<PooledCall<TStep, TFirst, TResult>> Pool = new();
 
     private readonly Action _advance;
     private ManualResetValueTaskSourceCore<TResult> _core;
@@ -60,10 +57,7 @@ internal sealed class PooledCall<TStep, TFirst, TResult> : IValueTaskSource<TRes
         {
             (_step, _first, _rest, _hasFirst, _isAwaited) = (default, default, default, false, 0);
             _core.Reset();
-            if (Pool.Count < PooledMax)
-            {
-                Pool.Enqueue(this);
-            }
+            CallPool<PooledCall<TStep, TFirst, TResult>>.Return(this);
         }
     }
 
@@ -89,7 +83,7 @@ internal sealed class PooledCall<TStep, TFirst, TResult> : IValueTaskSource<TRes
             return step.FinishAsync(first.Result);
         }
 
-        PooledCall<TStep, TFirst, TResult> call = Pool.TryDequeue(out var pooled) ? pooled : new();
+        PooledCall<TStep, TFirst, TResult> call = CallPool<PooledCall<TStep, TFirst, TResult>>.Take() ?? new();
         short token = call._core.Version;
         (call._step, call._first, call._owner) = (step, first, unchecked((ushort)token));
         first.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(call._advance);

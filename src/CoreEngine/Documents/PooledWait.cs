@@ -1,9 +1,9 @@
 using System;
-using System.Collections.Concurrent;
 using System.Threading;
 using System.Threading.Tasks;
 using System.Threading.Tasks.Sources;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Documents;
 
@@ -15,11 +15,9 @@ internal readonly record struct WaitResult(int Holders, Refusal Refusal);
 /// <remarks>A cancelled one is not reused, because the shard holds it until it times out.</remarks>
 internal sealed class PooledWait : IValueTaskSource<WaitResult>, IThreadPoolWorkItem
 {
-    private const int PooledMax = 4096;
     private const int Pending = 0;
     private const int Completed = 1;
     private const int Cancelled = 2;
-    private static readonly ConcurrentQueue<PooledWait> Pool = new();
 
     private ManualResetValueTaskSourceCore<WaitResult> _core;
     private CancellationTokenRegistration _registration;
@@ -48,11 +46,7 @@ internal sealed class PooledWait : IValueTaskSource<WaitResult>, IThreadPoolWork
         _state = Pending;
         _core.Reset();
         Wait.Reset();
-        if (Pool.Count < PooledMax)
-        {
-            Pool.Enqueue(this);
-        }
-
+        CallPool<PooledWait>.Return(this);
         return result;
     }
 
@@ -62,7 +56,7 @@ internal sealed class PooledWait : IValueTaskSource<WaitResult>, IThreadPoolWork
         Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
         _core.OnCompleted(continuation, state, token, flags);
 
-    internal static PooledWait Rent() => Pool.TryDequeue(out PooledWait? pooled) ? pooled : new PooledWait();
+    internal static PooledWait Rent() => CallPool<PooledWait>.Take() ?? new PooledWait();
 
     /// <summary>Call before the wait is started.</summary>
     internal ValueTask<WaitResult> AwaitAsync(CancellationToken cancellationToken)

@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Concurrent;
 using System.Threading;
 using System.Threading.Tasks.Sources;
 using CoreEngine.Model;
@@ -43,12 +42,10 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
     : IReadRequest, IValueTaskSource<QueryResult<TResult>>, IValueTaskSource<ReadResult>
     where TMachine : IStateMachine
 {
-    private const int PooledMax = 4096;
     private const int Pending = 0;
     private const int Completed = 1;
     private const int Abandoning = 2;
     private const int Retired = 3;
-    private static readonly ConcurrentQueue<QuerySource<TMachine, TArgument, TResult>> Pool = new();
 
     private ManualResetValueTaskSourceCore<QueryResult<TResult>> _core;
     private CancellationTokenRegistration _registration;
@@ -70,11 +67,8 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
     internal static QuerySource<TMachine, TArgument, TResult> Rent(
         Func<TMachine, TArgument, TResult> query, TArgument argument, Read level)
     {
-        if (!Pool.TryDequeue(out QuerySource<TMachine, TArgument, TResult>? source))
-        {
-            source = new QuerySource<TMachine, TArgument, TResult>();
-        }
-
+        QuerySource<TMachine, TArgument, TResult> source =
+            CallPool<QuerySource<TMachine, TArgument, TResult>>.Take() ?? new();
         source._query = query;
         source._argument = argument;
         source.Level = level;
@@ -225,13 +219,8 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         _error = null;
         _registration = default;
         _waiter = null;
-        if (Pool.Count >= PooledMax)
-        {
-            return;
-        }
-
         _settled = Pending;
         _core.Reset();
-        Pool.Enqueue(this);
+        CallPool<QuerySource<TMachine, TArgument, TResult>>.Return(this);
     }
 }

@@ -43,6 +43,7 @@ internal sealed class DocumentSnapshot
     private readonly Part _entries;
     private readonly Part _staged;
     private readonly int _editsOfNumber;
+    private (EventLog Events, EditLog Edits, EditLog Returning)? _captured;
     private int _nextEvents;
     private int _nextEdits;
     private bool _isHeadWritten;
@@ -53,6 +54,7 @@ internal sealed class DocumentSnapshot
         state.Edits.Capture(_edits);
         _editsOfNumber = _edits.Count;
         state.Returning.Capture(_edits);
+        _captured = (state.Events, state.Edits, state.Returning);
         var reached = new VersionVector(state.Staged.View);
         reached.Join(state.Staged.Covered);
         _entries = new Part(state.Store, state.Vector, SnapshotPiece.Entries);
@@ -103,6 +105,10 @@ internal sealed class DocumentSnapshot
     {
         _entries.Close();
         _staged.Close();
+        _captured?.Events.EndCapture();
+        _captured?.Edits.EndCapture();
+        _captured?.Returning.EndCapture();
+        _captured = null;
     }
 
     private sealed class Part(DotStore store, VersionVector vector, SnapshotPiece kind)

@@ -21,6 +21,7 @@ internal sealed class EditLog(long bytesMax)
     private readonly Queue<Piece> _pieces = new();
     private readonly Stack<Piece> _spare = new();
     private Piece? _last;
+    private int _captures;
 
     /// <summary>Bytes kept.</summary>
     internal long Bytes { get; private set; }
@@ -87,15 +88,17 @@ internal sealed class EditLog(long bytesMax)
     }
 
     /// <summary>Takes note of all transactions that are here now. Their bytes stay as they are, whatever becomes of the
-    /// log, and may be read on another thread.</summary>
+    /// log, and may be read on another thread until <see cref="EndCapture"/>.</summary>
     internal void Capture(List<ReadOnlyMemory<byte>> target)
     {
+        _captures++;
         foreach (Piece piece in _pieces)
         {
-            piece.IsCaptured = true;
             target.Add(piece.Bytes.AsMemory(piece.Begin, piece.End - piece.Begin));
         }
     }
+
+    internal void EndCapture() => _captures--;
 
     /// <summary>Takes in what <see cref="Capture"/> noted, behind the others.</summary>
     /// <param name="actor">Who wrote those that name no actor, as an older version left them.</param>
@@ -140,13 +143,13 @@ internal sealed class EditLog(long bytesMax)
 
     private void Return(Piece piece)
     {
-        if (piece.Bytes.Length == _pieceBytes && !piece.IsCaptured && _spare.Count < 4)
+        if (piece.Bytes.Length == _pieceBytes && _captures == 0 && _spare.Count < 4)
         {
             piece.Begin = 0;
             piece.End = 0;
             _spare.Push(piece);
         }
-        else if (!piece.IsCaptured)
+        else if (_captures == 0)
         {
             LogBuffers.Return(piece.Bytes);
         }
@@ -161,8 +164,5 @@ internal sealed class EditLog(long bytesMax)
 
         /// <summary>Where the next one goes.</summary>
         internal int End { get; set; }
-
-        /// <summary>Somebody may read it after it was dropped.</summary>
-        internal bool IsCaptured { get; set; }
     }
 }

@@ -20,6 +20,7 @@ internal sealed class EventLog(long bytesMax)
     private Queue<Piece>?[] _actors = [];
     private Piece?[] _lasts = [];
     private ulong _pieces;
+    private int _captures;
 
     /// <summary>Bytes kept.</summary>
     internal long Bytes { get; private set; }
@@ -105,22 +106,24 @@ internal sealed class EventLog(long bytesMax)
     }
 
     /// <summary>Takes note of all events that are here now. Their bytes stay as they are, whatever becomes of the log,
-    /// and may be read on another thread.</summary>
+    /// and may be read on another thread until <see cref="EndCapture"/>.</summary>
     internal void Capture(List<KeptEvents> target)
     {
+        _captures++;
         for (int actor = 0; actor < _actors.Length; actor++)
         {
             if (_actors[actor] is { } pieces)
             {
                 foreach (Piece piece in pieces)
                 {
-                    piece.IsCaptured = true;
                     target.Add(new KeptEvents(
                         actor, piece.First, piece.Count, piece.Stamp, piece.Bytes.AsMemory(0, piece.Length)));
                 }
             }
         }
     }
+
+    internal void EndCapture() => _captures--;
 
     /// <summary>Everybody has these events: they are not needed any more.</summary>
     internal void DropThrough(VersionVector known)
@@ -220,11 +223,11 @@ internal sealed class EventLog(long bytesMax)
         dropped.Length = 0;
         dropped.Count = 0;
         dropped.Stamp = 0;
-        if (dropped.Bytes.Length == _pieceBytes && !dropped.IsCaptured && _spare.Count < 16)
+        if (dropped.Bytes.Length == _pieceBytes && _captures == 0 && _spare.Count < 16)
         {
             _spare.Push(dropped);
         }
-        else if (!dropped.IsCaptured)
+        else if (_captures == 0)
         {
             LogBuffers.Return(dropped.Bytes);
         }
@@ -233,9 +236,6 @@ internal sealed class EventLog(long bytesMax)
     private sealed class Piece(int capacity)
     {
         internal byte[] Bytes { get; } = LogBuffers.Rent(capacity);
-
-        /// <summary>Somebody may read it after it was dropped.</summary>
-        internal bool IsCaptured { get; set; }
 
         /// <summary>Rises with every piece of the log.</summary>
         internal ulong Number { get; set; }

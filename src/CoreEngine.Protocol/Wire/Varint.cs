@@ -1,4 +1,7 @@
 using System;
+using System.Buffers.Binary;
+using System.Numerics;
+using System.Runtime.CompilerServices;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
@@ -11,7 +14,7 @@ internal static class Varint
 
     /// <summary>How many bytes a number takes.</summary>
     internal static int SizeOf(ulong value) =>
-        (70 - System.Numerics.BitOperations.LeadingZeroCount(value | 1)) / 7;
+        (70 - BitOperations.LeadingZeroCount(value | 1)) / 7;
 
     /// <summary>Writes a number; returns its bytes.</summary>
     internal static int Write(Span<byte> target, ulong value)
@@ -64,8 +67,36 @@ internal ref struct ByteReader(ReadOnlySpan<byte> source)
 
     /// <summary>Reads a number in its shortest form; any other form is refused, so that equal values are equal
     /// bytes.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal bool TryVarint(out ulong value)
     {
+        int position = Position;
+        if (position < _source.Length && _source[position] < 0x80)
+        {
+            value = _source[position];
+            Position = position + 1;
+            return true;
+        }
+
+        return TryLongVarint(out value);
+    }
+
+    private bool TryLongVarint(out ulong value)
+    {
+        // A dot takes seven or eight bytes, so those are decoded as one word.
+        ulong ends = BinaryPrimitives.TryReadUInt64LittleEndian(Rest, out value) ? ~value & 0x8080808080808080 : 0;
+        if (ends != 0)
+        {
+            int bits = BitOperations.TrailingZeroCount(ends) + 1;
+            value &= 0x7F7F7F7F7F7F7F7F & (ulong.MaxValue >> (64 - bits));
+            bool isShortest = value >> (bits - 8) != 0;
+            value = (value & 0x007F007F007F007F) | ((value & 0x7F007F007F007F00) >> 1);
+            value = (value & 0x00003FFF00003FFF) | ((value & 0x3FFF00003FFF0000) >> 2);
+            value = (value & 0x000000000FFFFFFF) | ((value & 0x0FFFFFFF00000000) >> 4);
+            Position += bits / 8;
+            return isShortest;
+        }
+
         value = 0;
         for (int shift = 0; shift < 70 && Position < _source.Length; shift += 7)
         {

@@ -28,6 +28,7 @@ internal sealed class PooledCall<TStep, TFirst, TResult> : IValueTaskSource<TRes
     private TStep _step;
     private ValueTask<TFirst> _first;
     private ValueTask<TResult> _rest;
+    private object? _waiter;
     private bool _hasFirst;
     private int _isAwaited;
 
@@ -55,7 +56,7 @@ internal sealed class PooledCall<TStep, TFirst, TResult> : IValueTaskSource<TRes
         }
         finally
         {
-            (_step, _first, _rest, _hasFirst, _isAwaited) = (default, default, default, false, 0);
+            (_step, _first, _rest, _waiter, _hasFirst, _isAwaited) = (default, default, default, null, false, 0);
             _core.Reset();
             CallPool<PooledCall<TStep, TFirst, TResult>>.Return(this);
         }
@@ -73,6 +74,7 @@ internal sealed class PooledCall<TStep, TFirst, TResult> : IValueTaskSource<TRes
             return;
         }
 
+        _waiter = state;
         _core.OnCompleted(continuation, state, token, flags);
     }
 
@@ -92,6 +94,8 @@ internal sealed class PooledCall<TStep, TFirst, TResult> : IValueTaskSource<TRes
 
     private void Advance()
     {
+        Prefetch.Object(this, 2 * Prefetch.MethodBytes);
+        Prefetch.Object(_waiter, Prefetch.MethodBytes);
         TResult result;
         try
         {

@@ -32,6 +32,7 @@ internal enum LogEvent
     VolatileStorage = 2200,
     ReclaimBlocked = 2201,
     RepairPending = 2202,
+    RetentionShortened = 2203,
     LogLinesDropped = 2300,
     ShutdownIncomplete = 2301,
     TestMode = 2302,

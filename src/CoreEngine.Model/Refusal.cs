@@ -253,6 +253,21 @@ public enum RefusalCode : byte
     /// <summary>No quorum wrote the same snapshot bytes as this replica. Argument: the index.</summary>
     SnapshotsDiffer = 154,
 
+    /// <summary>A feed position belongs to another group, cluster or history. Argument: its index.</summary>
+    ForeignFeedPosition = 160,
+
+    /// <summary>A feed position has not been committed. Arguments: its index and the group's commit index.</summary>
+    FutureFeedPosition = 161,
+
+    /// <summary>This replica has neither a feed's next entry nor a snapshot. Argument: the index.</summary>
+    FeedUnreadable = 162,
+
+    /// <summary>A feed's snapshot was replaced or became unreadable before its end. Argument: its index.</summary>
+    FeedSnapshotLost = 163,
+
+    /// <summary>Too many consumers are waiting for the group's feed. Argument: the limit.</summary>
+    TooManyFeedConsumers = 164,
+
     /// <summary>A list or tree has no such item or index.</summary>
     ItemNotFound = 170,
 

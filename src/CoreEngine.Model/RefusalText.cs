@@ -205,6 +205,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "the snapshot could not be written (error {0}); free disk space or fix the state machine, then retry"),
         >= RefusalCode.NotSupportedByProtocol and <= RefusalCode.TooFewReachable => HotStuffRefusalText.Of(code),
         >= RefusalCode.NoKeys and <= RefusalCode.SnapshotsDiffer => CheckpointRefusalText.Of(code),
+        >= RefusalCode.ForeignFeedPosition and <= RefusalCode.TooManyFeedConsumers => FeedRefusalText.Of(code),
         _ => MemberRefusalText.Of(code),
     };
 }

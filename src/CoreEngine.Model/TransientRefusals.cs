@@ -14,6 +14,7 @@ internal static class TransientRefusals
         LeaseNotHeld, NotFresh, NotReached, NoCheckpointQuorum,
         ChangeInProgress, LearnerLags, TransferInProgress, TransferTargetSilent, TransferTimedOut, LeadershipMoved,
         NoActorNumber, Behind, OrderContended, RightsExpired,
+        FeedSnapshotLost, TooManyFeedConsumers,
     ];
 
     internal static bool Contains(RefusalCode code) => Codes.Contains(code);

@@ -207,6 +207,17 @@ public sealed record SnapshotOptions
     /// snapshot. The default is 64 MiB.</summary>
     public long KeptLogBytes { get; init; } = 64L * 1024 * 1024;
 
+    /// <summary>Keeps entries in the log for this long although a snapshot covers them, for change feeds. With
+    /// <see cref="RetainBytes"/> as well, whichever limit is reached first applies. The default, zero, sets no age.
+    /// </summary>
+    /// <remarks>Each replica follows its own value. A full disk overrides retention.</remarks>
+    public TimeSpan RetainFor { get; init; }
+
+    /// <summary>Keeps this many bytes of the newest entries in the log although a snapshot covers them. The default,
+    /// zero, sets no size.</summary>
+    /// <inheritdoc cref="RetainFor" path="/remarks"/>
+    public long RetainBytes { get; init; }
+
     /// <summary>The snapshot transfer rate to each peer. The default is 64 MiB per second.</summary>
     public long SendBytesPerSecond { get; init; } = 64L * 1024 * 1024;
 

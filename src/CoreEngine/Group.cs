@@ -1,9 +1,11 @@
 using System;
 using System.Buffers.Binary;
+using System.Collections.Generic;
 using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
+using CoreEngine.Feed;
 using CoreEngine.IO.Ring;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -386,6 +388,22 @@ public sealed partial class Group
         cancellationToken.ThrowIfCancellationRequested();
         return new ValueTask<ProofResult>(_runtime.Inbox.GetProofAsync(coordinate).WaitAsync(cancellationToken));
     }
+
+    /// <summary>Reads the commands that the state machine has applied, in order and once each.</summary>
+    /// <param name="after">The last item that the consumer has, from any replica. The default is the start.</param>
+    /// <param name="follow">Whether to wait for new commands. If false, the feed ends once it has passed the commit
+    /// index that this replica knew when the enumeration began.</param>
+    /// <param name="cancellationToken">Ends the enumeration.</param>
+    /// <returns>The commands. Those that are no longer in the log are replaced by a <see cref="FeedItem.Snapshot"/>,
+    /// which can come at any point. A slow consumer delays nothing and holds no log.</returns>
+    /// <remarks>If this replica has not reached the position, it first catches up with the leader, as for a
+    /// linearizable read.</remarks>
+    /// <exception cref="FeedException">Thrown by the enumeration: with <see cref="RefusalCode.ForeignFeedPosition"/> or
+    /// <see cref="RefusalCode.FutureFeedPosition"/> for an invalid position, with <see cref="RefusalCode.NotReached"/>
+    /// if the replica could not catch up, and when the group stops.</exception>
+    public IAsyncEnumerable<FeedItem> ReadFeedAsync(
+        FeedPosition after = default, bool follow = true, CancellationToken cancellationToken = default) =>
+        new FeedEnumerable(this, _runtime.OpenFeed(), after, follow, cancellationToken);
 
     /// <summary>Returns whether this replica's log still has all entries after an index.</summary>
     /// <param name="index">The last index that the caller has.</param>

@@ -177,6 +177,8 @@ internal static class OptionsCheck
             "must be null, or from 1 ms to a day");
         Require(options.Snapshots is not null, nameof(options.Snapshots), "must not be null");
         Require(options.Snapshots.KeptLogBytes >= 0, nameof(SnapshotOptions.KeptLogBytes), "must not be negative");
+        Require(options.Snapshots.RetainBytes >= 0, nameof(SnapshotOptions.RetainBytes), "must not be negative");
+        Require(options.Snapshots.RetainFor.Ticks >= 0, nameof(SnapshotOptions.RetainFor), "must not be negative");
         Require(
             options.MaxIdempotencyKeys >= Limits.IdempotencyKeysMax && options.KeyScale <= KeyCapacity.ScaleMax,
             nameof(options.MaxIdempotencyKeys),

@@ -21,7 +21,7 @@ internal static class ClockRules
         "src/CoreEngine/EngineShard.cs", "src/CoreEngine/Diagnostics/EngineMeter.cs",
         "src/CoreEngine/Typed/CommandContext.cs", "src/CoreEngine/Telemetry/SamplePublisher.cs",
         "src/CoreEngine/BackupSummary.cs", "src/CoreEngine/Backup/BackupReader.cs",
-        "src/CoreEngine/Backup/EngineBackup.cs",
+        "src/CoreEngine/Backup/EngineBackup.cs", "src/CoreEngine/FeedItem.cs",
     ];
 
     /// <summary>No file of the engine itself names another clock.</summary>

@@ -169,6 +169,10 @@ internal sealed partial class LogIndex
     internal ulong IndexBefore(uint group, ulong index, ulong bytes) =>
         _lines.TryGetValue(group, out Line? line) ? line.IndexBefore(index, bytes) : 0;
 
+    /// <summary>The approximate record bytes of a group's entries after one index and up to another.</summary>
+    internal long BytesBetween(uint group, ulong after, ulong last) =>
+        _lines.TryGetValue(group, out Line? line) ? long.Max(0, line.BytesAfter(after) - line.BytesAfter(last)) : 0;
+
     /// <summary>Where the group's newest point is; 0 if it has none.</summary>
     internal ulong NewestPointOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.NewestPoint : 0;
 

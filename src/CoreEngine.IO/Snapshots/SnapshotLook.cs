@@ -66,7 +66,11 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
         }
 
         bool isRead = TryReadConfiguration(head, manifest.ConfigurationBytes, out byte[] configuration);
-        verdict = verdict with { File = new SnapshotFile(manifest, verdict.Name) { Configuration = configuration } };
+        byte[] trailer = ReadTrailer(file, manifest.FileBytes, SnapshotTrailer.Read(head));
+        verdict = verdict with
+        {
+            File = new SnapshotFile(manifest, verdict.Name) { Configuration = configuration, Trailer = trailer },
+        };
         return isRead
             ? verdict with { Complaint = LookAtChunks(file, manifest) }
             : verdict with { Complaint = "its configuration cannot be read" };
@@ -76,6 +80,18 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
     {
         int read = io.Run(new IoOp(IoKind.Read, IoFlags.None, file, offset, window.Address, length));
         return window.GetSpan()[..int.Max(read, 0)];
+    }
+
+    /// <summary>A corrupt trailer counts as none: the snapshot is complete without it.</summary>
+    private byte[] ReadTrailer(int file, long offset, SnapshotTrailer expected)
+    {
+        byte[] trailer = new byte[expected.Length];
+        for (int done = 0; done < trailer.Length; done += window.Length)
+        {
+            Read(file, offset + done, int.Min(window.Length, trailer.Length - done)).CopyTo(trailer.AsSpan(done));
+        }
+
+        return Model.Crc32C.Compute(trailer) == expected.Checksum ? trailer : [];
     }
 
     /// <summary>Every chunk is what its checksum says, and all together are what the manifest says.</summary>

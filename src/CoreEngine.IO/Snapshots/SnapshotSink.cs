@@ -1,3 +1,4 @@
+using System;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
@@ -51,6 +52,7 @@ internal sealed class SnapshotSink : ISnapshotIo
     private bool _isSyncing;
     private bool _ownsTemporary;
     private SnapshotManifest _manifest;
+    private ReadOnlyMemory<byte> _trailer;
 
     internal SnapshotSink(SnapshotStore store, string temporary)
     {
@@ -109,11 +111,13 @@ internal sealed class SnapshotSink : ISnapshotIo
     }
 
     /// <summary>Everything was given: makes the file whole and durable.</summary>
-    internal void Finish(in SnapshotManifest manifest)
+    /// <param name="manifest">Describes the chunks.</param>
+    /// <param name="trailer">What was written after them.</param>
+    internal void Finish(in SnapshotManifest manifest, ReadOnlyMemory<byte> trailer = default)
     {
         Invariant.Holds(State == SinkState.Writing);
-        Invariant.Holds(manifest.FileBytes == Offset);
-        _manifest = manifest;
+        Invariant.Holds(manifest.FileBytes + trailer.Length == Offset);
+        (_manifest, _trailer) = (manifest, trailer);
         State = SinkState.Finishing;
         Pump();
     }
@@ -192,7 +196,7 @@ internal sealed class SnapshotSink : ISnapshotIo
                 break;
             case Step.SyncDirectory:
                 State = SinkState.Published;
-                File = new SnapshotFile(_manifest, Name);
+                File = new SnapshotFile(_manifest, Name) { Trailer = _trailer };
                 _store.Publish(File);
                 break;
             default:
@@ -265,6 +269,7 @@ internal sealed class SnapshotSink : ISnapshotIo
             case Step.Manifest:
                 _first.GetSpan()[..SnapshotFormat.FirstChunk].Clear();
                 _manifest.Write(_first.GetSpan());
+                SnapshotTrailer.Write(_first.GetSpan(), _trailer.Span);
                 return new IoOp(
                     IoKind.Write, IoFlags.Background, _file, 0, _first.Address, SnapshotFormat.FirstChunk);
             case Step.Sync:

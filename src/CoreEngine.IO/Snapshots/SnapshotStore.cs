@@ -33,6 +33,10 @@ internal sealed record SnapshotFile(SnapshotManifest Manifest, string Name)
 
     /// <summary>The certificate section, if any. Set once the file has been written or restored.</summary>
     internal ReadOnlyMemory<byte> Certificate { get; set; }
+
+    /// <summary>The bytes that <see cref="SnapshotTrailer"/> describes; empty if there are none or they are corrupt.
+    /// </summary>
+    internal ReadOnlyMemory<byte> Trailer { get; init; }
 }
 
 /// <summary>The snapshots of a shard's groups: files in its directory, reached through the ring.</summary>

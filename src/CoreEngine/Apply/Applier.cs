@@ -182,6 +182,7 @@ internal sealed class Applier(
     internal void Restored(ulong index)
     {
         Observer.Restored();
+        Sessions.Suppressed.Reset(index);
         Completer.EndUnknown(index);
     }
 
@@ -478,7 +479,8 @@ internal sealed class Applier(
         ulong last = _first + (ulong)_count - 1;
         group.Core.Applied(last, group.Outputs);
         shard.Counters.Applied += _count;
-        Snapshots.Applied(records.Length);
+        Sessions.RecordSuppressed(group.Frontiers.Trimmed);
+        Snapshots.Applied(records);
         Completer.Complete(records, last, _memory!.Replies);
         Observer.Applied(records, last);
         History?.Applied();

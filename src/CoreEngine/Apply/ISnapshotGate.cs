@@ -1,3 +1,5 @@
+using System;
+
 namespace CoreEngine.Apply;
 
 /// <summary>How snapshots, which share the state machine with the applier, hold it back.</summary>
@@ -12,6 +14,6 @@ internal interface ISnapshotGate
     /// <summary>Snapshot work is pending or in progress.</summary>
     bool IsBusy { get; }
 
-    /// <summary>Counts applied bytes towards the next snapshot.</summary>
-    void Applied(int bytes);
+    /// <summary>Counts applied records towards the next snapshot.</summary>
+    void Applied(ReadOnlySpan<byte> records);
 }

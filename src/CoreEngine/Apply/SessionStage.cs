@@ -43,6 +43,9 @@ internal sealed class SessionStage
         set => _table = value;
     }
 
+    /// <summary>For the change feed. Unlike the rest, it belongs to the shard's thread.</summary>
+    internal SuppressedEntries Suppressed { get; } = new();
+
     /// <summary>The table as a snapshot carries it; empty while the group has never had a session.</summary>
     internal ReadOnlyMemory<byte> Capture()
     {
@@ -130,6 +133,19 @@ internal sealed class SessionStage
         return kind == EntryFlags.SessionControl
             || (kind != EntryFlags.None && Find(index) is int place and >= 0
                 && _answers[place].Decision.Verdict != SessionVerdict.Fresh);
+    }
+
+    /// <summary>The shard's thread, after a batch: remembers which of its commands were hidden.</summary>
+    internal void RecordSuppressed(ulong trimmed)
+    {
+        foreach (ref readonly SessionResult answer in _answers.AsSpan(0, _count))
+        {
+            if (answer.Decision.Verdict != SessionVerdict.Fresh
+                && answer.Entry.Identity.Kind != EntryFlags.SessionControl)
+            {
+                Suppressed.Add(answer.Entry.Index, trimmed);
+            }
+        }
     }
 
     /// <summary>The last batch held something of sessions or under keys.</summary>

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Threading;
 using CoreEngine.Apply;
 using CoreEngine.Context;
+using CoreEngine.Feed;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
@@ -93,6 +94,8 @@ internal sealed class EngineLoop
 
     /// <summary>Memory of the machines' batches and replies.</summary>
     internal ApplyMemoryPool ApplyMemory { get; } = new();
+
+    internal FeedBudget FeedBudget { get; } = new();
 
     /// <summary>Any thread. Why the shard stopped.</summary>
     internal EngineFault? Fault => Volatile.Read(ref _fault);
@@ -288,6 +291,7 @@ internal sealed class EngineLoop
         group.Reads.DrainRefused(new Refusal(code), Completions);
         group.Driver.Stop(new Refusal(code));
         group.Checkpoints?.Stop(new Refusal(code));
+        group.Feed?.Stop(new Refusal(code));
         Completions.Flush(Now);
     }
 

@@ -6,6 +6,7 @@ using System.Threading.Tasks;
 using CoreEngine.Apply;
 using CoreEngine.Checkpoints;
 using CoreEngine.Context;
+using CoreEngine.Feed;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
@@ -24,6 +25,7 @@ internal sealed class GroupRuntime : IGroupControl
 {
     private readonly EngineLoop _loop;
     private GroupEvents? _events;
+    private GroupFeed? _feed;
     private CoreStatus _lastStatus;
     private FrontierValues _lastFrontiers;
 
@@ -133,6 +135,9 @@ internal sealed class GroupRuntime : IGroupControl
         }
     }
 
+    /// <summary>Null until the group has had a feed consumer.</summary>
+    internal GroupFeed? Feed => Volatile.Read(ref _feed);
+
     /// <summary>Since when nobody could take the head of the queue; 0 when it moves. Monotonic nanoseconds.</summary>
     internal long QueueHeldSince { get; set; }
 
@@ -144,7 +149,12 @@ internal sealed class GroupRuntime : IGroupControl
 
     /// <summary>When the group wants a turn at the latest. Monotonic nanoseconds.</summary>
     internal long Deadline => long.Min(
-        long.Min(Core.Deadline, Driver.Deadline), long.Min(Snapshots.Deadline, Checkpoints?.Deadline ?? long.MaxValue));
+        long.Min(long.Min(Core.Deadline, Driver.Deadline), Feed?.Deadline ?? long.MaxValue),
+        long.Min(Snapshots.Deadline, Checkpoints?.Deadline ?? long.MaxValue));
+
+    /// <summary>Any thread.</summary>
+    internal GroupFeed OpenFeed() =>
+        LazyInitializer.EnsureInitialized(ref _feed, () => new(Context, Applier, _loop.Requests, _loop.FeedBudget));
 
     /// <summary>Any thread: adds identity conflicts to the reason for a stall.</summary>
     internal ProgressReport WithConflicts(ProgressReport report) => _loop.Identities.Explain(Number, report);

@@ -269,6 +269,7 @@ internal sealed class TurnStages(EngineLoop loop)
         group.Driver.EndTurn();
         group.Outputs.Clear();
         bool any = group.Applier.Step();
+        any |= group.Fault is null && group.Feed?.Step() == true;
         any |= group.Snapshots.Step();
         group.Checkpoints?.Step();
         group.Publish();

@@ -88,11 +88,7 @@ internal sealed class DecompressedCommands
     /// <exception cref="InvalidDataException">It is not what was proposed.</exception>
     internal ReadOnlySpan<byte> Restore(ReadOnlySpan<byte> payload)
     {
-        if (!PackedHead.TryRead(payload, out PackedHead head))
-        {
-            throw new InvalidDataException("a compressed command is malformed");
-        }
-
+        PackedHead head = HeadOf(payload);
         if (_bytes.Length - _used < head.Length)
         {
             // What was handed out before keeps the old memory.
@@ -101,12 +97,29 @@ internal sealed class DecompressedCommands
         }
 
         Span<byte> command = _bytes.AsSpan(_used, head.Length);
+        Expand(payload, head, command);
+        _used += head.Length;
+        return command;
+    }
+
+    /// <inheritdoc cref="Restore"/>
+    internal static byte[] ToArray(ReadOnlySpan<byte> payload)
+    {
+        PackedHead head = HeadOf(payload);
+        byte[] command = new byte[head.Length];
+        Expand(payload, head, command);
+        return command;
+    }
+
+    private static PackedHead HeadOf(ReadOnlySpan<byte> payload) => PackedHead.TryRead(payload, out PackedHead head)
+        ? head
+        : throw new InvalidDataException("a compressed command is malformed");
+
+    private static void Expand(ReadOnlySpan<byte> payload, PackedHead head, Span<byte> command)
+    {
         if (!Lz4Block.TryRestore(payload[PackedHead.Bytes..], command) || Crc32C.Compute(command) != head.Checksum)
         {
             throw new InvalidDataException("a compressed command cannot be restored");
         }
-
-        _used += head.Length;
-        return command;
     }
 }

@@ -35,6 +35,9 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Set once, if the group has keys.</summary>
     internal SignedSnapshots? Signed { get; set; }
 
+    /// <summary>Null unless the group retains its log by age or size.</summary>
+    internal LogRetention? Retention { get; } = LogRetention.For(shard, group, applier.Sessions.Suppressed);
+
     /// <summary>A snapshot is being restored, or is about to be.</summary>
     internal bool IsInstalling => _arrived is not null || _restoring is not null;
 
@@ -82,7 +85,8 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     }
 
     /// <summary>When the group wants a turn for the sake of its snapshots.</summary>
-    internal long Deadline => long.Min(long.Min(AgeDeadline, _retry.Deadline), Transfer.Deadline);
+    internal long Deadline => long.Min(
+        long.Min(AgeDeadline, _retry.Deadline), long.Min(Transfer.Deadline, Retention?.Deadline ?? long.MaxValue));
 
     /// <summary>Any thread: a snapshot is wanted now. Null: nobody waits for it.</summary>
     internal void Ask(TaskCompletionSource<SnapshotResult>? waiter)
@@ -99,9 +103,10 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     }
 
     /// <summary>The machine has taken in entries.</summary>
-    public void Applied(int bytes)
+    public void Applied(ReadOnlySpan<byte> records)
     {
-        _bytes += bytes;
+        Retention?.Applied(records);
+        _bytes += records.Length;
         _sinceNs = _sinceNs == 0 ? shard.Now : _sinceNs;
     }
 
@@ -122,6 +127,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         bool any = AcceptRequests();
         _isAsked |= _retry.TakeIfDue(shard.Now);
         RefuseIfBlocked();
+        Retention?.Expire();
         any |= Transfer.Step();
         if (_restoring is not null)
         {
@@ -139,6 +145,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         ReplaceLost();
+        TrimRule.TrimExpired(shard, group, Transfer, Retention);
         IsDue = IsWanted();
         any |= Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
         if (ReclaimIndex > 0)
@@ -254,7 +261,10 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         IsDue = false;
         _bytes = 0;
         _sinceNs = 0;
-        _taking = new SnapshotTaking(shard, group, applier, Bell(), configuration, Signed);
+        _taking = new SnapshotTaking(shard, group, applier, Bell(), configuration, Signed)
+        {
+            Trailer = Retention?.Capture() ?? default,
+        };
         return true;
     }
 
@@ -298,7 +308,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private void Trim(SnapshotFile file)
     {
         Signed?.Published();
-        TrimCertificate proof = TrimRule.Certify(shard, group, Transfer, file.Manifest);
+        TrimCertificate proof = TrimRule.Certify(shard, group, Transfer, Retention, file.Manifest);
         if (proof.IsValid && proof.Index > group.Frontiers.Trimmed)
         {
             group.Core.Trim(proof, group.Outputs);
@@ -407,6 +417,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         applier.Restored(manifest.Index);
+        Retention?.Restored(ended.File);
         return true;
     }
 

@@ -45,6 +45,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private SnapshotSink? _sink;
     private Exception? _error;
     private int _job;
+    private int _trailerWritten;
     private bool _mayHaveBytes;
 
     /// <summary>When a writer that has flushed nothing more is logged. Monotonic nanoseconds.</summary>
@@ -95,6 +96,9 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             Start();
         }
     }
+
+    /// <summary>See <see cref="SnapshotTrailer"/>.</summary>
+    internal ReadOnlyMemory<byte> Trailer { get; init; }
 
     /// <summary>The machine is being captured: nothing may be applied.</summary>
     internal bool HoldsApply => _sink is null && !IsOver;
@@ -218,8 +222,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
         if (_encoder.IsAtEnd)
         {
-            _sink!.Finish(_encoder.Manifest(_index, _term, _stamp, _proof, _producer.Digest, _sink.Offset));
-            return true;
+            return WriteTrailerOrFinish(_sink!);
         }
 
         if (!Volatile.Read(ref _mayHaveBytes))
@@ -239,6 +242,27 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _warnAt = _shard.Now + _shard.ProposalTimeoutNs;
         Volatile.Write(ref _mayHaveBytes, false);
         Start();
+        return true;
+    }
+
+    private bool WriteTrailerOrFinish(SnapshotSink sink)
+    {
+        int length = int.Min(Trailer.Length - _trailerWritten, SnapshotFormat.ChunkBytesMax);
+        if (length == 0)
+        {
+            long fileBytes = sink.Offset - Trailer.Length;
+            sink.Finish(_encoder.Manifest(_index, _term, _stamp, _proof, _producer.Digest, fileBytes), Trailer);
+            return true;
+        }
+
+        if (sink.TryTake(out int buffer) is not { } slab)
+        {
+            return false;
+        }
+
+        Trailer.Span.Slice(_trailerWritten, length).CopyTo(slab.GetSpan());
+        sink.Write(buffer, length);
+        _trailerWritten += length;
         return true;
     }
 

@@ -15,7 +15,11 @@ internal static class TrimRule
     /// </summary>
     /// <returns>Default when nothing may be given up.</returns>
     internal static TrimCertificate Certify(
-        ShardContext shard, GroupContext group, ISnapshotTransfer transfer, in SnapshotManifest manifest)
+        ShardContext shard,
+        GroupContext group,
+        ISnapshotTransfer transfer,
+        LogRetention? retention,
+        in SnapshotManifest manifest)
     {
         // Proofs are built from the log, so a group with keys keeps it even if no member lags.
         ulong needed = group.Options.Keys is null ? transfer.SlowestNeed : 0;
@@ -27,7 +31,18 @@ internal static class TrimRule
         ulong sent = ulong.Max(
             transfer.OldestSent, shard.Log.Index.IndexBefore(group.Number, manifest.Index, (ulong)room));
         ulong index = ulong.Min(ulong.Min(manifest.Index, sent), ulong.Max(needed, kept));
+        index = ulong.Min(index, retention?.Expired ?? index);
         return index == 0 ? default : manifest.Certificate with { Index = index, Needed = needed };
+    }
+
+    /// <summary>Trims the entries that the newest snapshot covers once their retention has ended.</summary>
+    internal static void TrimExpired(
+        ShardContext shard, GroupContext group, ISnapshotTransfer transfer, LogRetention? retention)
+    {
+        if (retention?.TakeAdvance() == true && shard.Snapshots.Newest(group.Number) is { } newest)
+        {
+            TrimThrough(shard, group, Certify(shard, group, transfer, retention, newest.Manifest).Index);
+        }
     }
 
     /// <summary>Trims up to an index, or as far as the newest snapshot allows, whatever other members need.</summary>

@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -85,7 +86,7 @@ internal sealed class ReclaimJob(
         {
             _isSnapshotRequested = true;
             loop.Activate(group);
-            group.Snapshots.Reclaim(line.LastBefore(beforeLsn), ReclaimPolicy.MaySnapshot(group));
+            group.Snapshots.Reclaim(LastToTrim(group), ReclaimPolicy.MaySnapshot(group));
             loop.TurnAgain = true;
             return true;
         }
@@ -93,6 +94,22 @@ internal sealed class ReclaimJob(
         // A group that was just opened applies its entries only once it has a leader.
         bool isPending = group.Snapshots.ReclaimIndex > 0 || group.Suffix.BaseIndex > line.Trimmed;
         return isPending && !policy.HasPassed(_deadline);
+    }
+
+    /// <summary>Retained entries are relocated instead of trimmed, unless the disk is full.</summary>
+    private ulong LastToTrim(GroupRuntime group)
+    {
+        ulong last = line.LastBefore(beforeLsn);
+        ulong allowed = ulong.Min(last, group.Snapshots.Retention?.Expired ?? last);
+        if (allowed < last && loop.Log.IsFull && ReclaimPolicy.MaySnapshot(group))
+        {
+            group.Context.Report(
+                LogEvent.RetentionShortened,
+                $"the disk is full, so the log up to index {last} is trimmed before its retention ends; "
+                + "enlarge the volume, or lower SnapshotOptions.RetainBytes or RetainFor");
+        }
+
+        return loop.Log.IsFull ? last : allowed;
     }
 
     /// <summary>A group that is not open serves no lagging member, so it needs nothing that its snapshot covers.
@@ -110,6 +127,11 @@ internal sealed class ReclaimJob(
             return !closed.IsBehindSnapshot;
         }
 
+        if (policy.RetainsWhileClosed(line))
+        {
+            return true;
+        }
+
         closed.Suffix.TrimTo(manifest.Index);
         closed.Base = manifest.Certificate with { Index = manifest.Index };
         return TryMarkBase(closed.Suffix);
@@ -118,7 +140,13 @@ internal sealed class ReclaimJob(
     /// <summary>Recovery can move the base past the last trim marker. A backlog may hold markers that must come first.
     /// </summary>
     private bool TryMarkBase(GroupRuntime group) =>
-        group.Fault is not null || IsPersisting(group) || TryMarkBase(group.Suffix);
+        group.Fault is not null || IsPersisting(group) || RetainsFirstEntry(group) || TryMarkBase(group.Suffix);
+
+    /// <summary>Recovery puts the base at 1 if nothing was trimmed. A feed needs that entry to start without a
+    /// snapshot.</summary>
+    private bool RetainsFirstEntry(GroupRuntime group) =>
+        group is { Suffix.BaseIndex: 1, Snapshots.Retention.Expired: 0 }
+        && loop.Log is { IsFull: false, Damaged.Count: 0 };
 
     private bool TryMarkBase(LogSuffix suffix)
     {

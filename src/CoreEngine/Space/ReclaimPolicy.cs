@@ -98,6 +98,10 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
 
     internal bool HasPassed((long Ns, ulong Lsn) deadline) => loop.Now >= deadline.Ns || Log.StagedEnd >= deadline.Lsn;
 
+    /// <summary>A trailer shows that the group had a retention, which must last until it is opened again.</summary>
+    internal bool RetainsWhileClosed(LogIndex.Line line) =>
+        !Log.IsFull && loop.Snapshots.Newest(line.Group) is { Trailer.IsEmpty: false };
+
     private long WindowOf(long cost) => (SlackSegments * Log.SegmentBytes) + (2 * SharedCost(cost));
 
     private long SharedCost(long cost) => long.Clamp(_totalCost, cost, cost * _pins.Count);
@@ -108,10 +112,14 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
         IO.Snapshots.SnapshotManifest snapshot = loop.Snapshots.Newest(line.Group)?.Manifest ?? default;
 
         // Entries that were copied because snapshots failed count as live, or they would be copied endlessly.
+        bool trimsToSnapshot = group is null && !RetainsWhileClosed(line);
         return MaySnapshot(group) && !line.HasCopies
-            ? long.Max(SnapshotBytesMin, snapshot.FileBytes)
-            : line.BytesAfter(group is null ? ulong.Max(line.Trimmed, snapshot.Index) : line.Trimmed);
+            ? long.Max(SnapshotBytesMin, snapshot.FileBytes) + RetainedBytes(group!, line)
+            : line.BytesAfter(trimsToSnapshot ? ulong.Max(line.Trimmed, snapshot.Index) : line.Trimmed);
     }
+
+    private static long RetainedBytes(GroupRuntime group, LogIndex.Line line) =>
+        group.Snapshots.Retention is { } retention ? line.BytesAfter(ulong.Max(line.Trimmed, retention.Expired)) : 0;
 
     /// <summary>A group that wrote most of the log itself follows its own snapshot options.</summary>
     /// <remarks>Half of what a HotStuff group writes is voted blocks, which do not count as entries.</remarks>

@@ -1,0 +1,130 @@
+using System;
+using System.Buffers;
+using System.Threading;
+using CoreEngine.Apply;
+using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Feed;
+
+/// <summary>Where a command is in a batch's records.</summary>
+/// <param name="Record">The offset of its record.</param>
+/// <param name="Start">The offset of the command.</param>
+/// <param name="Length">Its length, or <see cref="Compressed"/> or <see cref="Unknown"/>.</param>
+internal readonly record struct FeedSlot(int Record, int Start, int Length)
+{
+    internal const int Compressed = -1;
+
+    /// <summary>It is no longer known whether the state machine saw the command.</summary>
+    internal const int Unknown = -2;
+}
+
+/// <summary>An immutable copy of consecutive applied records, shared by any number of consumers.</summary>
+/// <remarks>The shard only copies the bytes. The first consumer finds the commands among them.</remarks>
+internal sealed class FeedBatch
+{
+    /// <summary>Keeps the copy out of the large object heap, unless one record is larger.</summary>
+    internal const int BytesMax = 64 * 1024;
+
+    private readonly byte[] _records;
+    private readonly ulong[] _suppressed;
+    private readonly ulong _knownAfter;
+    private FeedSlot[]? _slots;
+
+    internal FeedBatch(ReadOnlySpan<byte> records, ulong last, SuppressedEntries suppressed, FeedOrigin origin)
+    {
+        _records = GC.AllocateUninitializedArray<byte>(records.Length);
+        records.CopyTo(_records);
+        (First, Last, Origin) = (RecordHeader.IndexOf(records), last, origin);
+        (_suppressed, _knownAfter) = (suppressed.Within(First, last), suppressed.KnownAfter);
+    }
+
+    internal ulong First { get; }
+
+    internal ulong Last { get; }
+
+    internal FeedOrigin Origin { get; }
+
+    internal int Bytes => _records.Length;
+
+    /// <summary>The following batch of the same disk read. Set before any consumer sees this one.</summary>
+    internal FeedBatch? Next { get; set; }
+
+    /// <summary>The commands that the state machine saw. Two threads that race compute equal arrays.</summary>
+    internal FeedSlot[] GetSlots()
+    {
+        if (Volatile.Read(ref _slots) is not { } slots)
+        {
+            Volatile.Write(ref _slots, slots = FindCommands());
+        }
+
+        return slots;
+    }
+
+    internal ReadOnlySpan<byte> RecordAt(int slot) => _records.AsSpan(_slots![slot].Record);
+
+    internal ReadOnlyMemory<byte> CommandAt(int slot)
+    {
+        FeedSlot found = _slots![slot];
+        return new ReadOnlyMemory<byte>(_records, found.Start, found.Length);
+    }
+
+    /// <summary>The result is not shared, because a batch can expand 250-fold.</summary>
+    internal byte[] Expand(int slot)
+    {
+        ReadOnlySpan<byte> record = RecordAt(slot);
+        bool isEntry = EntryCodec.TryRead(RecordHeader.Read(record), record, out Entry entry);
+        Invariant.Holds(isEntry);
+        return DecompressedCommands.ToArray(entry.Payload);
+    }
+
+    internal ulong StampOf(ulong index)
+    {
+        ReadOnlySpan<byte> record = _records;
+        while (RecordHeader.IndexOf(record) < index)
+        {
+            record = record[RecordHeader.SizeAt(record, out _)..];
+        }
+
+        return EntryCodec.StampOf(record);
+    }
+
+    private FeedSlot[] FindCommands()
+    {
+        FeedSlot[] found = ArrayPool<FeedSlot>.Shared.Rent((int)(Last - First + 1));
+        int count = 0;
+        for (int offset = 0, size; offset < _records.Length; offset += size)
+        {
+            if (EntryCodec.TryReadCommand(_records.AsSpan(offset), out size, out ReadOnlySpan<byte> command))
+            {
+                found[count++] = new(offset, offset + RecordHeader.Bytes + EntryCodec.StampBytes, command.Length);
+            }
+            else if (TryShow(offset, out found[count]))
+            {
+                count++;
+            }
+        }
+
+        FeedSlot[] slots = found[..count];
+        ArrayPool<FeedSlot>.Shared.Return(found);
+        return slots;
+    }
+
+    /// <summary>The rule of <see cref="CommittedBatch.Enumerator"/>, with recorded session verdicts.</summary>
+    private bool TryShow(int offset, out FeedSlot slot)
+    {
+        ReadOnlySpan<byte> record = _records.AsSpan(offset);
+        RecordHeader header = RecordHeader.Read(record);
+        bool isEntry = EntryCodec.TryRead(header, record, out Entry entry);
+        Invariant.Holds(isEntry);
+        EntryFlags kind = entry.Flags & EntryFlags.Key;
+        int length = kind != EntryFlags.None && header.Index <= _knownAfter ? FeedSlot.Unknown
+            : (entry.Flags & EntryFlags.Packed) != 0 ? FeedSlot.Compressed
+            : entry.Payload.Length;
+        slot = new FeedSlot(offset, offset + RecordHeader.Bytes + header.BodyLength - entry.Payload.Length, length);
+        return (entry.Flags & EntryFlags.OwnMask) == 0
+            && kind != EntryFlags.SessionControl
+            && !SuppressedEntries.Contains(_suppressed, header.Index);
+    }
+}

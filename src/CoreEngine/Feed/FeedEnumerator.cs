@@ -1,0 +1,216 @@
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.IO.Snapshots;
+using CoreEngine.Model;
+
+namespace CoreEngine.Feed;
+
+/// <summary>The arguments of <see cref="Group.ReadFeedAsync"/>. Each enumeration starts at the same position.</summary>
+internal sealed record FeedEnumerable(
+    Group Group, GroupFeed Feed, FeedPosition After, bool Follows, CancellationToken Token) : IAsyncEnumerable<FeedItem>
+{
+    public IAsyncEnumerator<FeedItem> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
+        new FeedEnumerator(this, CancellationTokenSource.CreateLinkedTokenSource(Token, cancellationToken));
+}
+
+/// <summary>One consumer's progress. It is not a compiler-made iterator, so that a step within a batch costs only a few
+/// instructions.</summary>
+internal sealed class FeedEnumerator(FeedEnumerable source, CancellationTokenSource cancellation)
+    : IAsyncEnumerator<FeedItem>
+{
+    private readonly GroupFeed _feed = source.Feed;
+    private FeedBatch? _batch;
+    private FeedSlot[] _slots = [];
+    private int _slot = -1;
+    private object? _content;
+
+    /// <summary>The last index of the current batch or snapshot.</summary>
+    private ulong _after = source.After.Index;
+    private ulong _end = ulong.MaxValue;
+    private bool _isStarted;
+
+    /// <summary>It is disposed, or has thrown and so cannot continue without a gap.</summary>
+    private bool _isOver;
+
+    public FeedItem Current => new(_batch, _slot, _content);
+
+    private CancellationToken Token { get; } = cancellation.Token;
+
+    public ValueTask<bool> MoveNextAsync()
+    {
+        (FeedSlot[] slots, int next) = (_slots, unchecked(_slot + 1));
+        if (next < slots.Length && slots[next].Length >= 0 && _content is null && !Token.IsCancellationRequested)
+        {
+            _slot = next;
+            return new ValueTask<bool>(true);
+        }
+
+        return _isOver ? default : AdvanceAsync();
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        End();
+        cancellation.Dispose();
+        return default;
+    }
+
+    private void End()
+    {
+        (_content as SnapshotStream)?.Close();
+        _feed.AddConsumers(_isStarted ? -1 : 0);
+        (_isOver, _isStarted, _slots, _batch, _content) = (true, false, [], null, null);
+    }
+
+    private async ValueTask<bool> AdvanceAsync()
+    {
+        bool hasItem = false;
+        try
+        {
+            Token.ThrowIfCancellationRequested();
+            LeaveItem();
+            if (!_isStarted)
+            {
+                await StartAsync().ConfigureAwait(false);
+            }
+
+            while (_slot + 1 >= _slots.Length)
+            {
+                if (_after >= _end)
+                {
+                    return false;
+                }
+
+                if ((_batch?.Next ?? await _feed.ReadAsync(_after, Token).ConfigureAwait(false)) is not { } batch)
+                {
+                    return hasItem = await EnterSnapshotAsync(_after + 1).ConfigureAwait(false);
+                }
+
+                Enter(batch);
+            }
+
+            int length = _slots[++_slot].Length;
+            _content = length == FeedSlot.Compressed ? _batch!.Expand(_slot) : null;
+            return hasItem = length != FeedSlot.Unknown
+                || await EnterSnapshotAsync(RecordHeader.IndexOf(_batch!.RecordAt(_slot))).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (!hasItem)
+            {
+                End();
+            }
+        }
+    }
+
+    private void LeaveItem()
+    {
+        var stream = _content as SnapshotStream;
+
+        // A consumer that ignored the stream's error must not apply commands to part of a state.
+        if (stream?.Error is { } error)
+        {
+            throw new FeedException(error.Refusal, error);
+        }
+
+        stream?.Close();
+        _content = null;
+    }
+
+    private async ValueTask StartAsync()
+    {
+        FeedPosition position = source.After;
+        var foreign = new Refusal(RefusalCode.ForeignFeedPosition, position.Index);
+        if (!_feed.Origin.Owns(position))
+        {
+            throw new FeedException(foreign);
+        }
+
+        ulong committed = await CatchUpAsync(position).ConfigureAwait(false);
+        (_end, _isStarted) = (source.Follows ? ulong.MaxValue : committed, true);
+        _feed.AddConsumers(1);
+        if (position.Index > 0 && FeedOrigin.NamesEntry(position)
+            && await _feed.ReadAsync(position.Index - 1, Token).ConfigureAwait(false) is { } batch)
+        {
+            if (batch.Origin.PositionOf(position.Term, position.Index, batch.StampOf(position.Index)) != position)
+            {
+                throw new FeedException(foreign);
+            }
+
+            Enter(batch);
+        }
+    }
+
+    /// <summary>Verifies the position, and returns this replica's commit index.</summary>
+    private async ValueTask<ulong> CatchUpAsync(FeedPosition position)
+    {
+        (Refusal refusal, ulong committed) =
+            await _feed.CallAsync(() => _feed.Check(position), Token).ConfigureAwait(false);
+        if (refusal.Code == RefusalCode.NotReached)
+        {
+            // After a linearizable read, this replica knows every position that had been handed out before it.
+            ReadResult read = await source.Group.ReadAsync(Read.Linearizable, Token).ConfigureAwait(false);
+            (refusal, committed) = await _feed.CallAsync(() => _feed.Check(position), Token).ConfigureAwait(false);
+            if (refusal.Code == RefusalCode.NotReached)
+            {
+                refusal = read.IsGranted ? new Refusal(RefusalCode.FutureFeedPosition, position.Index, committed)
+                    : read.Refusal.IsTransient ? refusal
+                    : read.Refusal;
+            }
+        }
+
+        return refusal.Code == RefusalCode.None ? committed : throw new FeedException(refusal);
+    }
+
+    private void Enter(FeedBatch batch)
+    {
+        (_batch, _slots, _slot) = (batch, batch.GetSlots(), -1);
+        while (_slot + 1 < _slots.Length && RecordHeader.IndexOf(batch.RecordAt(_slot + 1)) <= _after)
+        {
+            _slot++;
+        }
+
+        _after = batch.Last;
+    }
+
+    /// <summary>Continues with a snapshot that covers an entry, and takes one if there is none.</summary>
+    private async ValueTask<bool> EnterSnapshotAsync(ulong index)
+    {
+        (_batch, _slots, _slot) = (null, [], -1);
+        SnapshotFile? tried = null;
+        while (true)
+        {
+            (SnapshotFile? file, FeedOrigin origin) =
+                await _feed.CallAsync(() => (_feed.Snapshots.Newest, _feed.CurrentOrigin), Token).ConfigureAwait(false);
+            if (file is null || file.Manifest.Index < index)
+            {
+                await TakeSnapshotAsync(index).ConfigureAwait(false);
+                continue;
+            }
+
+            if (ReferenceEquals(file, tried))
+            {
+                throw new FeedException(new Refusal(RefusalCode.FeedUnreadable, index));
+            }
+
+            var stream = new SnapshotStream(_feed, tried = file, origin);
+            _content = stream;
+            if (await stream.TryStartAsync(Token).ConfigureAwait(false))
+            {
+                _after = file.Manifest.Index;
+                return true;
+            }
+        }
+    }
+
+    private async ValueTask TakeSnapshotAsync(ulong index)
+    {
+        Refusal refusal = (await source.Group.SnapshotAsync(Token).ConfigureAwait(false)).Refusal;
+        if (refusal.Code != RefusalCode.None)
+        {
+            throw new FeedException(
+                refusal.Code == RefusalCode.NoSnapshots ? new Refusal(RefusalCode.FeedUnreadable, index) : refusal);
+        }
+    }
+}

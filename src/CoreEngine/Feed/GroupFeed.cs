@@ -1,0 +1,340 @@
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Apply;
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
+using CoreEngine.Threading;
+
+namespace CoreEngine.Feed;
+
+/// <summary>Hands a group's applied entries to its feed consumers. It exists once the group has had one.</summary>
+/// <remarks>
+/// While there are consumers, the shard copies newly applied records into batches that they share, and wakes those
+/// that wait at most once per <see cref="WakeIntervalNs"/>. A consumer that lags gets its own copy from the log's cache
+/// or the disk. The shard keeps nothing for a consumer but its pending request.
+/// </remarks>
+internal sealed class GroupFeed
+{
+    internal const int WaitersMax = 4096;
+
+    private const long WakeIntervalNs = 10_000_000;
+    private const int WakeBytes = 2 * 1024 * 1024;
+    private const long IdleNs = 1_000_000_000;
+
+    private readonly GroupContext _group;
+    private readonly Applier _applier;
+    private readonly ShardRequests _requests;
+    private readonly FeedBudget _budget;
+
+    /// <summary>Guards the following fields, of which only the shard writes the last two.</summary>
+    private readonly Lock _lock = new();
+    private readonly RecentBatches _recent = new();
+    private readonly List<Waiter> _waiters = [];
+    private int _consumers;
+    private bool _wasRead;
+    private Refusal _stopped;
+    private bool _isCopying;
+    private ulong _copied;
+
+    private FeedLoad? _load;
+    private bool _hasRequest;
+    private ulong _announced;
+    private long _unannouncedBytes;
+    private long _wakeAt;
+    private long _idleAt = long.MaxValue;
+
+    internal GroupFeed(GroupContext group, Applier applier, ShardRequests requests, FeedBudget budget)
+    {
+        (_group, _applier, _requests, _budget) = (group, applier, requests, budget);
+        Origin = FeedOrigin.Of(group);
+        Snapshots = new FeedSnapshots(group, budget);
+    }
+
+    internal FeedOrigin Origin { get; }
+
+    internal FeedSnapshots Snapshots { get; }
+
+    internal IWorkers Workers => _group.Shard.Workers;
+
+    /// <summary>A disk read is in flight or waits to start, so the group takes part in every turn.</summary>
+    internal bool IsBusy => _load is not null || Snapshots.IsBusy;
+
+    /// <summary>Monotonic nanoseconds.</summary>
+    internal long Deadline => long.Min(HasUnannounced ? _wakeAt : long.MaxValue, long.Min(_idleAt, Snapshots.Deadline));
+
+    /// <summary>Shard's thread.</summary>
+    internal FeedOrigin CurrentOrigin => Origin with { ConfigEpoch = _group.CommitProof.ConfigEpoch };
+
+    /// <summary>The applied records that the log's cache must keep because they wait to fill a batch.</summary>
+    internal int UncopiedBytesMax => _isCopying ? FeedBatch.BytesMax : 0;
+
+    private bool HasUnannounced => _isCopying && _group.Frontiers.Applied > _announced;
+
+    /// <summary>Any thread: counts consumers, so that a batch is dropped as soon as all have taken it.</summary>
+    internal void AddConsumers(int count) => Interlocked.Add(ref _consumers, count);
+
+    /// <summary>Any thread: runs an action in the next turn, in which the group takes part.</summary>
+    /// <param name="action">Runs on the shard's thread.</param>
+    /// <param name="refuse">Runs instead if the group has stopped.</param>
+    internal void Post(Action action, Action<Refusal>? refuse = null) => _requests.Add(
+        () =>
+        {
+            _group.Control.Signal();
+            if (_group.IsStopped(out Refusal refusal))
+            {
+                refuse?.Invoke(refusal);
+                return;
+            }
+
+            action();
+        },
+        () => refuse?.Invoke(new Refusal(RefusalCode.Closing)));
+
+    /// <summary>Any thread: computes a result on the shard's thread.</summary>
+    internal ValueTask<T?> CallAsync<T>(Func<T> call, CancellationToken cancellationToken)
+    {
+        var done = new FeedCompletion<T>(Workers);
+        Post(() => done.Complete(call()), done.Refuse);
+        return done.WaitAsync(cancellationToken);
+    }
+
+    /// <summary>Any thread: waits until the entry after an index is applied.</summary>
+    /// <returns>A batch that holds it, or null if it has been trimmed or cannot be read.</returns>
+    internal async ValueTask<FeedBatch?> ReadAsync(ulong after, CancellationToken cancellationToken)
+    {
+        Waiter waiter;
+        bool needsShard;
+        lock (_lock)
+        {
+            _wasRead = true;
+            if (_recent.Take(after) is { } batch)
+            {
+                return batch;
+            }
+
+            if (_stopped.Code != RefusalCode.None || _waiters.Count == WaitersMax)
+            {
+                throw new FeedException(
+                    _stopped.Code != RefusalCode.None ? _stopped : new(RefusalCode.TooManyFeedConsumers, WaitersMax));
+            }
+
+            needsShard = !_isCopying || after < _copied;
+            _waiters.Add(waiter = new Waiter(after, new FeedCompletion<FeedBatch>(Workers)) { IsAtEnd = !needsShard });
+        }
+
+        if (needsShard)
+        {
+            Post(() => _hasRequest = true, Refuse);
+        }
+
+        try
+        {
+            return await waiter.Done.WaitAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            lock (_lock)
+            {
+                _ = _waiters.Remove(waiter);
+            }
+
+            throw;
+        }
+    }
+
+    /// <summary>Shard's thread: checks a position against the committed log.</summary>
+    internal (Refusal Refusal, ulong Committed) Check(FeedPosition position)
+    {
+        (LogSuffix log, ulong committed) = (_group.Suffix, _group.Frontiers.Committed);
+        if (_group.Configuration.Find(_group.Shard.Replica) is { Kind: MemberKind.Witness })
+        {
+            return (new Refusal(RefusalCode.WitnessServesNothing), committed);
+        }
+
+        if (position.Index > committed)
+        {
+            return (new Refusal(RefusalCode.NotReached, _group.Frontiers.Applied, position.Index), committed);
+        }
+
+        // Terms never fall, which is all that is known about trimmed entries.
+        ulong term = log.TermAt(ulong.Max(position.Index, log.BaseIndex));
+        bool matches = position.Term == 0 || position.Term == term
+            || (position.Index < log.BaseIndex && position.Term < term);
+        return (matches ? default : new Refusal(RefusalCode.ForeignFeedPosition, position.Index), committed);
+    }
+
+    /// <summary>Runs after the applier and before snapshots can trim. Returns true if any work was done.</summary>
+    internal bool Step()
+    {
+        long now = _group.Shard.Now;
+        if (_hasRequest && !_isCopying)
+        {
+            lock (_lock)
+            {
+                (_isCopying, _copied, _announced, _wakeAt) = (true, _group.Frontiers.Applied, 0, now);
+            }
+        }
+
+        bool isWakeDue = HasUnannounced && (now >= _wakeAt || _unannouncedBytes >= WakeBytes);
+        if (_isCopying)
+        {
+            CopyApplied(isEverything: isWakeDue || _applier.Snapshots.IsBusy);
+        }
+
+        if (isWakeDue)
+        {
+            (_announced, _unannouncedBytes, _wakeAt) = (_copied, 0, now + WakeIntervalNs);
+        }
+
+        FeedLoad? loaded = _load?.TryFinish() == true ? _load : null;
+        bool any = isWakeDue || _hasRequest || loaded is not null;
+        if (any)
+        {
+            (_hasRequest, _idleAt) = (false, long.Min(_idleAt, now + IdleNs));
+            _load = loaded is null ? _load : null;
+            Serve(isWakeDue, loaded);
+        }
+
+        if (now >= _idleAt || (_isCopying && Volatile.Read(ref _consumers) == 0))
+        {
+            ReleaseIfIdle(now);
+        }
+
+        return Snapshots.Step() || any;
+    }
+
+    /// <summary>The group has stopped.</summary>
+    internal void Stop(Refusal refusal)
+    {
+        _load?.Close();
+        _load = null;
+        Snapshots.Stop(refusal);
+        Refuse(refusal);
+    }
+
+    private void Refuse(Refusal refusal)
+    {
+        Waiter[] waiters;
+        lock (_lock)
+        {
+            (_stopped, waiters) = (refusal, [.. _waiters]);
+            _waiters.Clear();
+            _recent.Clear();
+        }
+
+        foreach (Waiter waiter in waiters)
+        {
+            waiter.Done.Refuse(refusal);
+        }
+    }
+
+    private void CopyApplied(bool isEverything)
+    {
+        (LogSuffix log, ulong applied) = (_group.Suffix, _group.Frontiers.Applied);
+        while (_copied < applied && (isEverything || _copied + 1 < log.FirstCached
+            || log.BytesAfter(_copied) - log.BytesAfter(applied) >= FeedBatch.BytesMax))
+        {
+            // Entries that are not in memory are skipped here, and read on request.
+            FeedBatch? batch = TryCopyCached(_copied, applied);
+            _unannouncedBytes += batch?.Bytes ?? 0;
+            lock (_lock)
+            {
+                _copied = batch?.Last ?? applied;
+                if (batch is not null)
+                {
+                    _recent.Add(batch, Volatile.Read(ref _consumers));
+                }
+            }
+        }
+    }
+
+    private FeedBatch? TryCopyCached(ulong after, ulong last)
+    {
+        last = ulong.Min(last, _group.Suffix.Holes.ReadableBehind(after));
+        return _group.Suffix.TryRange(after + 1, last, int.MaxValue, FeedBatch.BytesMax, out SuffixRange range)
+            ? Copy(_group.Suffix.Bytes(range), after + (ulong)range.Count)
+            : null;
+    }
+
+    private FeedBatch Copy(ReadOnlySpan<byte> records, ulong last)
+    {
+        Invariant.Holds(last <= _group.Frontiers.Applied);
+        return new FeedBatch(records, last, _applier.Sessions.Suppressed, CurrentOrigin);
+    }
+
+    private void Serve(bool isWakeDue, FeedLoad? loaded)
+    {
+        List<(Waiter Waiter, FeedBatch? Batch)> served = [];
+        lock (_lock)
+        {
+            int kept = 0;
+            for (int i = 0; i < _waiters.Count; i++)
+            {
+                Waiter waiter = _waiters[i];
+                waiter.IsAtEnd = waiter.After >= _copied || (waiter.IsAtEnd && !isWakeDue);
+                if (!waiter.IsAtEnd && TryRead(waiter.After, loaded, out FeedBatch? batch))
+                {
+                    served.Add((waiter, batch));
+                }
+                else
+                {
+                    _waiters[kept++] = waiter;
+                }
+            }
+
+            _waiters.RemoveRange(kept, _waiters.Count - kept);
+        }
+
+        foreach ((Waiter waiter, FeedBatch? batch) in served)
+        {
+            waiter.Done.Complete(batch);
+        }
+    }
+
+    /// <returns>False if the caller must wait for the disk.</returns>
+    private bool TryRead(ulong after, FeedLoad? loaded, out FeedBatch? batch)
+    {
+        bool isLoaded = loaded?.After == after;
+        batch = isLoaded ? loaded!.Result : _recent.Take(after) ?? TryCopyCached(after, _copied);
+        ulong last = ulong.Min(_copied, _group.Suffix.Holes.ReadableBehind(after));
+
+        // Recovery counts the first entry as trimmed once there is a snapshot, although it may still be on the disk.
+        bool isTrimmed = after < _group.Frontiers.Trimmed && _group.Frontiers.Trimmed > 1;
+        if (batch is not null || isLoaded || last == after || isTrimmed)
+        {
+            return true;
+        }
+
+        _load ??= new FeedLoad(_group, _budget, after, last, Copy);
+        return false;
+    }
+
+    private void ReleaseIfIdle(long now)
+    {
+        lock (_lock)
+        {
+            _wasRead &= _consumers > 0;
+            _idleAt = _wasRead ? now + IdleNs : long.MaxValue;
+            if (!_wasRead)
+            {
+                _recent.Clear();
+                _isCopying = _waiters.Count > 0;
+            }
+
+            _wasRead = false;
+        }
+    }
+
+    private sealed class Waiter(ulong after, FeedCompletion<FeedBatch> done)
+    {
+        internal ulong After => after;
+
+        internal FeedCompletion<FeedBatch> Done => done;
+
+        /// <summary>It waits for new entries, and is served only at the next wake-up.</summary>
+        internal bool IsAtEnd { get; set; }
+    }
+}

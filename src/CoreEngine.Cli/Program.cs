@@ -26,6 +26,7 @@ internal static class Program
             AdminTool.Create(),
             BackupCommands.CreateBackup(),
             BackupCommands.CreateRestore(),
+            FeedCommand.Create(),
             CheckCommand.Create(),
             InspectCommand.Create(),
             VerifyCommand.Create(),

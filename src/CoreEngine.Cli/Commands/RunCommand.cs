@@ -124,7 +124,12 @@ internal static class RunCommand
         GroupOptions protocol = keys is null ? GroupOptions.Raft()
             : config.ToHotStuffOptions() is { } hotStuff ? GroupOptions.HotStuff(keys.Keys, hotStuff)
             : GroupOptions.Raft(keys.Keys);
-        Group group = await engine.OpenGroupAsync(GroupName, machine, protocol, stop);
+        var snapshots = new SnapshotOptions
+        {
+            RetainFor = TimeSpan.FromSeconds(config.RetainLogSeconds),
+            RetainBytes = config.RetainLogBytes,
+        };
+        Group group = await engine.OpenGroupAsync(GroupName, machine, protocol with { Snapshots = snapshots }, stop);
         long heapBytes = HeapLimit.Bytes;
         var memory = new MemoryBudget(
             machine.Store, heapBytes, config.MaxMemoryBytes, config.Peers.Count * config.Shards);

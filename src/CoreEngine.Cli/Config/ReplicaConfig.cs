@@ -110,6 +110,12 @@ internal sealed record ReplicaConfig
     /// <summary>The limit on keys and values; null derives it from the heap limit.</summary>
     internal long? MaxMemoryBytes { get; init; }
 
+    /// <inheritdoc cref="SnapshotOptions.RetainFor"/>
+    internal long RetainLogSeconds { get; init; }
+
+    /// <inheritdoc cref="SnapshotOptions.RetainBytes"/>
+    internal long RetainLogBytes { get; init; }
+
     internal bool IsHotStuff { get; init; }
 
     /// <summary>The key directory, as an absolute path. Empty if the group is unsigned.</summary>

@@ -20,7 +20,8 @@ internal static class ReplicaConfigReader
         + "electionMinMs, electionMaxMs, proposalTimeoutMs, spinMicros, gatherMicros, segmentBytes, shards, cores, "
         + "diskRing, peerTransport, fabricProvider, fabricInterface, trustedNetwork, connectionsMax, "
         + "tlsCertificate, tlsKey, tlsTrust, clientTlsCertificate, clientTlsKey, clientPasswordFile, "
-        + "adminPasswordFile, tlsReloadSeconds, maxMemoryBytes, protocol, keys, roundsPerLeader, "
+        + "adminPasswordFile, tlsReloadSeconds, maxMemoryBytes, retainLogSeconds, retainLogBytes, "
+        + "protocol, keys, roundsPerLeader, "
         + "allowUnauthenticatedPeers";
 
     /// <summary>Reads and checks a file. A relative data directory is meant from where the file stands.</summary>
@@ -121,12 +122,19 @@ internal static class ReplicaConfigReader
                 "tlsTrust" => config with { TlsTrust = fields.Text() },
                 "tlsReloadSeconds" => config with { TlsReloadSeconds = fields.Whole() },
                 "maxMemoryBytes" => config with { MaxMemoryBytes = fields.Number(1 << 20, 1 << 30) },
-                _ => ReadSigning(ref fields, config, key),
+                _ => ReadRetention(ref fields, config, key),
             };
         }
 
         return config;
     }
+
+    private static ReplicaConfig ReadRetention(ref JsonFields fields, ReplicaConfig config, string key) => key switch
+    {
+        "retainLogSeconds" => config with { RetainLogSeconds = fields.Number(0, int.MaxValue) },
+        "retainLogBytes" => config with { RetainLogBytes = fields.Number(0, long.MaxValue) },
+        _ => ReadSigning(ref fields, config, key),
+    };
 
     private static ReplicaConfig ReadSigning(ref JsonFields fields, ReplicaConfig config, string key) => key switch
     {

@@ -24,6 +24,9 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
     private const int FlushBytes = 128 * 1024;
     private const int DeadlineMark = -2;
 
+    /// <summary>Takes a key with its value, or with its deadline and the log time.</summary>
+    internal delegate void Visitor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isDeadline);
+
     internal IEnumerable<Deadline> Deadlines { get; init; } = [];
 
     internal long NowMs { get; init; }
@@ -73,23 +76,36 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
         KeyValueStore store, PipeReader reader, CancellationToken cancellationToken)
     {
         store.Clear();
+        (ulong index, ulong digest) = await ScanAsync(
+            reader, (key, value, isDeadline) => Restore(store, key, value, isDeadline), null, cancellationToken)
+            .ConfigureAwait(false);
+        store.Restored(digest);
+        return index;
+    }
+
+    /// <summary>Shows every key to a visitor, and calls <paramref name="flush"/> between reads.</summary>
+    /// <exception cref="InvalidDataException">The bytes are malformed.</exception>
+    internal static async ValueTask<(ulong Index, ulong Digest)> ScanAsync(
+        PipeReader reader, Visitor visitor, Func<ValueTask>? flush, CancellationToken cancellationToken)
+    {
         (ulong Index, ulong Digest)? head = null;
         while (true)
         {
             System.IO.Pipelines.ReadResult read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> rest = read.Buffer;
-            bool isOver = Take(store, ref rest, ref head);
+            bool isOver = Take(visitor, ref rest, ref head);
             reader.AdvanceTo(rest.Start, isOver ? rest.Start : read.Buffer.End);
             if (isOver && head is { } found)
             {
-                store.Restored(found.Digest);
-                return found.Index;
+                return found;
             }
 
             if (read.IsCompleted)
             {
                 throw new InvalidDataException("the store's snapshot is truncated");
             }
+
+            await (flush?.Invoke() ?? default).ConfigureAwait(false);
         }
     }
 
@@ -116,7 +132,7 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
     }
 
     /// <summary>Takes in whole keys. True when the end was met.</summary>
-    private static bool Take(KeyValueStore store, ref ReadOnlySequence<byte> rest, ref (ulong, ulong)? head)
+    private static bool Take(Visitor visitor, ref ReadOnlySequence<byte> rest, ref (ulong, ulong)? head)
     {
         Span<byte> words = stackalloc byte[HeadBytes];
         if (head is null)
@@ -158,15 +174,15 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
             }
 
             ReadOnlySequence<byte> value = rest.Slice(LengthsBytes + keyLength, valueLength);
-            Restore(store, rest.Slice(LengthsBytes, keyLength), value, isDeadline);
+            Visit(visitor, rest.Slice(LengthsBytes, keyLength), value, isDeadline);
             rest = rest.Slice(LengthsBytes + keyLength + valueLength);
         }
 
         return false;
     }
 
-    private static void Restore(
-        KeyValueStore store, in ReadOnlySequence<byte> key, in ReadOnlySequence<byte> value, bool isDeadline)
+    private static void Visit(
+        Visitor visitor, in ReadOnlySequence<byte> key, in ReadOnlySequence<byte> value, bool isDeadline)
     {
         byte[]? rented = null;
         ReadOnlySpan<byte> keyBytes = key.FirstSpan;
@@ -181,15 +197,19 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
             valueBytes = rented.AsSpan((int)key.Length, (int)value.Length);
         }
 
-        store.NowMs = isDeadline ? BinaryPrimitives.ReadInt64LittleEndian(valueBytes[8..]) : store.NowMs;
-        bool isRestored = isDeadline
-            ? store.TrySetDeadline(keyBytes, BinaryPrimitives.ReadInt64LittleEndian(valueBytes))
-            : store.TryRestore(keyBytes, valueBytes);
+        visitor(keyBytes, valueBytes, isDeadline);
         if (rented is not null)
         {
             ArrayPool<byte>.Shared.Return(rented);
         }
+    }
 
+    private static void Restore(KeyValueStore store, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isDeadline)
+    {
+        store.NowMs = isDeadline ? BinaryPrimitives.ReadInt64LittleEndian(value[8..]) : store.NowMs;
+        bool isRestored = isDeadline
+            ? store.TrySetDeadline(key, BinaryPrimitives.ReadInt64LittleEndian(value))
+            : store.TryRestore(key, value);
         if (!isRestored)
         {
             throw new InvalidDataException("a key of the snapshot does not fit into this replica's store");

@@ -51,6 +51,7 @@ internal sealed class RespSession : IDisposable
     private readonly TransferPermit _permit;
     private readonly ClientLogin _login;
     private readonly BackupDownload _backup;
+    private readonly FeedDownload _feed;
     private long _commands;
 
     /// <summary>The current command, if it is a write.</summary>
@@ -77,6 +78,7 @@ internal sealed class RespSession : IDisposable
         _server = server;
         _login = new ClientLogin(socket, server);
         _backup = new BackupDownload(server);
+        _feed = new FeedDownload(server);
         Stream stream = _login.Stream;
         _input = PipeReader.Create(
             stream, new StreamPipeReaderOptions(bufferSize: ServerLimits.InputBytes, leaveOpen: true));
@@ -137,6 +139,7 @@ internal sealed class RespSession : IDisposable
         _socket.Dispose();
         _login.Dispose();
         _backup.Dispose();
+        _feed.Dispose();
         _permit.Dispose();
         _server.Memory.Release(ref _reservedBytes);
         _pool.Return(_parts);
@@ -386,9 +389,12 @@ internal sealed class RespSession : IDisposable
     private async ValueTask InquireAsync(CommandCode code)
     {
         string[] sections = Words(code == CommandCode.Admin ? AdminWordBytesMax : ShownBytesMax);
-        if (code == CommandCode.Admin && sections[0].Equals("BACKUP", StringComparison.OrdinalIgnoreCase))
+        if (code == CommandCode.Admin && sections[0].ToUpperInvariant() is ("BACKUP" or "FEED") and var download)
         {
-            if (await _backup.AnswerAsync(sections, _replies) is { } problem)
+            string? problem = download == "FEED"
+                ? await _feed.AnswerAsync(sections, _replies)
+                : await _backup.AnswerAsync(sections, _replies);
+            if (problem is not null)
             {
                 Write(AdminReply.Error(problem));
             }

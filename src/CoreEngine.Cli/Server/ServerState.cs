@@ -21,6 +21,9 @@ internal sealed class ServerState(
     /// <summary>Backups being downloaded. Changed with <see cref="Interlocked"/>.</summary>
     internal int Backups;
 
+    /// <summary>Change feeds being read. Changed with <see cref="Interlocked"/>.</summary>
+    internal int Feeds;
+
     private readonly LogThrottle _log = new((_, line) => log(line), TimeProvider.System);
     private int _connections;
 

@@ -112,6 +112,12 @@ internal static class FeatureCommands
             new Option<long>("--callers") { Description = "proposals in flight" },
             1_024,
             OverheadRows.RunAsync),
+        Of(
+            "feed",
+            "writes with ten change feed consumers and without, interleaved in one process, 16 B",
+            new Option<long>("--callers") { Description = "proposals in flight" },
+            1_024,
+            FeedRows.RunAsync),
         Of("levels", "the cluster at every level of durability, 16 B", null, 0, LevelRows.RunAsync),
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", null, 0, SessionRows.RunAsync),
         Of(

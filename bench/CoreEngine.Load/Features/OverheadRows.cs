@@ -67,7 +67,7 @@ internal static class OverheadRows
         return counts.Sum() / Stopwatch.GetElapsedTime(start).TotalSeconds;
     }
 
-    private static async Task<long> CallAsync(Group group, CancellationToken stop)
+    internal static async Task<long> CallAsync(Group group, CancellationToken stop)
     {
         byte[] command = new byte[16];
         byte[] reply = new byte[8];
@@ -101,7 +101,7 @@ internal static class OverheadRows
     private sealed record Variant(
         string Name, Func<CancellationToken, Task<long>> Call, Func<IDisposable>? Enter = null);
 
-    private sealed class SpanSum : IStateMachine
+    internal sealed class SpanSum : IStateMachine
     {
         public bool InlineSafe => true;
 

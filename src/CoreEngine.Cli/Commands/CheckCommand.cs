@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.CommandLine;
 using System.Globalization;
+using System.Linq;
 using CoreEngine.Simulation.Checkers;
 using CoreEngine.Simulation.Histories;
 
@@ -28,7 +29,8 @@ internal static class CheckCommand
         {
             Description = "Also writes the history as Porcupine operations, in JSON Lines, to this file.",
         };
-        var command = new Command("check", "Checks a history for linearizability, or validates a protocol trace.")
+        var command = new Command(
+            "check", "Checks a history for linearizability or serializability, or validates a protocol trace.")
         {
             files, edn, porcupine, trace,
         };
@@ -51,6 +53,14 @@ internal static class CheckCommand
 
     private static int Run(string[] files, string? edn, string? porcupine)
     {
+        if (files.Select(HistoryFiles.TryLoadTransactions).FirstOrDefault(static one => one is not null) is { } found)
+        {
+            return files.Length == 1 && (edn ?? porcupine) is null
+                ? CheckTransactions(found)
+                : throw new BadInputException(
+                    "a history of transactions is checked alone; omit the other files, --edn and --porcupine");
+        }
+
         IReadOnlyList<HistoryEvent> events = HistoryFiles.Load(files);
         if (events.Count == 0)
         {
@@ -67,6 +77,20 @@ internal static class CheckCommand
             + $"{verdict.Steps} steps"));
         Console.WriteLine(verdict.Explanation);
         return verdict.Verdict == Verdict.Linearizable ? ExitCode.Ok : ExitCode.Fault;
+    }
+
+    private static int CheckTransactions(IReadOnlyList<TransactionEvent> events)
+    {
+        SerializabilityVerdict verdict = SerializabilityChecker.Check(events);
+        string name = verdict.Judgement switch
+        {
+            Judgement.Holds => "serializable",
+            Judgement.Violated => "VIOLATION",
+            _ => "undecided",
+        };
+        Console.WriteLine($"{name}: {verdict.Transactions} transactions, {verdict.Edges} dependencies");
+        Console.WriteLine(verdict.Explanation);
+        return verdict.Judgement == Judgement.Holds ? ExitCode.Ok : ExitCode.Fault;
     }
 
     /// <summary>A verdict as one word.</summary>

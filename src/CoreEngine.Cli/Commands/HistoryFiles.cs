@@ -8,6 +8,8 @@ namespace CoreEngine.Cli.Commands;
 /// <summary>History files in and out.</summary>
 internal static class HistoryFiles
 {
+    private const int FirstLineBytesMax = 1024 * 1024;
+
     /// <summary>Reads files and makes one history of them.</summary>
     /// <exception cref="BadInputException">A file is missing or no history, or the files do not fit
     /// together.</exception>
@@ -91,7 +93,27 @@ internal static class HistoryFiles
         }
     }
 
-    private static FileStream Create(string path)
+    /// <summary>Reads a history of transactions.</summary>
+    /// <returns>Null if the file is missing or does not start with a transaction.</returns>
+    /// <exception cref="BadInputException">A later line is invalid.</exception>
+    internal static IReadOnlyList<TransactionEvent>? TryLoadTransactions(string path)
+    {
+        using FileStream? file = File.Exists(path) ? File.OpenRead(path) : null;
+        if (file is not { CanSeek: true })
+        {
+            return null;
+        }
+
+        byte[] head = new byte[long.Min(file.Length, FirstLineBytesMax)];
+        file.ReadExactly(head);
+        file.Position = 0;
+        return !StartsWithTransaction(head) ? null
+            : TransactionFile.TryRead(file, out IReadOnlyList<TransactionEvent>? events, out string? reason) ? events
+            : throw new BadInputException($"{path} is not a valid history (one JSON object per line): {reason}");
+    }
+
+    /// <exception cref="BadInputException">The file cannot be created.</exception>
+    internal static FileStream Create(string path)
     {
         try
         {
@@ -101,5 +123,12 @@ internal static class HistoryFiles
         {
             throw new BadInputException($"{path} cannot be written: {exception.Message}");
         }
+    }
+
+    private static bool StartsWithTransaction(byte[] head)
+    {
+        int end = Array.IndexOf(head, (byte)'\n');
+        using var line = new MemoryStream(head, 0, end < 0 ? head.Length : end + 1);
+        return TransactionFile.TryRead(line, out IReadOnlyList<TransactionEvent>? first, out _) && first.Count > 0;
     }
 }

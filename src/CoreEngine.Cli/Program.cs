@@ -21,6 +21,7 @@ internal static class Program
             KeysCommand.Create(),
             RunCommand.Create(),
             DemoCommand.Create(),
+            Demo.Bank.BankServer.CreateCommand(),
             ClientCommand.Create(),
             BenchCommand.Create(),
             AdminTool.Create(),

@@ -1,9 +1,11 @@
 using System;
 using System.Collections.Generic;
 using System.CommandLine;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Demo.Bank;
 using CoreEngine.Cli.Demo.Documents;
 
 namespace CoreEngine.Cli.Commands;
@@ -45,10 +47,14 @@ internal static class DemoCommand
         {
             Description = "Runs four HotStuff replicas instead, one of which equivocates, and prints the evidence.",
         };
+        var bank = new Option<bool>("--bank")
+        {
+            Description = "Runs bank transfers on five replicas instead, through a shard split, kills and a partition.",
+        };
         var command =
             new Command("demo", "Runs three replicas under load, kills them and checks the clients' history.")
         {
-            seconds, history, keep, tls, documents, text, byzantine,
+            seconds, history, keep, tls, documents, text, byzantine, bank,
         };
         command.Validators.Add(result =>
         {
@@ -62,6 +68,11 @@ internal static class DemoCommand
             {
                 result.AddError("--text: cannot be combined with --crdt or --byzantine; choose one demo");
             }
+
+            if (result.GetValue(bank) && new[] { documents, text, byzantine }.Any(result.GetValue))
+            {
+                result.AddError("--bank: cannot be combined with --crdt, --text or --byzantine; choose one demo");
+            }
         });
         command.SetAction((parsed, _) => parsed.GetValue(documents) ? MergeAsync(parsed.GetValue(keep))
             : parsed.GetValue(text) ? TextAsync(parsed.GetValue(keep))
@@ -71,7 +82,8 @@ internal static class DemoCommand
                     parsed.GetValue(history),
                     parsed.GetValue(keep),
                     parsed.GetValue(tls) || parsed.GetValue(byzantine),
-                    parsed.GetValue(byzantine))));
+                    parsed.GetValue(byzantine)),
+                parsed.GetValue(bank)));
         return command;
     }
 
@@ -87,11 +99,18 @@ internal static class DemoCommand
         return await run.RunAsync(stop);
     });
 
-    private static async Task<int> RunAsync(DemoOptions options)
+    private static async Task<int> RunAsync(DemoOptions options, bool isBank)
     {
-        if (options.Seconds is < SecondsMin or > SecondsMax)
+        int max = isBank ? BankDemo.SecondsMax : SecondsMax;
+        if (options.Seconds < SecondsMin || options.Seconds > max)
         {
-            throw new BadInputException($"--seconds: is {options.Seconds}; use {SecondsMin} to {SecondsMax}");
+            throw new BadInputException($"--seconds: is {options.Seconds}; use {SecondsMin} to {max}");
+        }
+
+        if (isBank)
+        {
+            return await JudgeAsync(
+                options.Keep, (directory, stop) => BankDemo.RunAsync(options, directory, Console.Out, stop));
         }
 
         return await JudgeAsync(options.Keep, async (directory, stop) =>

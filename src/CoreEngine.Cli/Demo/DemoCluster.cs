@@ -14,6 +14,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Demo;
 
+/// <summary>The size of a <see cref="DemoCluster"/>.</summary>
+/// <param name="Partitioned">How many of the last replicas the proxies separate from the others.</param>
+internal sealed record DemoShape(int Replicas, int Partitioned = 1, int SegmentBytes = 16 * 1024 * 1024)
+{
+    internal bool IsPartitioned(long replica) => replica > Replicas - Partitioned;
+}
+
 /// <summary>Replicas in separate processes on loopback, each with its own data directory.</summary>
 internal sealed class DemoCluster : IDisposable
 {
@@ -29,8 +36,6 @@ internal sealed class DemoCluster : IDisposable
 
     /// <summary>Where authority and certificates stand, beside the data directories.</summary>
     internal const string CertificateFolder = "certificates";
-
-    private const int SegmentBytes = 16 * 1024 * 1024;
 
     private static readonly TimeSpan CertificateLife = TimeSpan.FromDays(30);
 
@@ -48,7 +53,7 @@ internal sealed class DemoCluster : IDisposable
 
     internal IReadOnlyList<ReplicaProcess> Replicas { get; }
 
-    /// <summary>One per replica, or none. They carry all connections to and from the last replica.</summary>
+    /// <summary>One per replica, or none. They carry all connections across the partition.</summary>
     internal LinkDoor[] Proxies { get; }
 
     internal IReadOnlyList<IPEndPoint> Endpoints => [.. Replicas.Select(static replica => replica.Client)];
@@ -56,12 +61,18 @@ internal sealed class DemoCluster : IDisposable
     /// <summary>Formats the data directories and writes the configurations.</summary>
     /// <param name="directory">Where.</param>
     /// <param name="withTls">Links by TLS, with certificates of a new authority.</param>
-    /// <param name="withDoor">Routes the last replica's connections through proxies, to partition it.</param>
+    /// <param name="withDoor">Routes the connections between two sides through proxies, to partition them.</param>
     /// <param name="hotStuff">Four HotStuff replicas with new keys, instead of three Raft replicas.</param>
+    /// <param name="shape">Null for the usual number of replicas.</param>
     internal static DemoCluster Format(
-        DemoDirectory directory, bool withTls = false, bool withDoor = false, bool hotStuff = false)
+        DemoDirectory directory,
+        bool withTls = false,
+        bool withDoor = false,
+        bool hotStuff = false,
+        DemoShape? shape = null)
     {
-        int count = hotStuff ? 4 : ReplicaCount;
+        shape ??= new DemoShape(hotStuff ? 4 : ReplicaCount);
+        int count = shape.Replicas;
         string protocol = hotStuff ? $"  \"protocol\": \"hotstuff\",\n  \"keys\": \"{KeyFolder}\",\n" : string.Empty;
         int[] ports = FreePorts.Find(2 * count);
         LinkDoor[] proxies = withDoor
@@ -73,9 +84,10 @@ internal sealed class DemoCluster : IDisposable
         {
             var client = new IPEndPoint(IPAddress.Loopback, ports[count + i]);
             replicas[i] = new ReplicaProcess(directory, (uint)(i + 1), client);
-            Engine.Format(replicas[i].DataDirectory, cluster, replicas[i].Replica, SegmentBytes);
+            Engine.Format(replicas[i].DataDirectory, cluster, replicas[i].Replica, shape.SegmentBytes);
             string tls = withTls ? Certify(replicas[i], directory, cluster) : string.Empty;
-            File.WriteAllText(replicas[i].ConfigFile, Config(replicas[i], cluster, ports, proxies, tls + protocol));
+            File.WriteAllText(
+                replicas[i].ConfigFile, Config(replicas[i], cluster, shape, ports, proxies, tls + protocol));
         }
 
         if (hotStuff)
@@ -166,7 +178,7 @@ internal sealed class DemoCluster : IDisposable
     }
 
     private static string Config(
-        ReplicaProcess replica, ClusterId cluster, int[] ports, LinkDoor[] proxies, string extra)
+        ReplicaProcess replica, ClusterId cluster, DemoShape shape, int[] ports, LinkDoor[] proxies, string extra)
     {
         var text = new StringBuilder();
         IFormatProvider invariant = CultureInfo.InvariantCulture;
@@ -174,14 +186,15 @@ internal sealed class DemoCluster : IDisposable
             + $"\"{Path.GetFileName(replica.DataDirectory)}\",\n");
         text.Append(
             invariant, $"  \"cluster\": \"{cluster}\",\n  \"listen\": \"127.0.0.1:{ports[replica.Replica - 1]}\",\n");
-        text.Append(invariant, $"  \"client\": \"{replica.Client}\",\n  \"segmentBytes\": {SegmentBytes},\n");
+        text.Append(invariant, $"  \"client\": \"{replica.Client}\",\n  \"segmentBytes\": {shape.SegmentBytes},\n");
         text.Append(invariant, $"  \"electionMinMs\": {ElectionMaxMs / 2},\n  \"electionMaxMs\": {ElectionMaxMs},\n");
         text.Append(extra).Append(invariant, $"  \"proposalTimeoutMs\": 2000,\n  \"peers\": [\n");
         for (int other = 1; other <= ports.Length / 2; other++)
         {
             if (other != replica.Replica)
             {
-                bool isProxied = other == proxies.Length || replica.Replica == proxies.Length;
+                bool isProxied = proxies.Length > 0
+                    && shape.IsPartitioned(other) != shape.IsPartitioned(replica.Replica);
                 int port = isProxied ? proxies[other - 1].Port : ports[other - 1];
                 text.Append(invariant, $"    {{ \"replica\": {other}, \"address\": \"127.0.0.1:{port}\" }},\n");
             }

@@ -10,11 +10,18 @@ namespace CoreEngine.Cli.Demo;
 internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEndPoint client) : IDisposable
 {
     private ToolProcess? _process;
+    private volatile Serving? _serving;
 
     internal uint Replica { get; } = replica;
 
     /// <summary>Where its clients connect.</summary>
     internal IPEndPoint Client { get; } = client;
+
+    /// <summary>The tool's command that runs the replica.</summary>
+    internal string Command { get; set; } = "run";
+
+    /// <summary>Receives each line of standard output.</summary>
+    internal Action<string>? OnOutput { get; set; }
 
     /// <summary>Additional options for <c>coreengine run</c>.</summary>
     internal string[] Flags { get; set; } = [];
@@ -33,20 +40,41 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _process?.Dispose();
         string log = directory.File(string.Create(CultureInfo.InvariantCulture, $"replica-{Replica}.log"));
-        string[] arguments = ["run", "--config", ConfigFile, "--stop-with-parent", .. Flags];
+        string[] arguments = [Command, "--config", ConfigFile, "--stop-with-parent", .. Flags];
         ToolProcess process = ToolProcess.Start(arguments, log, line =>
         {
             if (line.StartsWith(RunCommand.ReadyWord, StringComparison.Ordinal))
             {
                 ready.TrySetResult();
             }
+
+            OnOutput?.Invoke(line);
         });
         _process = process;
-        if (await Task.WhenAny(ready.Task, process.WaitAsync()) != ready.Task)
+        Task exited = process.WaitAsync();
+        if (await Task.WhenAny(ready.Task, exited) != ready.Task)
         {
             throw new DemoException($"replica {Replica} ended before it was ready:\n{process.Tail()}");
         }
+
+        _serving = new Serving(process, exited);
     }
+
+    /// <summary>Any thread: writes a line to standard input, unless the replica is down or still starting.</summary>
+    /// <returns>Completes when the process that was written to has exited and its output was read.</returns>
+    internal Task Send(string line)
+    {
+        Serving? serving = _serving;
+        if (serving is { Exited.IsCompleted: false })
+        {
+            serving.Process.WriteLine(line);
+        }
+
+        return serving?.Exited ?? Task.CompletedTask;
+    }
+
+    /// <summary>The last lines of the log.</summary>
+    internal string Tail() => _process?.Tail() ?? string.Empty;
 
     /// <summary>SIGKILL. Returns once the process is gone.</summary>
     internal async Task KillAsync()
@@ -71,4 +99,6 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
     }
 
     public void Dispose() => _process?.Dispose();
+
+    private sealed record Serving(ToolProcess Process, Task Exited);
 }

@@ -19,6 +19,7 @@ internal sealed class ToolProcess : IDisposable
     private readonly string _log;
     private readonly Queue<string> _tail = new();
     private readonly Lock _lock = new();
+    private readonly Lock _inputLock = new();
     private readonly Task _reading;
 
     private ToolProcess(Process process, string log, Action<string> onLine)
@@ -85,6 +86,22 @@ internal sealed class ToolProcess : IDisposable
         if (!_process.HasExited)
         {
             _process.Kill();
+        }
+    }
+
+    /// <summary>Any thread: writes a line to standard input. It is lost if the process has ended.</summary>
+    internal void WriteLine(string line)
+    {
+        try
+        {
+            lock (_inputLock)
+            {
+                _process.StandardInput.WriteLine(line);
+            }
+        }
+        catch (Exception error) when (error is IOException or InvalidOperationException)
+        {
+            // The caller learns of the exit from WaitAsync.
         }
     }
 

@@ -15,6 +15,8 @@ public sealed class BadInputTests
     [InlineData("simulate --seeds 1 --jobs 2147483647")]
     [InlineData("explore --minutes 1e300")]
     [InlineData("check /dev/null")]
+    [InlineData("demo --bank --crdt")]
+    [InlineData("demo --bank --seconds 601")]
     public async Task Exits_with_the_code_for_bad_input(string line) =>
         Assert.Equal(ExitCode.BadInput, await Program.Main(line.Split(' ')));
 

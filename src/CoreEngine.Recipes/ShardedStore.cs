@@ -30,6 +30,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
             new StoreNode(replica, _router, settings).RunAsync(_stopping.Token),
             _client.SweepPeriodicallyAsync(_stopping.Token));
         _disposal = new(() => StopAsync(replica, running));
+        replica.LogFailureOf(running);
     }
 
     /// <summary>The store's name.</summary>
@@ -123,7 +124,11 @@ public sealed partial class ShardedStore : IAsyncDisposable
         _map.CancelAsync(cancellationToken);
 
     /// <summary>Closes the store's groups on this replica and keeps their data.</summary>
-    public ValueTask DisposeAsync() => new(_disposal.Value);
+    public async ValueTask DisposeAsync()
+    {
+        await _disposal.Value.ConfigureAwait(false);
+        _stopping.Dispose();
+    }
 
     private async Task StopAsync(EngineReplica replica, Task running)
     {
@@ -136,7 +141,6 @@ public sealed partial class ShardedStore : IAsyncDisposable
         finally
         {
             await replica.StopAsync().ConfigureAwait(false);
-            _stopping.Dispose();
         }
     }
 }

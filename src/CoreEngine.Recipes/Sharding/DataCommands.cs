@@ -55,7 +55,7 @@ internal static class DataCommands
     /// <summary>Ensures that the source never freezes a slice at this version, unless it has already.</summary>
     internal static ReadOnlyMemory<byte> Fence(ulong version) => Begin(DataOperation.Fence, version).WrittenMemory;
 
-    /// <summary>A query that returns the frozen slice's chunk at a cursor, in the form that the target imports.</summary>
+    /// <summary>A query that returns the frozen slice's chunk at a cursor, as an import for the target.</summary>
     internal static ReadOnlyMemory<byte> Export(ulong version, ReadOnlySpan<byte> cursor, int chunkBytes)
     {
         ArrayBufferWriter<byte> writer = Begin(DataOperation.Export, version);

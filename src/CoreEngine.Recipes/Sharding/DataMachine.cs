@@ -61,7 +61,8 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
         bool isValid = operation switch
         {
             DataOperation.Create => Create(version, ref reader),
-            DataOperation.Prepare => Start(version, Store.IsFull ? TransferPhase.None : TransferPhase.Receiving, reader),
+            DataOperation.Prepare =>
+                Start(version, Store.IsFull ? TransferPhase.None : TransferPhase.Receiving, reader),
             DataOperation.Fence => Start(version, TransferPhase.None, reader),
             DataOperation.Freeze => Freeze(version, ref reader),
             DataOperation.Import => Import(version, ref reader),

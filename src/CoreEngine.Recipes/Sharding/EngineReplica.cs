@@ -24,6 +24,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     private readonly ConcurrentDictionary<uint, (Group Group, IStoreMachine Machine)> _groups = new();
     private readonly Dictionary<uint, long> _failedAt = [];
+    private readonly List<Task> _deletions = [];
     private readonly ILogger _logger = settings.Options.Logger ?? NullLogger.Instance;
     private readonly string _service = "coreengine.store." + settings.Name;
     private IDisposable? _handler;
@@ -62,7 +63,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         try
         {
             await OpenDataGroupAsync(group, CancellationToken.None).ConfigureAwait(false);
-            LogOpened(_logger, group.NameIn(settings.Name));
+            LogOpened(_logger, _groups[group.Group].Group.Name);
         }
         catch (Exception error) when (error is EngineOpenException or ArgumentException or InvalidOperationException)
         {
@@ -71,19 +72,20 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         }
     }
 
-    public async Task DeleteAsync(uint group)
+    public void Delete(uint group)
     {
-        try
+        _ = _deletions.RemoveAll(static deletion => deletion.IsCompleted);
+        if (_groups.TryRemove(group, out var retired))
         {
-            _ = _groups.TryRemove(group, out var deleted);
-            await engine.DeleteGroupAsync(group).ConfigureAwait(false);
-            LogDeleted(_logger, deleted.Group.Name);
-        }
-        catch (Exception error) when (error is ArgumentException or InvalidOperationException)
-        {
-            LogFailed(_logger, error, "delete", group, settings.Name);
+            _deletions.Add(DeleteAsync(retired.Group));
         }
     }
+
+    internal void LogFailureOf(Task background) => _ = background.ContinueWith(
+        failed => LogStopped(_logger, failed.Exception!, settings.Name),
+        CancellationToken.None,
+        TaskContinuationOptions.OnlyOnFaulted,
+        TaskScheduler.Default);
 
     /// <summary>Opens the map's group and the stored data groups. It needs no other replica.</summary>
     internal async Task StartAsync(CancellationToken cancellationToken)
@@ -120,7 +122,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     internal async Task StopAsync()
     {
         _handler?.Dispose();
-        Task[] closing = [.. _groups.Keys.Select(CloseAsync)];
+        Task[] closing = [.. _groups.Keys.Select(CloseAsync), .. _deletions];
         await Task.WhenAll(closing).ConfigureAwait(false);
 
         async Task CloseAsync(uint group)
@@ -145,6 +147,9 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     [LoggerMessage(3, LogLevel.Error, "Cannot {Action} data group {Group} of store '{Store}' on this replica.")]
     private static partial void LogFailed(ILogger logger, Exception error, string action, uint group, string store);
 
+    [LoggerMessage(4, LogLevel.Critical, "The background work of store '{Store}' has failed. Restart this replica.")]
+    private static partial void LogStopped(ILogger logger, Exception error, string store);
+
     private static async ValueTask<GroupReply> ProposeAsync(
         Group group, GroupCall call, CancellationToken cancellationToken)
     {
@@ -153,7 +158,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         GroupReply reply = receipt.Outcome switch
         {
             Outcome.Committed when receipt.ReplyLength <= buffer.Length =>
-                MachineReplies.Read(buffer[..receipt.ReplyLength]) with
+                MachineReplies.Read(buffer.AsSpan(0, receipt.ReplyLength).ToArray()) with
                 {
                     Coordinate = receipt.Coordinate,
                     Stamp = receipt.Stamp,
@@ -180,6 +185,19 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         return point.IsGranted
             ? reply with { Coordinate = new(group.Number, point.Certificate.ConfigEpoch, point.Term, point.Index) }
             : new GroupReply(GroupOutcome.Refused) { Refusal = point.Refusal };
+    }
+
+    private async Task DeleteAsync(Group group)
+    {
+        try
+        {
+            await engine.DeleteGroupAsync(group.Number).ConfigureAwait(false);
+            LogDeleted(_logger, group.Name);
+        }
+        catch (Exception error) when (error is ArgumentException or InvalidOperationException)
+        {
+            LogFailed(_logger, error, "delete", group.Number, settings.Name);
+        }
     }
 
     private Task OpenDataGroupAsync(Placement group, CancellationToken cancellationToken)

@@ -74,14 +74,14 @@ internal sealed record GroupState(Placement Self, RangeTable<uint> Owned, Transf
     internal static GroupState Read(ref WireReader reader) =>
         new(reader.ReadPlacement(), reader.ReadOwners(), Transfer.Read(ref reader));
 
-    /// <summary>Encodes the reply to a survey.</summary>
+    /// <summary>Encodes the reply to a survey. Without the transfers' keys, it fits in one call.</summary>
     internal static ReadOnlyMemory<byte> EncodeAll(IReadOnlyList<GroupState> groups)
     {
         var writer = new ArrayBufferWriter<byte>();
         writer.WriteCount(groups.Count);
         foreach (GroupState group in groups)
         {
-            group.Write(writer);
+            (group with { Transfer = group.Transfer with { Slice = default, Cursor = default } }).Write(writer);
         }
 
         return writer.WrittenMemory;

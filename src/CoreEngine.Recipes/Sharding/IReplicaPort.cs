@@ -51,5 +51,6 @@ internal interface IReplicaPort
     /// <see cref="Hosted"/>.</summary>
     Task OpenAsync(Placement group);
 
-    Task DeleteAsync(uint group);
+    /// <summary>Starts to delete a data group on this replica, which can take as long as closing it.</summary>
+    void Delete(uint group);
 }

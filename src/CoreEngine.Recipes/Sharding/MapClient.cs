@@ -127,8 +127,8 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
 
         if (map.Version != expectedVersion || map.HasWork)
         {
-            return Refused(
-                map, map.Version != expectedVersion ? StoreRefusalCode.VersionChanged : StoreRefusalCode.MoveInProgress);
+            bool isCurrent = map.Version == expectedVersion;
+            return Refused(map, isCurrent ? StoreRefusalCode.MoveInProgress : StoreRefusalCode.VersionChanged);
         }
 
         if (plan(map.Owners) is not var (range, group) || !IsValid(range))

@@ -7,7 +7,7 @@ using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Sharding;
 
-/// <summary>Carries out what the map has decided: it creates the first groups, and moves ranges slice by slice.</summary>
+/// <summary>Carries out the map's decisions: it creates the first groups, and moves ranges slice by slice.</summary>
 /// <remarks>It has no state. Every step is fenced by the map version in the group that applies it, so any number of
 /// movers may run, stop and start again at any point. A slice is unavailable from its freeze to its last import.
 /// </remarks>

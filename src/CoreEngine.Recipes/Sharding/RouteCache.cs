@@ -19,6 +19,9 @@ internal sealed class GroupHosts(IReadOnlyList<uint> replicas, uint self)
     internal void Skip(uint failed) => Interlocked.CompareExchange(
         ref _preferred, replicas.SkipWhile(replica => replica != failed).Skip(1).FirstOrDefault(replicas[0]), failed);
 
+    /// <summary>The engine batches what it forwards, which a call to another replica does not.</summary>
+    internal void PreferSelf() => Volatile.Write(ref _preferred, self);
+
     /// <summary>A remote follower would only forward to the leader.</summary>
     internal void Follow(uint answered, uint leader)
     {
@@ -74,7 +77,7 @@ internal sealed class RouteCache(uint self)
         }
     }
 
-    /// <summary>What a group owns during or after the transfer of one version, the next version assigns to it.</summary>
+    /// <summary>A group's own state is as recent as the map version after that of its latest transfer.</summary>
     internal void Learn(GroupState group)
     {
         lock (_lock)

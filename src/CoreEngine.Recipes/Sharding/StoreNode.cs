@@ -64,7 +64,11 @@ internal sealed class StoreNode(IReplicaPort port, StoreRouter router, StoreSett
         HashSet<uint> open = [.. hosted.Select(static group => group.Self.Group)];
         foreach (Placement group in map.Groups.Values)
         {
-            if (!open.Remove(group.Group) && group.Replicas.Contains(port.Replica))
+            if (open.Remove(group.Group))
+            {
+                router.Routes.HostsOf(group.Group)?.PreferSelf();
+            }
+            else if (group.Replicas.Contains(port.Replica))
             {
                 await port.OpenAsync(group).ConfigureAwait(false);
             }
@@ -73,7 +77,7 @@ internal sealed class StoreNode(IReplicaPort port, StoreRouter router, StoreSett
         // A group that the map has never heard of is not retired, and may hold the only copy of its keys.
         foreach (uint retired in open.Where(group => group < map.NextGroup).Order())
         {
-            await port.DeleteAsync(retired).ConfigureAwait(false);
+            port.Delete(retired);
         }
 
         return map;

@@ -63,7 +63,7 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
     internal Task DelayAsync(int milliseconds, CancellationToken cancellationToken) =>
         Task.Delay(TimeSpan.FromMilliseconds(milliseconds), Time, cancellationToken);
 
-    /// <summary>Makes one attempt at a group, passing over the replicas that are unreachable or do not run it.</summary>
+    /// <summary>Makes one attempt at a group, skipping the replicas that are unreachable or do not run it.</summary>
     internal async ValueTask<GroupReply> SendAsync(GroupCall call, CancellationToken cancellationToken)
     {
         GroupHosts? hosts = call.Group == mapGroup ? _mapHosts : Routes.HostsOf(call.Group);

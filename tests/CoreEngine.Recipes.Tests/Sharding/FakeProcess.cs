@@ -57,12 +57,11 @@ internal sealed class FakeProcess : IReplicaPort
         return Task.CompletedTask;
     }
 
-    public Task DeleteAsync(uint group)
+    public void Delete(uint group)
     {
         FakeGroup deleted = _cluster.Groups[group];
         Assert.All(deleted.Data.State.Owned.Ranges, static range => Assert.Equal(0u, range.Value));
         Assert.False(deleted.Data.State.Transfer.IsInFlight);
         Assert.True(deleted.Deleted.Add(Replica));
-        return Task.CompletedTask;
     }
 }

@@ -129,8 +129,8 @@ public sealed class MapScenarioTests
         {
             await load.FillAsync();
             byte[] backup = FakeGroup.Save(when == "empty" ? new MapMachine(10) : cluster.MapGroup.Machine);
-            cluster.Served = (_, _) =>
-                backup = when == "moving" && cluster.Map.Version == 3 ? FakeGroup.Save(cluster.MapGroup.Machine) : backup;
+            cluster.Served = (_, _) => backup =
+                when == "moving" && cluster.Map.Version == 3 ? FakeGroup.Save(cluster.MapGroup.Machine) : backup;
             _ = await cluster[1].Map.MoveAsync(new(Key(12), null), 0, [3, 4, 5], 2, default);
             _ = await cluster[1].Map.SplitAsync(Key(6), cluster.Map.Version, [1, 2, 5], default);
             await SettleAsync(cluster);

@@ -54,7 +54,7 @@ internal sealed class RegisterLoad(FakeCluster cluster, int keys = 24, int write
             StoreKey key = Key(index);
             Assert.Same(
                 cluster.OwnerOf(key),
-                Assert.Single(cluster.DataGroups, group => group.Data.Store.State.Versions.Chains.Find(key) is not null));
+                Assert.Single(cluster.DataGroups, it => it.Data.Store.State.Versions.Chains.Find(key) is not null));
         }
     }
 

@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Tests.Support;
 using Xunit;
@@ -77,6 +78,23 @@ public sealed class RetentionTests : IDisposable
         Assert.Equal(1, (await RebuildAsync()).Snapshots);
     }
 
+    [Fact]
+    public async Task A_corrupt_entry_is_replaced_by_a_new_snapshot()
+    {
+        await using Engine engine = await OpenAsync();
+        Group group = await engine.OpenGroupAsync("test", new Projection(), new GroupOptions());
+        await WriteAsync(group, 3 * MiB);
+        string oldest = Path.Combine(Data, LogFormat.SegmentName(engine.Host.Loop.Log.Segments.Oldest.Sequence));
+        using (var segment = File.OpenHandle(oldest, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        {
+            await RandomAccess.WriteAsync(segment, new byte[100], MiB / 2);
+            RandomAccess.FlushToDisk(segment);
+        }
+
+        Assert.Equal(1, (await new Projection().CatchUpAsync(group)).Snapshots);
+        await UntilAsync(() => _log.Any(static line => line.Contains("feed cannot read", StringComparison.Ordinal)));
+    }
+
     [NeedsFact(Need.Mount)]
     public async Task A_full_disk_overrides_retention()
     {
@@ -105,7 +123,7 @@ public sealed class RetentionTests : IDisposable
             HostProcess.Format(Data);
         }
 
-        return Engine.OpenAsync(HostProcess.Options(Data) with { Log = _log.Enqueue });
+        return Engine.OpenAsync(HostProcess.Options(Data) with { Log = _log.Enqueue, ScrubBytesPerSecond = 0 });
     }
 
     private async Task WriteAsync(Group group, int bytes)

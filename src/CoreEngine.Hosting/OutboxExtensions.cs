@@ -1,0 +1,109 @@
+using System;
+using System.Data.Common;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Hosting.Configuration;
+using CoreEngine.Recipes.Outbox;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>Adds groups whose effects are delivered while the host runs.</summary>
+public static class OutboxExtensions
+{
+    private const DynamicallyAccessedMemberTypes Constructors = DynamicallyAccessedMemberTypes.PublicConstructors;
+
+    /// <summary>Adds a group, unless it was added before, and delivers its effects to a sink. Inject its
+    /// <see cref="OutboxDispatcher"/>, with the name as the service key if there are several.</summary>
+    /// <param name="builder">The hosted engine.</param>
+    /// <param name="name">The group's permanent name, equal on all replicas.</param>
+    /// <param name="createSink">Creates the sink, which the container disposes.</param>
+    /// <param name="options">The options, or null for the defaults. The logger defaults to the host's.</param>
+    /// <exception cref="ArgumentException">The name is empty, or has an outbox already.</exception>
+    public static CoreEngineBuilder AddOutbox<[DynamicallyAccessedMembers(Constructors)] TMachine>(
+        this CoreEngineBuilder builder,
+        string name,
+        Func<IServiceProvider, IEffectSink> createSink,
+        OutboxOptions? options = null)
+        where TMachine : class, IOutboxMachine
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        ArgumentNullException.ThrowIfNull(createSink);
+        if (builder.Services.Any(item => item.ServiceType == typeof(OutboxDispatcher) && name.Equals(item.ServiceKey)))
+        {
+            throw new ArgumentException(
+                $"Group '{name}' has an outbox already. To reach several systems, route by key in one sink.",
+                nameof(name));
+        }
+
+        if (!builder.Groups.ContainsKey(name))
+        {
+            _ = builder.AddGroup<TMachine>(name);
+        }
+
+        options ??= new();
+        builder.Services.AddKeyedSingleton(name, (provider, _) => createSink(provider));
+        builder.Add(name, provider => new OutboxDispatcher(
+            provider.GetRequiredService<Engine>(),
+            provider.GetRequiredKeyedService<Group>(name),
+            provider.GetRequiredKeyedService<IEffectSink>(name),
+            options with { Logger = options.Logger ?? provider.GetService<ILogger<OutboxDispatcher>>() }));
+        builder.Services.AddSingleton<IHostedService>(provider => new DispatcherService(provider, name));
+        return builder;
+    }
+
+    /// <summary>Calls <see cref="AddOutbox"/> with an <see cref="HttpEffectSink"/>.</summary>
+    /// <exception cref="ArgumentException">The name or the endpoint is invalid.</exception>
+    public static CoreEngineBuilder AddHttpOutbox<[DynamicallyAccessedMembers(Constructors)] TMachine>(
+        this CoreEngineBuilder builder, string name, Uri endpoint, OutboxOptions? options = null)
+        where TMachine : class, IOutboxMachine
+    {
+        var sink = new HttpEffectSink(endpoint);
+        return builder.AddOutbox<TMachine>(name, _ => sink, options);
+    }
+
+    /// <summary>Calls <see cref="AddOutbox"/> with a <see cref="SqlEffectSink"/> that accepts only this group, and that
+    /// verifies proofs if the group has keys.</summary>
+    /// <exception cref="ArgumentException">The name is empty, or has an outbox already.</exception>
+    public static CoreEngineBuilder AddSqlOutbox<[DynamicallyAccessedMembers(Constructors)] TMachine>(
+        this CoreEngineBuilder builder,
+        string name,
+        Func<DbConnection> connect,
+        Func<CertifiedEffect, DbTransaction, CancellationToken, Task> apply,
+        OutboxOptions? options = null)
+        where TMachine : class, IOutboxMachine
+    {
+        ArgumentNullException.ThrowIfNull(connect);
+        ArgumentNullException.ThrowIfNull(apply);
+        return builder.AddOutbox<TMachine>(name, CreateSink, options);
+
+        IEffectSink CreateSink(IServiceProvider provider)
+        {
+            GroupOptions group = provider.GetRequiredService<HostSettings>().Groups[name];
+            return new SqlEffectSink(provider.GetRequiredService<Engine>().Cluster, group.Group, connect, apply)
+            {
+                Keys = group.Keys?.Trusted,
+            };
+        }
+    }
+
+    /// <summary>Hosted services stop before the engine does, so the dispatcher can record its last deliveries.
+    /// </summary>
+    private sealed class DispatcherService(IServiceProvider services, string name) : IHostedService
+    {
+        private Func<ValueTask>? _stop;
+
+        public Task StartAsync(CancellationToken cancellationToken)
+        {
+            _stop = services.GetRequiredKeyedService<OutboxDispatcher>(name).DisposeAsync;
+            return Task.CompletedTask;
+        }
+
+        public Task StopAsync(CancellationToken cancellationToken) => _stop?.Invoke().AsTask() ?? Task.CompletedTask;
+    }
+}

@@ -1,0 +1,84 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Security.Cryptography;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>Decides which effects a database has not applied yet, with a table that stays small.</summary>
+/// <remarks>A key's effects arrive in order, so one position per key says which of them are done. A key without a row
+/// is done up to the source's horizon. Raising the horizon therefore replaces rows instead of forgetting them.
+/// </remarks>
+internal static class Deduplication
+{
+    /// <summary>Bounds one compaction's inserts and deletes, so that it cannot make its transaction time out.</summary>
+    private const int InsertsMax = 1024;
+    private const int DeletesMax = 16 * 1024;
+
+    /// <summary>Marks the batch as applied, and returns the indexes of the effects that were not before.</summary>
+    internal static async Task<List<int>> ClaimAsync(SinkTables tables, SourceRow source, EffectBatch batch)
+    {
+        string[] hashes = [.. batch.Select(static effect => Hash(effect.Key))];
+        Dictionary<string, EffectPosition> rows = await tables.ReadKeysAsync(hashes.Distinct()).ConfigureAwait(false);
+        Dictionary<string, EffectPosition> changed = [];
+        List<int> fresh = [];
+        for (int i = 0; i < batch.Count; i++)
+        {
+            EffectPosition position = batch[i].Certificate.Position;
+            if (position >= changed.GetValueOrDefault(hashes[i], rows.GetValueOrDefault(hashes[i], source.Horizon)))
+            {
+                changed[hashes[i]] = position.Successor;
+                fresh.Add(i);
+            }
+        }
+
+        await tables.DeleteKeysAsync(changed.Keys.Where(rows.ContainsKey)).ConfigureAwait(false);
+        await tables.InsertKeysAsync(changed).ConfigureAwait(false);
+        return fresh;
+    }
+
+    /// <summary>Raises the horizon and deletes the rows that it covers. Keys with pending effects keep or get a row,
+    /// so a parked effect does not hold the horizon back.</summary>
+    internal static async Task<SourceRow> CompactAsync(SinkTables tables, SourceRow source, Horizon view)
+    {
+        // An older view does not know all the keys whose rows must stay.
+        if (view.AsOf <= source.CompactedAt)
+        {
+            return source;
+        }
+
+        Dictionary<string, EffectPosition> rows = await tables.ReadAllKeysAsync().ConfigureAwait(false);
+        Dictionary<string, EffectPosition> added = [];
+        EffectPosition horizon = view.AsOf;
+        EffectPosition oldest = view.AsOf;
+        foreach (StoredEffect head in view.Heads.OrderBy(static head => head.Position))
+        {
+            oldest = head.Position < oldest ? head.Position : oldest;
+            string hash = Hash(head.Key);
+
+            // A head is below the old horizon if the cluster was restored from a backup. It was applied since.
+            var next = EffectPosition.Max(head.Position, source.Horizon);
+            if (!rows.Remove(hash) && next < horizon)
+            {
+                if (added.Count < InsertsMax)
+                {
+                    added.Add(hash, next);
+                }
+                else
+                {
+                    horizon = next;
+                }
+            }
+        }
+
+        await tables.InsertKeysAsync(added).ConfigureAwait(false);
+        await tables.DeleteKeysAsync(rows.Where(row => row.Value <= horizon).Take(DeletesMax).Select(row => row.Key))
+            .ConfigureAwait(false);
+        return source with { Horizon = horizon, CompactedAt = view.AsOf, Oldest = oldest };
+    }
+
+    /// <summary>A hash is independent of the database's collation, encoding and index limits.</summary>
+    private static string Hash(string key) =>
+        Convert.ToHexStringLower(SHA256.HashData(System.Text.Encoding.UTF8.GetBytes(key)));
+}

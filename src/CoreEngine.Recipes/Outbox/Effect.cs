@@ -1,0 +1,83 @@
+using System;
+using System.Buffers;
+using CoreEngine.Model;
+using CoreEngine.Recipes.Encoding;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>Something to do outside the group, as data.</summary>
+/// <param name="Key">Effects with equal keys are delivered in order.</param>
+/// <param name="Payload">The bytes that the sink receives.</param>
+public readonly record struct Effect(string Key, ReadOnlyMemory<byte> Payload)
+{
+    /// <summary>What the effect counts against <see cref="OutboxLimits.MaxBytes"/>.</summary>
+    internal long Bytes => (long)System.Text.Encoding.UTF8.GetByteCount(Key) + Payload.Length;
+
+    /// <summary>Replaces lone surrogates, so that the text is the same after a snapshot.</summary>
+    internal static string WellFormed(string text) => text.AsSpan().ContainsAnyInRange('\uD800', '\uDFFF')
+        ? System.Text.Encoding.UTF8.GetString(System.Text.Encoding.UTF8.GetBytes(text))
+        : text;
+
+    internal Digest HashAt(EffectPosition position)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        position.Write(bytes);
+        bytes.WriteBytes(System.Text.Encoding.UTF8.GetBytes(Key));
+        Digest.Of(Payload.Span).Write(bytes.GetSpan(Digest.Bytes));
+        bytes.Advance(Digest.Bytes);
+        return Digest.Of(bytes.WrittenSpan);
+    }
+}
+
+/// <summary>Why an effect is parked.</summary>
+/// <param name="IsRejected">The sink rejected it, so only an operator retries it.</param>
+internal sealed record Parking(string Reason, bool IsRejected)
+{
+    internal const int ReasonCharsMax = 256;
+
+    internal static Parking? Read(ref WireReader reader) =>
+        reader.ReadBool() ? new(reader.ReadString(3 * ReasonCharsMax), reader.ReadBool()) : null;
+
+    internal static void Write(Parking? parking, IBufferWriter<byte> writer)
+    {
+        writer.WriteBool(parking is not null);
+        if (parking is not null)
+        {
+            writer.WriteString(parking.Reason);
+            writer.WriteBool(parking.IsRejected);
+        }
+    }
+}
+
+/// <summary>An effect in the replicated state.</summary>
+internal sealed record StoredEffect(EffectPosition Position, Effect Effect)
+{
+    internal Digest Hash { get; } = Effect.HashAt(Position);
+
+    internal string Key => Effect.Key;
+
+    internal Parking? Parking { get; init; }
+
+    /// <summary>For a delivered effect, how many effects the sink had applied when it acknowledged this one.</summary>
+    internal long SinkCount { get; init; }
+
+    /// <summary>Its term in the sum that forms the state's digest.</summary>
+    internal ulong Summand => unchecked(Hash.First + (Hash.Second * (ulong)SinkCount)
+        + (Parking is null ? 0 : Parking.IsRejected ? Hash.Third : Hash.Fourth));
+
+    internal static StoredEffect Read(ref WireReader reader) =>
+        new(EffectPosition.Read(ref reader), new Effect(reader.ReadString(), reader.ReadBytes().ToArray()))
+        {
+            Parking = Parking.Read(ref reader),
+            SinkCount = (long)reader.ReadVarint(long.MaxValue),
+        };
+
+    internal void Write(IBufferWriter<byte> writer)
+    {
+        Position.Write(writer);
+        writer.WriteString(Key);
+        writer.WriteBytes(Effect.Payload.Span);
+        Parking.Write(Parking, writer);
+        writer.WriteVarint((ulong)SinkCount);
+    }
+}

@@ -1,0 +1,44 @@
+using System.Collections.Generic;
+using System.Collections.ObjectModel;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>Carries out effects. An effect can arrive more than once, so use its certificate to apply it once.
+/// </summary>
+public interface IEffectSink
+{
+    /// <summary>The most effects per call, from 1 to 1,024. Read once. The default is 1.</summary>
+    int MaxBatchSize => 1;
+
+    /// <summary>The most concurrent calls, from 1 to 256. They have no key in common. Read once. The default is 16.
+    /// </summary>
+    int MaxConcurrency => 16;
+
+    /// <summary>Applies effects in order. Unless the result is Applied, all of them are delivered again.</summary>
+    /// <param name="batch">The effects. A sink that wraps another must pass on this object.</param>
+    /// <param name="cancellationToken">Fires on a timeout or the loss of leadership. A call that ignores it is
+    /// abandoned, and can then overlap its own retry.</param>
+    /// <remarks>An exception counts as <see cref="DeliveryStatus.Failed"/>.</remarks>
+    ValueTask<DeliveryResult> DeliverAsync(EffectBatch batch, CancellationToken cancellationToken);
+}
+
+/// <summary>The effects of one call to a sink, in order per key.</summary>
+/// <remarks>Once a group has delivered to a <see cref="SqlEffectSink"/>, it also sends empty batches to detect a
+/// restored database.</remarks>
+public sealed class EffectBatch(IEnumerable<CertifiedEffect> effects)
+    : ReadOnlyCollection<CertifiedEffect>([.. effects])
+{
+    internal const int EffectsMax = 1024;
+
+    /// <summary>The number of effects that the sink is known to have applied.</summary>
+    internal long ExpectedSinkCount { get; init; }
+
+    /// <summary>Set from time to time, to let the sink forget acknowledged effects.</summary>
+    internal Horizon? Horizon { get; init; }
+}
+
+/// <summary>The backlog at one moment. An effect before <paramref name="AsOf"/> was acknowledged or discarded, unless
+/// its key has a head and the effect is not before that head.</summary>
+internal sealed record Horizon(EffectPosition AsOf, StoredEffect[] Heads);

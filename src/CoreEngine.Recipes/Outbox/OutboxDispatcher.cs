@@ -1,0 +1,174 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using System.Runtime.CompilerServices;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>Delivers a group's effects to a sink whenever this replica leads. Start one on every replica.</summary>
+/// <remarks>All members are thread-safe and work on any replica.</remarks>
+public sealed class OutboxDispatcher : IAsyncDisposable
+{
+    private const int ListMax = 10_000;
+
+    private static readonly ConditionalWeakTable<Group, OutboxDispatcher> Running = [];
+
+    private readonly IGroup<IOutboxMachine> _group;
+    private readonly GroupLog _log;
+    private readonly SinkCaller _sink;
+    private readonly OutboxOptions _options;
+    private readonly OutboxEvents _events;
+
+    [SuppressMessage("Usage", "CA2213", Justification = "it has no timer, and DisposeAsync may be called again")]
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _run;
+
+    /// <summary>Starts the dispatcher.</summary>
+    /// <param name="engine">The group's engine.</param>
+    /// <param name="group">A Raft group whose state machine is an <see cref="IOutboxMachine"/>.</param>
+    /// <param name="sink">Receives the effects. The dispatcher does not dispose it.</param>
+    /// <param name="options">The options, or null for the defaults.</param>
+    /// <exception cref="ArgumentException">An argument is not as described, or an option is out of range.</exception>
+    /// <exception cref="NotSupportedException">The group uses HotStuff.</exception>
+    /// <exception cref="InvalidOperationException">The group already has a dispatcher on this replica.</exception>
+    public OutboxDispatcher(Engine engine, Group group, IEffectSink sink, OutboxOptions? options = null)
+    {
+        ArgumentNullException.ThrowIfNull(engine);
+        ArgumentNullException.ThrowIfNull(group);
+        ArgumentNullException.ThrowIfNull(sink);
+        if (group.HotStuffStatus is not null)
+        {
+            throw new NotSupportedException(
+                $"Group '{group.Name}' uses HotStuff, whose leader is not trusted: it could acknowledge effects that "
+                + "it never delivered, or claim any fencing token. Use a Raft group for an outbox.");
+        }
+
+        if (!engine.Groups.Contains(group))
+        {
+            throw new ArgumentException($"Group '{group.Name}' is not open in this engine.", nameof(group));
+        }
+
+        _options = options ?? new();
+        _options.Validate();
+        _group = group.As<IOutboxMachine>();
+        _log = new GroupLog(engine.Cluster, group);
+        _sink = new SinkCaller(sink, _options);
+        _events = new OutboxEvents(group.Name, _options.Logger);
+        _run = Running.TryAdd(group, this) ? Task.Run(RunAsync) : throw new InvalidOperationException(
+            $"Group '{group.Name}' already has a dispatcher on this replica. Dispose that one first.");
+    }
+
+    /// <summary>Why this replica's latest failed delivery failed, or null if none has.</summary>
+    public string? LastFailure => _events.LastFailure;
+
+    /// <summary>Reads the size of the backlog, linearizably.</summary>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<QueryResult<OutboxStatus>> GetStatusAsync(CancellationToken cancellationToken = default) =>
+        _group.QueryAsync(
+            machine => machine.Backlog.Read((pending, history) => new OutboxStatus
+            {
+                PendingEffects = pending.Count,
+                PendingBytes = pending.Bytes,
+                ParkedEffects = pending.ParkedCount,
+                RetainedEffects = history.Count,
+                SinkRestores = (long)history.Rewinds,
+                Lost = history.Lost.Describe(_log.Source),
+            }),
+            Read.Linearizable,
+            cancellationToken);
+
+    /// <summary>Lists parked effects, oldest first, linearizably.</summary>
+    /// <param name="afterId">The last ID of the previous page, or null to start.</param>
+    /// <param name="limit">The size of the page, from 1 to 10,000.</param>
+    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <exception cref="ArgumentException">The limit is out of range, or the ID is not from this group.</exception>
+    /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
+    public ValueTask<QueryResult<IReadOnlyList<ParkedEffect>>> ListParkedAsync(
+        string? afterId = null, int limit = 100, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(limit);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(limit, ListMax);
+        EffectPosition after = default;
+        if (afterId is not null && !_log.Source.TryParseId(afterId, out after))
+        {
+            throw new ArgumentException(ForeignId, nameof(afterId));
+        }
+
+        return _group.QueryAsync(
+            machine => machine.Backlog.Read<IReadOnlyList<ParkedEffect>>(
+                (pending, _) => [.. pending.ParkedAfter(after).Take(limit).Select(Describe)]),
+            Read.Linearizable,
+            cancellationToken);
+    }
+
+    /// <summary>Gives a parked effect a new series of attempts.</summary>
+    /// <exception cref="OperationCanceledException">The wait was cancelled. The retry may still happen.</exception>
+    public Task<OutboxResult> RetryAsync(string id, CancellationToken cancellationToken = default) =>
+        UnparkAsync(id, discards: false, cancellationToken);
+
+    /// <summary>Deletes a parked effect, so that its key continues. An earlier attempt may have applied it.</summary>
+    /// <exception cref="OperationCanceledException">The wait was cancelled. It may still be deleted.</exception>
+    public Task<OutboxResult> DiscardAsync(string id, CancellationToken cancellationToken = default) =>
+        UnparkAsync(id, discards: true, cancellationToken);
+
+    /// <summary>Cancels the calls in flight and records what was delivered, waiting about a second for each.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _run.ConfigureAwait(false);
+    }
+
+    private string ForeignId =>
+        $"This is not the ID of an effect of group '{_group.Group.Name}'. Use an ID from ListParkedAsync.";
+
+    private ParkedEffect Describe(StoredEffect effect) => new(
+        _log.Source.IdOf(effect.Position), effect.Key, effect.Effect.Payload, effect.Parking!.Reason,
+        effect.Parking.IsRejected);
+
+    private Task<OutboxResult> UnparkAsync(string id, bool discards, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(id);
+        return _log.Source.TryParseId(id, out EffectPosition position)
+            ? _log.ProposeAsync(new ControlCommand.Unpark(position, discards), cancellationToken)
+            : Task.FromResult(new OutboxResult(CommandStatus.Rejected, ForeignId));
+    }
+
+    private async Task RunAsync()
+    {
+        while (await WaitForLeadershipAsync().ConfigureAwait(false) is { } leadership)
+        {
+            try
+            {
+                // A leader installs no snapshot, so this backlog stays the state machine's until leadership is lost.
+                var loop = new DeliveryLoop(
+                    _group.Machine.Backlog, _log, _sink, _options, _events, leadership.FencingToken);
+                await loop.RunAsync(leadership.Lost, _stopping.Token).ConfigureAwait(false);
+            }
+            catch (Exception error)
+            {
+                _events.Crashed(error);
+            }
+
+            await Task.Delay(_options.Backoff(1), _stopping.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        _ = Running.Remove(_group.Group);
+    }
+
+    /// <returns>Null once the dispatcher or the group has stopped.</returns>
+    private async Task<Leadership?> WaitForLeadershipAsync()
+    {
+        try
+        {
+            return await _group.Group.WaitForLeadershipAsync(_stopping.Token).ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is OperationCanceledException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+}

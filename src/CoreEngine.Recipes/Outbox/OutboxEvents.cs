@@ -1,0 +1,56 @@
+using System;
+using Microsoft.Extensions.Logging;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>Logs for a dispatcher, and remembers its latest failure.</summary>
+internal sealed class OutboxEvents(string group, ILogger? logger)
+{
+    private const int FailureIntervalMs = 5000;
+
+    private volatile string? _lastFailure;
+    private long _quietUntil;
+
+    internal string? LastFailure => _lastFailure;
+
+    /// <summary>An outage fails many calls, so only some are logged.</summary>
+    internal void Failed(string reason)
+    {
+        _lastFailure = reason;
+        if (Environment.TickCount64 >= _quietUntil)
+        {
+            _quietUntil = Environment.TickCount64 + FailureIntervalMs;
+            Log(LogLevel.Warning, new(5100, "DeliveryFailed"), $"cannot deliver. {reason}");
+        }
+    }
+
+    internal void Parked(string id, string reason) =>
+        Log(LogLevel.Error, new(5101, "EffectParked"), $"parked effect {id}, which blocks its key. {reason}");
+
+    internal void Restored() => Log(
+        LogLevel.Warning, new(5102, "SinkRestored"), "found that its sink has lost effects, and sends them again.");
+
+    internal void Lost(LostEffects lost) => Log(
+        LogLevel.Error,
+        new(5103, "EffectsLost"),
+        $"no longer has up to {lost.MaxCount} effects that its sink has lost, between {lost.FirstId} and "
+        + $"{lost.LastId}. Repair them from the group's state, and consider raising OutboxOptions.RetainedEffects.");
+
+    internal void Crashed(Exception error) =>
+        Log(LogLevel.Error, new(5104, "DispatcherFailed"), $"restarts its dispatcher after an error. {error}");
+
+    private void Log(LogLevel level, EventId id, string text)
+    {
+        try
+        {
+            if (logger?.IsEnabled(level) == true)
+            {
+                logger.Log(level, id, "The outbox of group '{Group}' {Text}", group, text);
+            }
+        }
+        catch (Exception error)
+        {
+            _lastFailure = $"The logger threw {error.GetType().Name}. The outbox {text}";
+        }
+    }
+}

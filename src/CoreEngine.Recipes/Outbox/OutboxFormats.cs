@@ -1,0 +1,118 @@
+using System;
+using System.Buffers;
+using System.IO;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using CoreEngine.Recipes.Encoding;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>An application's state together with its backlog. Applications do not use this type.</summary>
+public sealed class OutboxState<TState>
+{
+    internal OutboxState(TState application, EffectBacklog backlog) => (Application, Backlog) = (application, backlog);
+
+    internal TState Application { get; set; }
+
+    internal EffectBacklog Backlog { get; }
+}
+
+/// <summary>A command for a state machine with an outbox. The application's commands convert to it implicitly.
+/// </summary>
+public sealed class OutboxCommand<TCommand>
+{
+    /// <summary>Wraps a command. C# needs this only if the command's type is an interface.</summary>
+    public OutboxCommand(TCommand command) => Value = command ?? throw new ArgumentNullException(nameof(command));
+
+    internal OutboxCommand(TCommand command, OutboxLimits? limits, ControlCommand? control) =>
+        (Value, Limits, Control) = (command, limits, control);
+
+    internal TCommand Value { get; }
+
+    internal OutboxLimits? Limits { get; }
+
+    internal ControlCommand? Control { get; }
+
+    /// <summary>Wraps a command.</summary>
+    public static implicit operator OutboxCommand<TCommand>(TCommand command) => new(command);
+}
+
+/// <summary>Puts the limits in the log with each command, so that a replay refuses the same commands.</summary>
+internal sealed class CommandFormat<T>(ISerializer<T> inner, OutboxLimits limits) : ISerializer<OutboxCommand<T>>
+{
+    public void Serialize(OutboxCommand<T> value, IBufferWriter<byte> writer)
+    {
+        writer.Write(ControlCommand.Prefix);
+        writer.WriteByte((byte)CommandKind.Application);
+        limits.Write(writer);
+        inner.Serialize(value.Value, writer);
+    }
+
+    public OutboxCommand<T> Deserialize(ReadOnlySpan<byte> bytes)
+    {
+        if (ControlCommand.Parse(bytes) is { } control)
+        {
+            return new(default!, null, control);
+        }
+
+        var reader = new WireReader(bytes[int.Min(bytes.Length, ControlCommand.Prefix.Length)..]);
+        reader.Require(bytes.StartsWith(ControlCommand.Prefix) && reader.ReadByte() == (byte)CommandKind.Application);
+        var proposed = OutboxLimits.Read(ref reader);
+        return !reader.HasFailed && inner.Deserialize(reader.Rest) is { } command
+            ? new(command, proposed, null)
+            : throw new FormatException("The command is null, or was not proposed through the typed outbox group.");
+    }
+}
+
+internal sealed class StateFormat<T>(ISerializer<T> inner) : ISerializer<OutboxState<T>>
+{
+    public void Serialize(OutboxState<T> value, IBufferWriter<byte> writer)
+    {
+        writer.Write(ControlCommand.Prefix);
+        writer.WriteBytes(value.Backlog.ToBytes());
+        inner.Serialize(value.Application, writer);
+    }
+
+    public OutboxState<T> Deserialize(ReadOnlySpan<byte> bytes)
+    {
+        if (!bytes.StartsWith(ControlCommand.Prefix))
+        {
+            throw new InvalidDataException(
+                "The snapshot has no outbox. Open the group with the state machine that wrote it.");
+        }
+
+        var reader = new WireReader(bytes[ControlCommand.Prefix.Length..]);
+        var backlog = EffectBacklog.Parse(reader.ReadBytes());
+        return new(inner.Deserialize(reader.Rest), backlog);
+    }
+}
+
+internal sealed class ReplyFormat<T>(ISerializer<T> inner) : ISerializer<T>
+{
+    /// <summary>The current command is the outbox's own and has no reply. Only the applying thread uses it.</summary>
+    internal bool IsSkipped { get; set; }
+
+    public void Serialize(T value, IBufferWriter<byte> writer)
+    {
+        if (!IsSkipped)
+        {
+            inner.Serialize(value, writer);
+        }
+    }
+
+    public T Deserialize(ReadOnlySpan<byte> bytes) => inner.Deserialize(bytes);
+}
+
+internal sealed class JsonFormat<T>(JsonSerializerContext json) : ISerializer<T>
+{
+    private readonly JsonTypeInfo<T> _type = (JsonTypeInfo<T>)json.GetTypeInfo(typeof(T))!;
+
+    public void Serialize(T value, IBufferWriter<byte> writer)
+    {
+        using var output = new Utf8JsonWriter(writer);
+        JsonSerializer.Serialize(output, value, _type);
+    }
+
+    public T Deserialize(ReadOnlySpan<byte> bytes) => JsonSerializer.Deserialize(bytes, _type)!;
+}

@@ -1,0 +1,53 @@
+using System;
+using System.Buffers;
+using CoreEngine.Recipes.Encoding;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>Bounds the effects that wait for delivery, including parked ones. An effect's size is its key in UTF-8 plus
+/// its payload.</summary>
+public sealed record OutboxLimits
+{
+    internal const int BytesMax = 512 * 1024 * 1024;
+    internal const int EffectsMax = 1_000_000;
+
+    /// <summary>The most effects in the backlog, up to 1,000,000. The default is 100,000.</summary>
+    public int MaxEffects { get; init; } = 100_000;
+
+    /// <summary>The most bytes in the backlog, up to 512 MiB. The default is 64 MiB.</summary>
+    public int MaxBytes { get; init; } = 64 * 1024 * 1024;
+
+    /// <summary>The most effects that one command is expected to emit. A typed state machine refuses a command before
+    /// running it unless this many still fit. The default is 1,000.</summary>
+    public int HeadroomEffects { get; init; } = 1000;
+
+    /// <summary>The same in bytes. The default is 4 MiB.</summary>
+    public int HeadroomBytes { get; init; } = 4 * 1024 * 1024;
+
+    private bool IsValid => MaxEffects <= EffectsMax && MaxBytes <= BytesMax
+        && HeadroomEffects > 0 && HeadroomEffects <= MaxEffects / 2
+        && HeadroomBytes > 0 && HeadroomBytes <= MaxBytes / 2;
+
+    internal static OutboxLimits Checked(OutboxLimits? limits) => limits is { IsValid: false }
+        ? throw new ArgumentException(
+            $"{limits} is invalid. MaxEffects can be at most {EffectsMax} and MaxBytes at most {BytesMax}. Set each "
+            + "headroom to what one command emits: at least 1, and at most half of its maximum.",
+            nameof(limits))
+        : limits ?? new();
+
+    internal static OutboxLimits Read(ref WireReader reader) => new()
+    {
+        MaxEffects = (int)reader.ReadVarint(EffectsMax),
+        MaxBytes = (int)reader.ReadVarint(BytesMax),
+        HeadroomEffects = (int)reader.ReadVarint(EffectsMax),
+        HeadroomBytes = (int)reader.ReadVarint(BytesMax),
+    };
+
+    internal void Write(IBufferWriter<byte> writer)
+    {
+        writer.WriteCount(MaxEffects);
+        writer.WriteCount(MaxBytes);
+        writer.WriteCount(HeadroomEffects);
+        writer.WriteCount(HeadroomBytes);
+    }
+}

@@ -1,0 +1,48 @@
+using System;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>Why the outbox refused a command's effects. None of them was stored.</summary>
+public enum OutboxRefusal
+{
+    /// <summary>The outbox refused nothing.</summary>
+    None = 0,
+
+    /// <summary>Too many effects wait for delivery. Propose the command again later.</summary>
+    BacklogFull = 1,
+
+    /// <summary>The effects would not fit even in an empty backlog.</summary>
+    TooLarge = 2,
+
+    /// <summary>An effect's key is null.</summary>
+    MissingKey = 3,
+}
+
+/// <summary>Distinguishes the outbox's refusals from an application's own rejections.</summary>
+public static class OutboxRefusalExtensions
+{
+    private static readonly OutboxRefusal[] Refusals =
+        [OutboxRefusal.BacklogFull, OutboxRefusal.TooLarge, OutboxRefusal.MissingKey];
+
+    /// <summary>Returns why the outbox refused the command. The status is then
+    /// <see cref="CommandStatus.Rejected"/>.</summary>
+    public static OutboxRefusal GetOutboxRefusal<TReply>(this CommandResult<TReply> result) =>
+        result is { Status: CommandStatus.Rejected, Error: { } error }
+            ? Array.Find(Refusals, refusal => error.StartsWith($"Outbox {refusal}: ", StringComparison.Ordinal))
+            : OutboxRefusal.None;
+
+    /// <summary>Sessions cache the message in replicated state, so its prefix must never change.</summary>
+    internal static void ThrowIfRefused(this OutboxRefusal refusal)
+    {
+        if (refusal != OutboxRefusal.None)
+        {
+            throw new CommandRejectedException($"Outbox {refusal}: " + refusal switch
+            {
+                OutboxRefusal.BacklogFull => "too many effects wait for delivery. Check the sink and the parked "
+                    + "effects, then propose the command again, with a new idempotency key if it had one.",
+                OutboxRefusal.TooLarge => "the command's effects exceed OutboxLimits. Emit less, or raise the limits.",
+                _ => "an effect's key is null. Validate the command before emitting.",
+            });
+        }
+    }
+}

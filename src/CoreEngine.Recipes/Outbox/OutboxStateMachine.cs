@@ -1,0 +1,158 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>A typed in-memory state machine whose Apply can emit effects. They are replicated and snapshotted with the
+/// state, and an <see cref="OutboxDispatcher"/> delivers them.</summary>
+/// <remarks>Proposals, queries and rules are those of <see cref="StateMachine{TState, TCommand, TReply}"/>. The formats
+/// differ, so a group cannot switch between the two.</remarks>
+[SuppressMessage("Design", "CA1033", Justification = "only the dispatcher uses the backlog")]
+[SuppressMessage("ApiDesign", "RS0022", Justification = "the base class's protected members are sealed or public API")]
+public abstract class OutboxStateMachine<TState, TCommand, TReply>
+    : StateMachine<OutboxState<TState>, OutboxCommand<TCommand>, TReply>, IOutboxMachine
+{
+    private readonly ReplyFormat<TReply> _replies;
+    private readonly List<Effect> _emitted = [];
+    private long _emittedBytes;
+
+    /// <summary>The limits of the command that is being applied; null outside Apply.</summary>
+    private OutboxLimits? _limits;
+
+    /// <summary>Uses source-generated JSON.</summary>
+    /// <param name="initial">The state before the first command.</param>
+    /// <param name="json">A context that covers the state, command and reply types.</param>
+    /// <param name="limits">Bounds the backlog. Each command carries its proposer's limits, so they can change from one
+    /// deployment to the next.</param>
+    /// <exception cref="ArgumentException">The limits are invalid, or a type is missing or has fields that JSON would
+    /// skip.</exception>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
+    protected OutboxStateMachine(TState initial, JsonSerializerContext json, OutboxLimits? limits = null)
+        : this(
+            initial, new JsonFormat<TState>(new JsonCheck(json).Json), new JsonFormat<TCommand>(json),
+            new JsonFormat<TReply>(json), limits)
+    {
+    }
+
+    /// <summary>Uses other serializers.</summary>
+    /// <exception cref="ArgumentException">The limits are invalid.</exception>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
+    protected OutboxStateMachine(
+        TState initial,
+        ISerializer<TState> states,
+        ISerializer<TCommand> commands,
+        ISerializer<TReply> replies,
+        OutboxLimits? limits = null)
+        : this(
+            new OutboxState<TState>(initial, new EffectBacklog()),
+            new StateFormat<TState>(states ?? throw new ArgumentNullException(nameof(states))),
+            new CommandFormat<TCommand>(
+                commands ?? throw new ArgumentNullException(nameof(commands)), OutboxLimits.Checked(limits)),
+            new ReplyFormat<TReply>(replies ?? throw new ArgumentNullException(nameof(replies))))
+    {
+    }
+
+    private OutboxStateMachine(
+        OutboxState<TState> initial,
+        StateFormat<TState> states,
+        CommandFormat<TCommand> commands,
+        ReplyFormat<TReply> replies)
+        : base(initial, states, commands, replies) => _replies = replies;
+
+    /// <summary>The application's replicated state. Use it only in Apply and in queries.</summary>
+    public new TState State
+    {
+        get => base.State.Application;
+        protected set => base.State.Application = value;
+    }
+
+    EffectBacklog IOutboxMachine.Backlog => Backlog;
+
+    /// <summary>An optional hash of <see cref="State"/>. The backlog is always hashed.</summary>
+    protected virtual ulong ApplicationHash => 0;
+
+    /// <inheritdoc/>
+    protected sealed override ulong StateHash => ApplicationHash ^ Backlog.Digest;
+
+    private EffectBacklog Backlog => base.State.Backlog;
+
+    /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>
+    /// <exception cref="CommandRejectedException">Fails this command and drops what it has emitted. An assignment to
+    /// <see cref="State"/> is undone, but a change inside it is not. Any other exception stops the group.</exception>
+    protected abstract TReply Apply(TCommand command, CommandContext context);
+
+    /// <summary>Whether a command might emit effects. Return false to let it run while the backlog is full.</summary>
+    protected virtual bool MayEmit(TCommand command) => true;
+
+    /// <summary>Emits a copy of the payload, which is delivered if Apply returns.</summary>
+    /// <param name="key">Effects with equal keys are delivered in order.</param>
+    /// <param name="payload">The bytes that the sink receives.</param>
+    /// <exception cref="CommandRejectedException">The key is null, or the command emits more than the headroom in
+    /// <see cref="OutboxLimits"/> and the rest does not fit. Such a command must emit before it changes the state.
+    /// </exception>
+    /// <exception cref="InvalidOperationException">The caller is not Apply.</exception>
+    protected void Emit(string key, ReadOnlySpan<byte> payload)
+    {
+        OutboxLimits limits = _limits ?? throw new InvalidOperationException("Call Emit only from Apply.");
+        (key is null ? OutboxRefusal.MissingKey : OutboxRefusal.None).ThrowIfRefused();
+        var effect = new Effect(key!, payload.ToArray());
+        Backlog.CheckCapacity(limits, _emitted.Count + 1, _emittedBytes + effect.Bytes).ThrowIfRefused();
+        _emitted.Add(effect);
+        _emittedBytes += effect.Bytes;
+    }
+
+    /// <summary>Emits text as UTF-8.</summary>
+    /// <inheritdoc cref="Emit(string, ReadOnlySpan{byte})"/>
+    protected void Emit(string key, string? payload) => Emit(key, System.Text.Encoding.UTF8.GetBytes(payload ?? ""));
+
+    /// <inheritdoc/>
+    protected sealed override TReply Apply(OutboxCommand<TCommand> command, CommandContext context)
+    {
+        _replies.IsSkipped = command.Control is not null;
+        if (command.Control is { } control)
+        {
+            return Backlog.Apply(control, context)
+                ? default!
+                : throw new CommandRejectedException("The outbox command is out of date.");
+        }
+
+        // A mutable state cannot be rolled back, so a full backlog must refuse the command before it runs.
+        OutboxLimits limits = command.Limits!;
+        if (MayEmit(command.Value))
+        {
+            Backlog.CheckCapacity(limits, limits.HeadroomEffects, limits.HeadroomBytes).ThrowIfRefused();
+        }
+
+        TState before = State;
+        try
+        {
+            _limits = limits;
+            TReply reply = Apply(command.Value, context);
+            Backlog.Emit(context, limits, [.. _emitted]).ThrowIfRefused();
+            return reply;
+        }
+        catch (CommandRejectedException)
+        {
+            State = before;
+            throw;
+        }
+        finally
+        {
+            (_limits, _emittedBytes) = (null, 0);
+            _emitted.Clear();
+        }
+    }
+
+    /// <summary>The engine's constructor checks that JSON loses no field of the three types.</summary>
+    private sealed class JsonCheck : StateMachine<TState, TCommand, TReply>
+    {
+        internal JsonCheck(JsonSerializerContext json)
+            : base(default!, json) => Json = json;
+
+        internal JsonSerializerContext Json { get; }
+
+        protected override TReply Apply(TCommand command, CommandContext context) => throw new NotSupportedException();
+    }
+}

@@ -1,0 +1,46 @@
+using System;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>The replicated state of an outbox.</summary>
+public sealed record OutboxStatus
+{
+    /// <summary>The effects whose delivery is not recorded yet, including parked ones.</summary>
+    public int PendingEffects { get; init; }
+
+    /// <summary>Their size.</summary>
+    public long PendingBytes { get; init; }
+
+    /// <summary>The parked effects, each of which blocks its key.</summary>
+    public int ParkedEffects { get; init; }
+
+    /// <summary>The delivered effects that could be sent again to a restored database.</summary>
+    public int RetainedEffects { get; init; }
+
+    /// <summary>How often the sink's database was found to have lost effects.</summary>
+    public long SinkRestores { get; init; }
+
+    /// <summary>What could not be sent again after the latest restore that reached too far back; or null.</summary>
+    public LostEffects? Lost { get; init; }
+}
+
+/// <summary>Effects that a restored database lacks and the outbox no longer has.</summary>
+/// <param name="MaxCount">At most this many are lost.</param>
+/// <param name="FirstId">None is older than this ID. An ID ends in term, index and ordinal, which order it.</param>
+/// <param name="LastId">None is newer than this ID.</param>
+public sealed record LostEffects(long MaxCount, string FirstId, string LastId);
+
+/// <summary>An effect that blocks its key.</summary>
+/// <param name="Id">The same as <see cref="EffectCertificate.Id"/>.</param>
+/// <param name="Key">The key.</param>
+/// <param name="Payload">The payload.</param>
+/// <param name="Reason">The failure that parked it.</param>
+/// <param name="IsRejected">The sink rejected it. Otherwise its attempts ran out, and it is tried again at
+/// <see cref="OutboxOptions.ParkedRetryInterval"/>.</param>
+public sealed record ParkedEffect(string Id, string Key, ReadOnlyMemory<byte> Payload, string Reason, bool IsRejected);
+
+/// <summary>The result of retrying or discarding a parked effect.</summary>
+/// <param name="Status">Applied; Rejected if no such effect is parked; or Refused or Unknown, after which the call can
+/// be repeated.</param>
+/// <param name="Error">The cause, unless the status is Applied.</param>
+public readonly record struct OutboxResult(CommandStatus Status, string? Error = null);

@@ -1,0 +1,99 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>The undelivered effects: one queue per key, each sorted by position.</summary>
+internal sealed class PendingEffects
+{
+    private readonly Dictionary<string, LinkedList<StoredEffect>> _queues = new(StringComparer.Ordinal);
+    private readonly Dictionary<EffectPosition, LinkedListNode<StoredEffect>> _nodes = [];
+    private readonly SortedSet<EffectPosition> _parked = [];
+
+    internal int Count => _nodes.Count;
+
+    internal int ParkedCount => _parked.Count;
+
+    internal long Bytes { get; private set; }
+
+    internal ulong Digest { get; private set; }
+
+    /// <summary>The first effect of each key, in no particular order.</summary>
+    internal IEnumerable<StoredEffect> Heads => _queues.Values.Select(static queue => queue.First!.Value);
+
+    internal IEnumerable<StoredEffect> Sorted =>
+        _nodes.Values.Select(static node => node.Value).OrderBy(static effect => effect.Position);
+
+    internal StoredEffect? Find(EffectPosition position) => _nodes.GetValueOrDefault(position)?.Value;
+
+    internal StoredEffect? HeadOf(string key) => _queues.GetValueOrDefault(key)?.First!.Value;
+
+    /// <summary>The effects of a key that follow a position.</summary>
+    internal IEnumerable<StoredEffect> After(string key, EffectPosition position)
+    {
+        LinkedListNode<StoredEffect>? node =
+            _nodes.GetValueOrDefault(position) ?? _queues.GetValueOrDefault(key)?.First;
+        for (; node is not null; node = node.Next)
+        {
+            if (node.Value.Position > position)
+            {
+                yield return node.Value;
+            }
+        }
+    }
+
+    internal IEnumerable<StoredEffect> ParkedAfter(EffectPosition position) => _parked
+        .GetViewBetween(position, new(ulong.MaxValue, ulong.MaxValue, int.MaxValue))
+        .Where(parked => parked > position)
+        .Select(parked => _nodes[parked].Value);
+
+    /// <summary>Adds an effect that is the newest or the oldest of its key.</summary>
+    internal void Add(StoredEffect effect)
+    {
+        if (!_queues.TryGetValue(effect.Key, out LinkedList<StoredEffect>? queue))
+        {
+            _queues.Add(effect.Key, queue = new());
+        }
+
+        bool isOldest = queue.First is { } first && effect.Position < first.Value.Position;
+        _nodes.Add(effect.Position, isOldest ? queue.AddFirst(effect) : queue.AddLast(effect));
+        Enter(effect);
+    }
+
+    internal void Remove(StoredEffect effect)
+    {
+        LinkedList<StoredEffect> queue = _queues[effect.Key];
+        queue.Remove(_nodes[effect.Position]);
+        _ = _nodes.Remove(effect.Position);
+        if (queue.Count == 0)
+        {
+            _ = _queues.Remove(effect.Key);
+        }
+
+        Leave(effect);
+    }
+
+    internal void SetParking(StoredEffect effect, Parking? parking)
+    {
+        Leave(effect);
+        Enter(_nodes[effect.Position].Value = effect with { Parking = parking });
+    }
+
+    private void Enter(StoredEffect effect)
+    {
+        Bytes += effect.Effect.Bytes;
+        Digest = unchecked(Digest + effect.Summand);
+        if (effect.Parking is not null)
+        {
+            _ = _parked.Add(effect.Position);
+        }
+    }
+
+    private void Leave(StoredEffect effect)
+    {
+        Bytes -= effect.Effect.Bytes;
+        Digest = unchecked(Digest - effect.Summand);
+        _ = _parked.Remove(effect.Position);
+    }
+}

@@ -1,0 +1,192 @@
+using System;
+using System.Collections.Generic;
+using System.Data;
+using System.Data.Common;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Model.Signing;
+
+namespace CoreEngine.Recipes.Outbox;
+
+/// <summary>Applies each effect to a SQL database exactly once. It checks the fencing token and the effect's ID in the
+/// transaction that applies the effect.</summary>
+/// <remarks>A transaction holds a batch of effects and locks one row per group, so a group's transactions run one at a
+/// time. The ADO.NET provider must accept parameters of the form <c>@name</c>.</remarks>
+public sealed class SqlEffectSink : IEffectSink
+{
+    /// <summary>Creates the sink's two tables on PostgreSQL and SQLite.</summary>
+    public const string Schema = """
+        CREATE TABLE IF NOT EXISTS coreengine_outbox_sources (
+            source_id VARCHAR(64) NOT NULL PRIMARY KEY, fence BIGINT NOT NULL, applied BIGINT NOT NULL,
+            horizon VARCHAR(64) NOT NULL, compacted_at VARCHAR(64) NOT NULL, oldest VARCHAR(64) NOT NULL);
+        CREATE TABLE IF NOT EXISTS coreengine_outbox_keys (
+            source_id VARCHAR(64) NOT NULL, key_hash VARCHAR(64) NOT NULL, next_effect VARCHAR(64) NOT NULL,
+            PRIMARY KEY (source_id, key_hash))
+        """;
+
+    private readonly EffectSource _source;
+    private readonly Func<DbConnection> _connect;
+    private readonly Func<CertifiedEffect, DbTransaction, CancellationToken, Task> _apply;
+    private volatile bool _hasTables;
+    private long _fenced;
+
+    /// <summary>Creates the sink. It does not connect yet.</summary>
+    /// <param name="cluster">The only cluster whose effects are accepted.</param>
+    /// <param name="group">The only group whose effects are accepted.</param>
+    /// <param name="connect">Creates a connection on each call. The sink opens and disposes it.</param>
+    /// <param name="apply">Applies one effect in the given transaction, which it must not end. It runs again if the
+    /// transaction is rolled back, so it must change nothing outside the database.</param>
+    public SqlEffectSink(
+        ClusterId cluster,
+        uint group,
+        Func<DbConnection> connect,
+        Func<CertifiedEffect, DbTransaction, CancellationToken, Task> apply)
+    {
+        ArgumentNullException.ThrowIfNull(connect);
+        ArgumentNullException.ThrowIfNull(apply);
+        (_source, _connect, _apply) = (new(cluster, group), connect, apply);
+    }
+
+    /// <summary>The group's public keys. If they are set, an effect without a valid proof is refused.</summary>
+    public TrustedKeys? Keys { get; init; }
+
+    /// <summary>Whether the sink runs <see cref="Schema"/> itself. The default is true.</summary>
+    public bool CreatesTables { get; init; } = true;
+
+    /// <summary>The most effects per transaction, up to 1,024. The default is 256.</summary>
+    public int MaxBatchSize { get; init; } = 256;
+
+    /// <summary>How many batches this object has refused for a stale fencing token.</summary>
+    public long FencedBatches => Interlocked.Read(ref _fenced);
+
+    int IEffectSink.MaxConcurrency => 1;
+
+    /// <summary>Applies, in one transaction, the effects that were not applied before.</summary>
+    /// <inheritdoc/>
+    public async ValueTask<DeliveryResult> DeliverAsync(EffectBatch batch, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(batch);
+        if (FindInvalidCertificate(batch) is { } reason)
+        {
+            return new(DeliveryStatus.Untrusted, reason);
+        }
+
+        try
+        {
+            DbConnection connection = _connect();
+            await using (connection.ConfigureAwait(false))
+            {
+                await OpenAsync(connection, cancellationToken).ConfigureAwait(false);
+                DbTransaction transaction = await connection
+                    .BeginTransactionAsync(IsolationLevel.ReadCommitted, cancellationToken).ConfigureAwait(false);
+                await using (transaction.ConfigureAwait(false))
+                {
+                    return await TransactAsync(batch, transaction, cancellationToken).ConfigureAwait(false);
+                }
+            }
+        }
+        catch (Exception error)
+        {
+            // The database may come back without the tables.
+            _hasTables = false;
+            return DeliveryResult.Of(DeliveryStatus.Unavailable, error);
+        }
+    }
+
+    private string? FindInvalidCertificate(EffectBatch batch)
+    {
+        foreach (EffectCertificate certificate in batch.Select(static effect => effect.Certificate))
+        {
+            if (certificate.Source != _source)
+            {
+                return $"Effect {certificate.Id} is from another cluster or group. This sink accepts {_source}.";
+            }
+
+            if (!certificate.IsWellFormed || certificate.FencingToken != batch[0].Certificate.FencingToken)
+            {
+                return $"No leader issues the certificate of effect {certificate.Id} with this fencing token.";
+            }
+        }
+
+        return Keys is null ? null : CertifiedEffect.FindForgery(batch, Keys);
+    }
+
+    private async Task OpenAsync(DbConnection connection, CancellationToken cancellationToken)
+    {
+        if (connection.State != ConnectionState.Open)
+        {
+            await connection.OpenAsync(cancellationToken).ConfigureAwait(false);
+        }
+
+        if (CreatesTables && !_hasTables)
+        {
+            using DbCommand command = connection.CreateCommand();
+            command.CommandText = Schema;
+            _ = await command.ExecuteNonQueryAsync(cancellationToken).ConfigureAwait(false);
+            _hasTables = true;
+        }
+    }
+
+    private async Task<DeliveryResult> TransactAsync(
+        EffectBatch batch, DbTransaction transaction, CancellationToken cancellationToken)
+    {
+        var tables = new SinkTables(transaction, _source.ToString(), cancellationToken);
+        SourceRow row = await tables.LockSourceAsync().ConfigureAwait(false);
+        ulong fence = batch.Count == 0 ? row.Fence : batch[0].Certificate.FencingToken;
+        if (fence < row.Fence)
+        {
+            _ = Interlocked.Increment(ref _fenced);
+            return new(DeliveryStatus.Fenced, $"The fencing token is {fence}, but the database has seen {row.Fence}.");
+        }
+
+        // Applying anything now would move keys past the effects that are missing.
+        if (row.Applied < batch.ExpectedSinkCount)
+        {
+            string reason = $"The database has {row.Applied} effects, but had {batch.ExpectedSinkCount}.";
+            return new(DeliveryStatus.Unavailable, reason) { SinkCount = row.Applied, RestoredTo = row.Oldest };
+        }
+
+        if (batch.Count == 0)
+        {
+            return DeliveryResult.Applied;
+        }
+
+        List<int> fresh = await Deduplication.ClaimAsync(tables, row, batch).ConfigureAwait(false);
+        if (batch.Horizon is { } horizon)
+        {
+            row = await Deduplication.CompactAsync(tables, row, horizon).ConfigureAwait(false);
+        }
+
+        row = row with { Fence = fence, Applied = row.Applied + fresh.Count };
+        return await ApplyAsync(batch, fresh, tables, row, cancellationToken).ConfigureAwait(false);
+    }
+
+    private async Task<DeliveryResult> ApplyAsync(
+        EffectBatch batch, List<int> fresh, SinkTables tables, SourceRow row, CancellationToken cancellationToken)
+    {
+        DbConnection connection = tables.Transaction.Connection!;
+        int? current = null;
+        try
+        {
+            foreach (int index in fresh)
+            {
+                current = index;
+                await _apply(batch[index], tables.Transaction, cancellationToken).ConfigureAwait(false);
+            }
+
+            // Last, because it fails if a handler swallowed an error. PostgreSQL would turn COMMIT into ROLLBACK.
+            current = null;
+            await tables.UpdateSourceAsync(row).ConfigureAwait(false);
+            await tables.Transaction.CommitAsync(cancellationToken).ConfigureAwait(false);
+            return DeliveryResult.Applied with { SinkCount = row.Applied };
+        }
+        catch (Exception error)
+        {
+            bool isUp = connection.State == ConnectionState.Open;
+            var result = DeliveryResult.Of(isUp ? DeliveryStatus.Failed : DeliveryStatus.Unavailable, error);
+            return result with { FailedIndex = current };
+        }
+    }
+}

@@ -1,0 +1,31 @@
+using System.Collections.Generic;
+using System.Text.Json.Serialization;
+using CoreEngine.Recipes.Outbox;
+
+namespace CoreEngine.Recipes.Tests.Outbox;
+
+/// <summary>Emits the text that many times under the key. The text "reject" is rejected after it was emitted.</summary>
+internal sealed record Mail(string? Key, string Text, int Copies = 1);
+
+/// <summary>Changes its state before it emits, which is the order in which a refusal could leave half a change.
+/// </summary>
+internal sealed class Mailer(OutboxLimits? limits = null)
+    : OutboxStateMachine<List<string>, Mail, int>([], MailerJson.Default, limits)
+{
+    protected override bool MayEmit(Mail command) => command.Copies > 0;
+
+    protected override int Apply(Mail command, CommandContext context)
+    {
+        State.Add(command.Text);
+        for (int i = 0; i < command.Copies; i++)
+        {
+            Emit(command.Key!, command.Text);
+        }
+
+        return command.Text == "reject" ? throw new CommandRejectedException("Rejected.") : State.Count;
+    }
+}
+
+[JsonSerializable(typeof(Mail))]
+[JsonSerializable(typeof(List<string>))]
+internal sealed partial class MailerJson : JsonSerializerContext;

@@ -16,7 +16,8 @@
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
 #   ./build.sh acceptance       takes the Orders sample through crashes, new addresses and a restore; needs root
-#   ./build.sh postgres         runs the tests that need PostgreSQL, on a private server
+#   ./build.sh postgres [--effects N] [--leader-changes N] [--database-kills N]
+#                               runs the tests that need PostgreSQL, then an outbox under faults, on a private server
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of a release to this build, one replica at a time
 #   ./build.sh platforms [aot] [arm64] [musl] [windows]
 #                               tests the packages with NativeAOT, qemu, musl and Wine; needs Debian on x64
@@ -454,8 +455,10 @@ need_postgres() {
 test_postgres() {
     local tests=CoreEngine.Recipes.Tests
     need_postgres
+    build_project tests/CoreEngine.Postgres
     build_project "tests/$tests"
     dotnet test "$root/tests/$tests/bin/$configuration/$framework/$tests.dll" --nologo --filter Category=Postgres
+    "$root/tests/CoreEngine.Postgres/bin/$configuration/$framework/CoreEngine.Postgres" "$@"
 }
 
 # Runs in a network namespace that has only loopback, so the browser cannot reach other hosts.

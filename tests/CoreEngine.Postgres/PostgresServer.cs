@@ -55,11 +55,23 @@ internal sealed class PostgresServer : IAsyncDisposable
         }
     }
 
+    /// <summary>Below the ephemeral range, so that no outgoing connection takes it while its server is down.</summary>
     internal static int FreePort()
     {
-        using var listener = new TcpListener(IPAddress.Loopback, 0);
-        listener.Start();
-        return ((IPEndPoint)listener.LocalEndpoint).Port;
+        for (int attempt = 1; ; attempt++)
+        {
+            int port = Random.Shared.Next(15_000, 32_000);
+            try
+            {
+                using var listener = new TcpListener(IPAddress.Loopback, port);
+                listener.Start();
+                return port;
+            }
+            catch (SocketException) when (attempt < 100)
+            {
+                // In use.
+            }
+        }
     }
 
     /// <summary>Runs statements on a new connection, and returns the first value of the result.</summary>

@@ -30,6 +30,9 @@ internal sealed class GroupStore(StoreLimits? limits = null)
     /// <summary>The approximate size of the current keys and values.</summary>
     internal long LiveBytes => State.Versions.LiveBytes;
 
+    /// <summary>A client that has seen this makes IDs that have not expired, whatever its wall clock says.</summary>
+    private ulong ReportedClock => ulong.Max(State.Clock, State.Decisions.Floor);
+
     /// <summary>Applies a command. The reply has at most <see cref="StoreLimits.CommandReplyBytesMax"/> bytes.
     /// </summary>
     /// <param name="command">An encoded <see cref="StoreRequest"/>.</param>
@@ -56,14 +59,14 @@ internal sealed class GroupStore(StoreLimits? limits = null)
         }
         else
         {
-            State.AdvanceClock(stamp);
+            State.AdvanceClock(ulong.Max(stamp, request.Clock));
             result = StoreCommands.Execute(State, request, entry, stamp, ownership);
             State.Collect(stamp, CollectionBudget + (2 * request.Writes.Count));
         }
 
         if (reply is not null)
         {
-            result.WriteTo(reply);
+            result.WriteTo(reply, ReportedClock);
         }
 
         return true;
@@ -76,7 +79,7 @@ internal sealed class GroupStore(StoreLimits? limits = null)
     {
         if (StoreRequest.Decode(query) is not { IsQuery: true } request)
         {
-            new StoreReply(StoreStatus.Malformed).WriteTo(reply);
+            new StoreReply(StoreStatus.Malformed).WriteTo(reply, ReportedClock);
             return true;
         }
 
@@ -85,7 +88,7 @@ internal sealed class GroupStore(StoreLimits? limits = null)
             return false;
         }
 
-        StoreQueries.Execute(State, request).WriteTo(reply);
+        StoreQueries.Execute(State, request).WriteTo(reply, ReportedClock);
         return true;
     }
 

@@ -4,7 +4,7 @@ namespace CoreEngine.Recipes.Storage;
 
 /// <summary>Identifies a transaction or a plain write.</summary>
 /// <param name="Anchor">The group that owns this key keeps the decision.</param>
-/// <param name="Timestamp">When the ID was made, by the client's clock. Decisions are evicted in this order.</param>
+/// <param name="Timestamp">When the ID was made, by the client's hybrid clock. It orders eviction.</param>
 /// <param name="Nonce">A random number.</param>
 internal readonly record struct RequestId(StoreKey Anchor, ulong Timestamp, ulong Nonce) : IComparable<RequestId>
 {

@@ -51,6 +51,9 @@ internal enum StoreStatus : byte
 /// <summary>The reply to a <see cref="StoreRequest"/>.</summary>
 internal sealed record StoreReply(StoreStatus Status)
 {
+    /// <summary>The group's clock, or its floor of IDs if that is higher.</summary>
+    internal ulong Clock { get; private init; }
+
     /// <summary>Prepare: the lowest commit timestamp. Validate and Read: up to where the checks or the result
     /// are known to hold.</summary>
     internal ulong Timestamp { get; init; }
@@ -80,6 +83,7 @@ internal sealed record StoreReply(StoreStatus Status)
         var reader = new WireReader(bytes);
         var reply = new StoreReply((StoreStatus)reader.ReadVarint((ulong)StoreStatus.Malformed))
         {
+            Clock = reader.ReadTimestamp(),
             Timestamp = reader.ReadTimestamp(),
             ValidFrom = reader.ReadTimestamp(),
             Entry = reader.ReadEntry(),
@@ -91,9 +95,10 @@ internal sealed record StoreReply(StoreStatus Status)
         return reader.IsComplete ? reply : new StoreReply(StoreStatus.Malformed);
     }
 
-    internal void WriteTo(IBufferWriter<byte> writer)
+    internal void WriteTo(IBufferWriter<byte> writer, ulong clock)
     {
         writer.WriteByte((byte)Status);
+        writer.WriteVarint(clock);
         writer.WriteVarint(Timestamp);
         writer.WriteVarint(ValidFrom);
         writer.WriteEntry(Entry);

@@ -47,6 +47,10 @@ internal enum StoreOperation : byte
 /// <summary>A command or query. All operations have the same fields, and ignore those that they do not need.</summary>
 internal sealed record StoreRequest(StoreOperation Operation)
 {
+    /// <summary>The highest clock that the client has seen at any group. A command advances the group's clock to it.
+    /// </summary>
+    internal ulong Clock { get; private init; }
+
     internal LockOwner Owner { get; init; }
 
     internal ulong Timestamp { get; init; }
@@ -70,6 +74,7 @@ internal sealed record StoreRequest(StoreOperation Operation)
         reader.Require(reader.ReadByte() == StoreWire.Version);
         var request = new StoreRequest((StoreOperation)reader.ReadVarint((ulong)StoreOperation.Validate))
         {
+            Clock = reader.ReadVarint(HybridTime.CommandMax),
             Owner = reader.ReadOwner(),
             Timestamp = reader.ReadTimestamp(),
             Range = reader.ReadRange(),
@@ -78,14 +83,16 @@ internal sealed record StoreRequest(StoreOperation Operation)
             Writes = reader.ReadList(StoreLimits.TransactionWritesMax, StoreWire.ReadKeyWrite),
             Prepares = reader.ReadList(StoreLimits.ParticipantsMax, StoreWire.ReadEntry),
         };
-        return reader.IsComplete && request.Operation != 0 ? request : null;
+        reader.Require(request.Operation != 0 && (request.IsQuery || request.Timestamp <= HybridTime.CommandMax));
+        return reader.IsComplete ? request : null;
     }
 
-    internal ReadOnlyMemory<byte> Encode()
+    internal ReadOnlyMemory<byte> Encode(ulong clock = 0)
     {
         var writer = new ArrayBufferWriter<byte>(160);
         writer.WriteByte(StoreWire.Version);
         writer.WriteByte((byte)Operation);
+        writer.WriteVarint(clock);
         writer.WriteOwner(Owner);
         writer.WriteVarint(Timestamp);
         writer.WriteRange(Range);

@@ -177,7 +177,9 @@ internal sealed class Coordinator
         Decision? decision = reply.Decisions is [var found] ? found : null;
         if (_locked.Count > 0)
         {
-            await _client.Resolver.StartCleanup(_owner, decision, _locked).ConfigureAwait(false);
+            // If another coordinator of the same ID committed, its locks may be elsewhere. The sweep finishes it.
+            bool finishes = decision is { Unfinished: not null } && decision.Prepares.SequenceEqual(_prepares);
+            await _client.Resolver.StartCleanup(_owner, decision, _locked, finishes).ConfigureAwait(false);
         }
 
         if (decision is null)

@@ -19,6 +19,10 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
 
     private int _cleanups;
 
+    /// <summary>The groups' clock after the last sweep. It tells a lock's age when the clock is ahead of real time.
+    /// </summary>
+    private ulong _swept;
+
     /// <summary>The cleanups that are running.</summary>
     internal int Cleanups => Volatile.Read(ref _cleanups);
 
@@ -58,37 +62,22 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
     /// <param name="owner">The transaction.</param>
     /// <param name="decision">Its decision, or null if its ID has expired.</param>
     /// <param name="locked">Where it may have locks.</param>
-    internal Task StartCleanup(LockOwner owner, Decision? decision, IReadOnlyList<KeyRange> locked)
+    /// <param name="finishes">Whether these are all the locks of an unfinished commit.</param>
+    internal Task StartCleanup(LockOwner owner, Decision? decision, IReadOnlyList<KeyRange> locked, bool finishes)
     {
         bool isBackground = Interlocked.Increment(ref _cleanups) <= BackgroundCleanupsMax;
-        Task cleanup = CleanUpAsync();
+        Task cleanup = CleanUpAsync(owner, decision, locked, finishes);
         return isBackground ? Task.CompletedTask : cleanup;
-
-        async Task CleanUpAsync()
-        {
-            StoreCall call = NewCall(CancellationToken.None);
-            bool[] released = await Task.WhenAll(locked.Select(range =>
-                ReleaseAsync(NewCall(CancellationToken.None), owner, decision, range).AsTask())).ConfigureAwait(false);
-
-            // If another coordinator of the same ID committed, its locks may be elsewhere. The sweep finishes it.
-            if (decision?.Owner == owner && decision.Unfinished == locked.Aggregate(static (a, b) => a.Cover(b))
-                && Array.TrueForAll(released, static isReleased => isReleased))
-            {
-                await FinishAsync(call, decision).ConfigureAwait(false);
-            }
-
-            Interlocked.Decrement(ref _cleanups);
-        }
     }
 
-    /// <summary>Finishes what dead coordinators left anywhere in the store. It skips groups that do not answer.
-    /// </summary>
+    /// <summary>Finishes what dead coordinators left anywhere in the store. It skips groups that do not answer, and
+    /// learns the clocks of the others.</summary>
     internal async Task SweepAsync(CancellationToken cancellationToken)
     {
+        ulong before = ulong.Max(HybridTime.Before(clock.Wall, LockTimeout), _swept + 1);
         for (KeyRange? rest = KeyRange.All; rest is { } range && !router.IsClosed;)
         {
-            var call = new StoreCall(router, LockTimeout, cancellationToken);
-            ulong before = HybridTime.Before(clock.Wall, LockTimeout);
+            var call = new StoreCall(router, clock, LockTimeout, cancellationToken);
             KeyRange part;
             bool repeats;
             do
@@ -103,6 +92,8 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
             while (repeats);
             rest = range.After(part);
         }
+
+        _swept = clock.Groups;
     }
 
     private static async ValueTask<bool> ReleaseAsync(
@@ -116,6 +107,23 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
     private static async ValueTask<bool> FinishAsync(StoreCall call, Decision decision) =>
         await call.AskAsync(decision.Id.Anchor, new StoreRequest(StoreOperation.Finish) { Owner = decision.Owner })
             .ConfigureAwait(false) is { Status: StoreStatus.Ok };
+
+    private async Task CleanUpAsync(LockOwner owner, Decision? decision, IReadOnlyList<KeyRange> locked, bool finishes)
+    {
+        try
+        {
+            bool[] released = await Task.WhenAll(locked.Select(range =>
+                ReleaseAsync(NewCall(CancellationToken.None), owner, decision, range).AsTask())).ConfigureAwait(false);
+            if (finishes && Array.TrueForAll(released, static isReleased => isReleased))
+            {
+                await FinishAsync(NewCall(CancellationToken.None), decision!).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _cleanups);
+        }
+    }
 
     /// <returns>Whether anything was finished, so that more may be found.</returns>
     private async Task<bool> AdoptAsync(StoreReply found, CancellationToken cancellationToken)
@@ -136,5 +144,5 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
         }
     }
 
-    private StoreCall NewCall(CancellationToken cancellationToken) => new(router, timeout, cancellationToken);
+    private StoreCall NewCall(CancellationToken cancellationToken) => new(router, clock, timeout, cancellationToken);
 }

@@ -27,8 +27,8 @@ internal static class Refusals
             "The versions at this timestamp were collected. Start again, and pin the snapshot if it is needed long."),
         StoreStatus.Expired => new(
             StoreRefusalCode.Expired,
-            "The transaction ID is older than the outcomes that its group retains. If the ID is new, check this "
-            + "node's clock. Otherwise read the keys to learn what happened."),
+            "The transaction ID is older than the outcomes that its group retains, and can no longer commit. Read "
+            + "the keys to learn what happened, or use a new ID."),
         StoreStatus.Locked => new(
             StoreRefusalCode.Unavailable,
             "A key stayed locked by other transactions. Retry, and check that all groups of the store have a quorum."),

@@ -7,7 +7,8 @@ using CoreEngine.Recipes.Storage;
 namespace CoreEngine.Recipes.Transactions;
 
 /// <summary>The requests of one operation, which share a deadline and a backoff.</summary>
-internal sealed class StoreCall(IStoreRouter router, TimeSpan timeout, CancellationToken cancellationToken)
+internal sealed class StoreCall(
+    IStoreRouter router, ClientClock clock, TimeSpan timeout, CancellationToken cancellationToken)
 {
     private const int PauseMaxMs = 50;
     private const int SmallReplyBytes = 64;
@@ -28,7 +29,7 @@ internal sealed class StoreCall(IStoreRouter router, TimeSpan timeout, Cancellat
     internal async ValueTask<(GroupOutcome Outcome, StoreReply? Reply)> SendAsync(uint group, StoreRequest request)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        ReadOnlyMemory<byte> bytes = request.Encode();
+        ReadOnlyMemory<byte> bytes = request.Encode(clock.Groups);
         if (bytes.Length > StoreLimits.RequestBytesMax || request.Checks.Count > StoreLimits.RequestChecksMax)
         {
             return (GroupOutcome.Applied, new StoreReply(StoreStatus.TooLarge));
@@ -40,7 +41,9 @@ internal sealed class StoreCall(IStoreRouter router, TimeSpan timeout, Cancellat
         GroupReply reply = await (request.IsQuery
             ? router.QueryAsync(group, bytes, cancellationToken)
             : router.ProposeAsync(group, bytes, replyBytes, cancellationToken)).ConfigureAwait(false);
-        return (reply.Outcome, reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null);
+        StoreReply? decoded = reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null;
+        clock.ObserveGroup(decoded?.Clock ?? 0);
+        return (reply.Outcome, decoded);
     }
 
     /// <summary>Repeats a request until the group that owns a key replies.</summary>

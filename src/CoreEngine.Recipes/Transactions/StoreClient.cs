@@ -29,13 +29,13 @@ internal sealed class StoreClient
 
     internal LockResolver Resolver { get; }
 
-    internal StoreCall NewCall(CancellationToken cancellationToken) => new(_router, _timeout, cancellationToken);
+    internal StoreCall NewCall(CancellationToken cancellationToken) => new(_router, Clock, _timeout, cancellationToken);
 
-    /// <remarks>It takes the wall clock, so that one group's fast clock cannot spoil the IDs for the others.</remarks>
     internal TransactionId NewId(StoreKey anchor)
     {
         Refusals.ThrowIf(Refusals.IfTooLarge(anchor));
-        return new(new RequestId(anchor, ulong.Max(Clock.Wall, 1), (ulong)(_router.NewId() & ulong.MaxValue)));
+        ulong timestamp = ulong.Max(Clock.Wall, Clock.Groups + 1);
+        return new(new RequestId(anchor, timestamp, (ulong)(_router.NewId() & ulong.MaxValue)));
     }
 
     /// <summary>Reads a key linearizably.</summary>
@@ -183,8 +183,8 @@ internal sealed class StoreClient
         {
             while (true)
             {
-                await Task.Delay(SweepInterval, _router.Time, cancellationToken).ConfigureAwait(false);
                 await Resolver.SweepAsync(cancellationToken).ConfigureAwait(false);
+                await Task.Delay(SweepInterval, _router.Time, cancellationToken).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -195,11 +195,21 @@ internal sealed class StoreClient
 
     private ulong SnapshotTimestamp(ulong? timestamp)
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(timestamp ?? 0, HybridTime.Max, nameof(timestamp));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(timestamp ?? 0, HybridTime.CommandMax, nameof(timestamp));
         return timestamp ?? Clock.Now;
     }
 
-    private ValueTask<TransactionResult> WriteAsync(KeyWrite write, CancellationToken cancellationToken) =>
-        new Coordinator(this, NewCall(cancellationToken), NewId(write.Key).Value, [], [write], isIdSupplied: false)
-            .RunAsync();
+    private async ValueTask<TransactionResult> WriteAsync(KeyWrite write, CancellationToken cancellationToken)
+    {
+        StoreCall call = NewCall(cancellationToken);
+        TransactionResult result;
+        do
+        {
+            // The refusal of an expired ID brings the group's clock, so the next ID is new enough.
+            result = await new Coordinator(this, call, NewId(write.Key).Value, [], [write], isIdSupplied: false)
+                .RunAsync().ConfigureAwait(false);
+        }
+        while (result is { Outcome: Outcome.Refused, Refusal.Code: StoreRefusalCode.Expired } && !call.IsOver);
+        return result;
+    }
 }

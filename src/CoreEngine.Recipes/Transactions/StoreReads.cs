@@ -22,13 +22,15 @@ internal readonly record struct ReadPage(KeyRange Range, IReadOnlyList<KeyWrite>
 /// <summary>Reads at a timestamp, past other transactions' intents and groups whose clock is behind.</summary>
 internal static class StoreReads
 {
+    private const int IntentWaitsMax = 2;
+
     /// <summary>Reads the first page of a range that is not empty.</summary>
     /// <exception cref="StoreException">The read was refused.</exception>
     internal static async ValueTask<ReadPage> ReadAsync(
         this StoreClient client, StoreCall call, KeyRange range, ulong timestamp, int limit)
     {
         Refusals.ThrowIf(IfTooLarge(range));
-        while (true)
+        for (int intents = 0; ;)
         {
             (uint group, KeyRange part) = call.Router.FirstPart(range);
             var read = new StoreRequest(StoreOperation.Read) { Range = part, Timestamp = timestamp, Limit = limit };
@@ -37,6 +39,15 @@ internal static class StoreReads
             {
                 client.Clock.Observe(reply.ValidFrom);
                 return new(part with { End = reply.Next ?? part.End }, reply.Items, reply.ValidFrom, reply.Timestamp);
+            }
+
+            // A key has one intent at a time, so a later one is from a transaction that overlaps this read. Reading
+            // just before it is still linearizable, and a hot key cannot starve the reader.
+            if (reply?.Locks is [var held] && range.IsSingleKey && timestamp == HybridTime.Latest
+                && ++intents > IntentWaitsMax)
+            {
+                timestamp = held.Timestamp - 1;
+                continue;
             }
 
             await OvercomeAsync(client, call, group, timestamp, reply).ConfigureAwait(false);

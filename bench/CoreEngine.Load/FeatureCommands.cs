@@ -118,6 +118,7 @@ internal static class FeatureCommands
             new Option<long>("--callers") { Description = "proposals in flight" },
             1_024,
             FeedRows.RunAsync),
+        TransactionsCommand.Create(),
         Of("levels", "the cluster at every level of durability, 16 B", null, 0, LevelRows.RunAsync),
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", null, 0, SessionRows.RunAsync),
         Of(

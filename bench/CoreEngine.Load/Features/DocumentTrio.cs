@@ -40,6 +40,14 @@ internal sealed class DocumentTrio : IAsyncDisposable
     internal static async Task<DocumentTrio> OpenAsync(
         string home, long eventBytes, CancellationToken cancellationToken)
     {
+        var trio = new DocumentTrio(Format(home), eventBytes);
+        await Task.WhenAll(Enumerable.Range(0, Replicas).Select(place => trio.StartAsync(place, cancellationToken)));
+        return trio;
+    }
+
+    /// <summary>Formats three replicas, and returns their options, which are otherwise the defaults.</summary>
+    internal static EngineOptions[] Format(string home)
+    {
         ClusterId cluster = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
         IPEndPoint[] addresses = LoopbackPorts.Take(Replicas);
         var settings = new EngineOptions[Replicas];
@@ -58,9 +66,7 @@ internal sealed class DocumentTrio : IAsyncDisposable
             };
         }
 
-        var trio = new DocumentTrio(settings, eventBytes);
-        await Task.WhenAll(Enumerable.Range(0, Replicas).Select(place => trio.StartAsync(place, cancellationToken)));
-        return trio;
+        return settings;
     }
 
     /// <summary>Opens a replica's engine and its document.</summary>

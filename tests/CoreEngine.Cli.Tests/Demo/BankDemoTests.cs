@@ -50,10 +50,12 @@ public sealed class BankDemoTests
         using var directory = new TemporaryDirectory();
         for (int earlier = 1; earlier <= 33; earlier++)
         {
-            BankReport report = Simulate(defect, earlier);
-            Assert.Equal(expected, report.Write(TextWriter.Null));
-            await using FileStream file = File.Create(directory.File("history.jsonl"));
-            TransactionFile.Write(file, report.Events);
+            Assert.Equal(expected, Simulate(defect, earlier).Write(TextWriter.Null));
+        }
+
+        await using (FileStream file = File.Create(directory.File("history.jsonl")))
+        {
+            TransactionFile.Write(file, Simulate(defect, 20).Events);
         }
 
         Assert.Equal(

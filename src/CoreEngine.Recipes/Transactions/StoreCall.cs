@@ -38,9 +38,9 @@ internal sealed class StoreCall(
         int replyBytes = request.Operation is StoreOperation.Commit or StoreOperation.Prepare or StoreOperation.Abort
             ? StoreLimits.CommandReplyBytesMax
             : SmallReplyBytes;
-        GroupReply reply = await (request.IsQuery
-            ? router.QueryAsync(group, bytes, cancellationToken)
-            : router.ProposeAsync(group, bytes, replyBytes, cancellationToken)).ConfigureAwait(false);
+        GroupReply reply = request.IsQuery
+            ? await router.QueryAsync(group, bytes, cancellationToken).ConfigureAwait(false)
+            : await router.ProposeAsync(group, bytes, replyBytes, cancellationToken).ConfigureAwait(false);
         StoreReply? decoded = reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null;
         clock.ObserveGroup(decoded?.Clock ?? 0);
         return (reply.Outcome, decoded);

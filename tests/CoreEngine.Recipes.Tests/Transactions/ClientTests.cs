@@ -116,7 +116,7 @@ public sealed class ClientTests
         Transaction transaction = store.Begin();
         transaction.Put("k", Bytes(0));
 
-        Assert.Equal(StoreRefusalCode.TooLarge, Assert.Throws<StoreException>(() => Fill(transaction)).Refusal.Code);
+        await AssertThrowsAsync(StoreRefusalCode.TooLarge, () => Fill(transaction).AsTask());
         AssertRefused(StoreRefusalCode.TooLarge, await transaction.CommitAsync());
         AssertRefused(StoreRefusalCode.TooLarge, await store.RunAsync(Fill));
         AssertRefused(StoreRefusalCode.TooLarge, await store.PutAsync("a", new byte[32_769]));
@@ -190,7 +190,8 @@ public sealed class ClientTests
         {
             StoreClient store = (await bank.NewUserAsync()).Store;
             bank.GroupOf("t").Data.Store.State.Pins.Add(new SnapshotPin(1, 1, HybridTime.Max));
-            await AssertThrowsAsync(StoreRefusalCode.Busy, store.PinSnapshotAsync(TimeSpan.FromHours(1)).AsTask);
+            await AssertThrowsAsync(
+                StoreRefusalCode.Busy, () => store.PinSnapshotAsync(TimeSpan.FromHours(1)).AsTask());
             Assert.Equal(1, bank.States.Sum(static state => state.Pins.Count));
         },
         limits: new StoreLimits { PinsMax = 1 });

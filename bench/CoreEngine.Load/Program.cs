@@ -26,6 +26,7 @@ internal static class Program
         root.Subcommands.Add(PeersCommand.Create());
         root.Subcommands.Add(FailoverCommand.Create());
         root.Subcommands.Add(HostsCommand.Create());
+        root.Subcommands.Add(Features.LocksCommand.Create());
         root.Subcommands.Add(FabricCommand.Create());
         root.Subcommands.Add(SocketsCommand.Create());
         foreach (Command feature in FeatureCommands.Create())

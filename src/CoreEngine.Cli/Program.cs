@@ -5,6 +5,7 @@ using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Keys;
+using CoreEngine.Cli.Locking;
 
 namespace CoreEngine.Cli;
 
@@ -25,6 +26,7 @@ internal static class Program
             ClientCommand.Create(),
             BenchCommand.Create(),
             AdminTool.Create(),
+            LockTool.Create(),
             BackupCommands.CreateBackup(),
             BackupCommands.CreateRestore(),
             FeedCommand.Create(),

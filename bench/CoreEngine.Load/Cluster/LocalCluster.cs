@@ -27,6 +27,9 @@ internal sealed class LocalCluster : IAsyncDisposable
     /// <summary>The group at a replica that follows.</summary>
     internal Group Follower => _groups.Find(group => group != Leader)!;
 
+    /// <summary>The group on each replica.</summary>
+    internal IReadOnlyList<Group> Groups => _groups;
+
     /// <summary>Opens the engines and waits for a leader.</summary>
     internal async Task OpenAsync(Func<IStateMachine> newMachine)
     {

@@ -36,19 +36,29 @@ internal static class AdminConnection
     private static readonly Option<string?> Name =
         Text("--tls-name", "Uses TLS and expects this name in the certificate. Default: the host of --connect.");
     private static readonly Option<string?> PasswordFile =
-        Text("--password-file", "A file with the administration password. Default: $COREENGINE_PASSWORD.");
+        Text("--password-file", "A file with the password. Default: $COREENGINE_PASSWORD.");
 
     internal static Command AddOptions(Command command)
     {
-        Array.ForEach<Option>([Connect, Tls, Trust, Name, PasswordFile], command.Add);
+        command.Add(Connect);
+        return AddLoginOptions(command);
+    }
+
+    /// <summary>For a command that has its own option for the address.</summary>
+    internal static Command AddLoginOptions(Command command)
+    {
+        Array.ForEach<Option>([Tls, Trust, Name, PasswordFile], command.Add);
         return command;
     }
 
     /// <exception cref="BadInputException">An option, the certificate or the password is wrong.</exception>
     /// <exception cref="IOException">The replica is unreachable.</exception>
-    internal static async Task<RespConnection> OpenAsync(ParseResult parsed, CancellationToken stop)
+    internal static Task<RespConnection> OpenAsync(ParseResult parsed, CancellationToken stop) =>
+        OpenAsync(parsed, parsed.GetRequiredValue(Connect), stop);
+
+    /// <inheritdoc cref="OpenAsync(ParseResult, CancellationToken)"/>
+    internal static async Task<RespConnection> OpenAsync(ParseResult parsed, string address, CancellationToken stop)
     {
-        string address = parsed.GetRequiredValue(Connect);
         IPEndPoint endpoint = EndpointText.Resolve(Connect.Name, address);
         SslClientAuthenticationOptions? tls = TlsOf(parsed, address[..address.LastIndexOf(':')].Trim('[', ']'));
         string? password = parsed.GetValue(PasswordFile) is { } path
@@ -57,7 +67,7 @@ internal static class AdminConnection
         RespConnection connection = await RespConnection.ConnectAsync(endpoint, Timeout, stop);
         try
         {
-            await LogInAsync(connection, tls, password);
+            await LogInAsync(connection, tls, password).WaitAsync(stop);
             return connection;
         }
         catch

@@ -49,6 +49,9 @@ internal enum KeyValueOperation : byte
 
     /// <summary>Advances log time and frees expired keys. Reply: how many.</summary>
     Tick = 22,
+
+    /// <summary>The rest of the entry is a command of the lock table, not of the store.</summary>
+    Lock = 32,
 }
 
 /// <summary>A command as the log holds it, taken apart in place.</summary>

@@ -67,6 +67,7 @@ internal enum CommandCode : byte
     Ttl,
     PTtl,
     Auth,
+    Lock,
 }
 
 /// <summary>What a command needs, and so what it may run beside.</summary>

@@ -60,6 +60,7 @@ internal static class CommandTable
         new(CommandCode.ReadLevel, CommandKind.Connection, "readlevel", 1, 3),
         new(CommandCode.Session, CommandKind.Connection, "session", 1, 4),
         new(CommandCode.Admin, CommandKind.Inquiry, "ce.admin", 2, 0),
+        new(CommandCode.Lock, CommandKind.Inquiry, "ce.lock", 4, 7),
         new(CommandCode.FlushDb, CommandKind.Local, "flushdb", 1, 0),
         new(CommandCode.DocumentIncr, CommandKind.DocumentWrite, "c.incr", 2, 2),
         new(CommandCode.DocumentIncrBy, CommandKind.DocumentWrite, "c.incrby", 3, 3),

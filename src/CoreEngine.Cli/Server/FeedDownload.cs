@@ -65,7 +65,7 @@ internal sealed class FeedDownload(ServerState server) : IDisposable
     {
         lines.SnapshotBegin(item);
         _ = await KeyValueSnapshot.ScanAsync(
-            item.Snapshot!, lines.SnapshotKey, async () => await pipe.FlushAsync(stop), stop);
+            item.Snapshot!, lines.SnapshotKey, null, async () => await pipe.FlushAsync(stop), stop);
         lines.SnapshotEnd(item);
     }
 

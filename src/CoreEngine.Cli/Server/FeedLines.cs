@@ -24,6 +24,10 @@ internal sealed class FeedLines(IBufferWriter<byte> output) : IDisposable
             _json.WriteString("op", NameOf(command.Operation));
             WriteArguments(command, item.Timestamp.ToUnixTimeMilliseconds());
         }
+        else if (item.Command.Span is [(byte)KeyValueOperation.Lock, ..])
+        {
+            _json.WriteString("op", "lock");
+        }
         else
         {
             _json.WriteString("op", "unknown");

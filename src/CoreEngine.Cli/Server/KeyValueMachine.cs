@@ -4,21 +4,25 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
 using CoreEngine.Protocol.Time;
+using CoreEngine.Recipes.Locks;
 
 namespace CoreEngine.Cli.Server;
 
 /// <summary>The key-value store as a machine behind a Line history.</summary>
-internal sealed class KeyValueMachine : IStateMachine
+internal sealed class KeyValueMachine : ILockHost
 {
     internal KeyValueMachine(KeyValueStoreOptions options) => Store = new KeyValueStore(options);
 
     /// <summary>The state. Touched by applied commands and by queries only.</summary>
     internal KeyValueStore Store { get; }
 
+    /// <summary>In the store's group, so that locks follow its membership changes, backups and recovery.</summary>
+    public LockTable Locks { get; } = new();
+
     /// <summary>Index of the last command applied: the state digest belongs to it.</summary>
     internal ulong Index { get; private set; }
 
-    /// <summary>Like <see cref="Index"/>, but without the expiry ticks since the last restore.</summary>
+    /// <summary>Like <see cref="Index"/>, but without expiry ticks and lock commands since the last restore.</summary>
     internal ulong LastWrite { get; private set; }
 
     /// <summary>Makes snapshots identical on all replicas, so that a quorum can certify them.</summary>
@@ -28,7 +32,7 @@ internal sealed class KeyValueMachine : IStateMachine
     public bool InlineSafe => true;
 
     /// <inheritdoc/>
-    public ulong StateDigest => Store.Digest;
+    public ulong StateDigest => Store.Digest ^ Locks.Digest;
 
     /// <inheritdoc/>
     public ISnapshot? Capture() =>
@@ -36,21 +40,31 @@ internal sealed class KeyValueMachine : IStateMachine
         {
             Deadlines = Store.Deadlines.Capture(),
             NowMs = Store.NowMs,
+            Locks = Locks.IsUnused ? default : Locks.Capture(),
         };
 
     /// <inheritdoc/>
     public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
-        LastWrite = Index = await KeyValueSnapshot.ReadAsync(Store, reader, cancellationToken).ConfigureAwait(false);
+        LastWrite = Index =
+            await KeyValueSnapshot.ReadAsync(Store, Locks, reader, cancellationToken).ConfigureAwait(false);
 
     /// <inheritdoc/>
     public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
     {
         Span<byte> reply = stackalloc byte[KeyValueReply.CommandReplyBytesMax];
+        Span<byte> lockReply = stackalloc byte[LockReply.Bytes];
         foreach (CommittedEntry entry in batch)
         {
             Store.NowMs = (long)HybridClock.MillisecondsOf(entry.Stamp);
-            int length = Store.Apply(entry.Command, reply);
             Index = entry.Index;
+            if (entry.Command is [(byte)KeyValueOperation.Lock, .. var command])
+            {
+                Locks.Apply(command, entry.Index, entry.Stamp).Write(lockReply);
+                replies.Reply(entry, lockReply);
+                continue;
+            }
+
+            int length = Store.Apply(entry.Command, reply);
             LastWrite = entry.Command is [(byte)KeyValueOperation.Tick] ? LastWrite : Index;
             if (replies.IsWanted)
             {

@@ -8,13 +8,14 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
+using CoreEngine.Recipes.Locks;
 
 namespace CoreEngine.Cli.Server;
 
 /// <summary>The store at one index: <c>u64 index | u64 digest</c>, then <c>u32 key length | u32 value length | key |
 /// value</c> per key, then <c>u32 key length | i32 -2 | key | i64 deadline | i64 log time</c> per expiring key, then
-/// eight bytes of ones.</summary>
-/// <remarks>Little endian. Without expiring keys, 0.1.0 can read it.</remarks>
+/// <c>u32 length | i32 -3 | bytes</c> per chunk of the lock table, then eight bytes of ones.</summary>
+/// <remarks>Little endian. Without expiring keys and locks, 0.1.0 can read it.</remarks>
 /// <param name="sortedKeys">The number of keys, to sort them. Null keeps this replica's memory order.</param>
 internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest, int? sortedKeys = null)
     : ISnapshot, IDisposable
@@ -23,6 +24,7 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
     private const int LengthsBytes = 8;
     private const int FlushBytes = 128 * 1024;
     private const int DeadlineMark = -2;
+    private const int LocksMark = -3;
 
     /// <summary>Takes a key with its value, or with its deadline and the log time.</summary>
     internal delegate void Visitor(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isDeadline);
@@ -30,6 +32,9 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
     internal IEnumerable<Deadline> Deadlines { get; init; } = [];
 
     internal long NowMs { get; init; }
+
+    /// <summary>The lock table's snapshot, or empty if it was never used.</summary>
+    internal ReadOnlyMemory<byte> Locks { get; init; }
 
     public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
     {
@@ -65,6 +70,13 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
             }
         }
 
+        for (int at = 0; at < Locks.Length; at += KeyValueCommand.KeyBytesMax)
+        {
+            int length = int.Min(Locks.Length - at, KeyValueCommand.KeyBytesMax);
+            WriteLengths(writer, length, LocksMark);
+            _ = await writer.WriteAsync(Locks.Slice(at, length), cancellationToken).ConfigureAwait(false);
+        }
+
         writer.Write((ReadOnlySpan<byte>)[255, 255, 255, 255, 255, 255, 255, 255]);
         _ = await writer.FlushAsync(cancellationToken).ConfigureAwait(false);
     }
@@ -73,27 +85,39 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
     /// <returns>The index of the snapshot.</returns>
     /// <exception cref="InvalidDataException">The bytes make no sense, or do not fit.</exception>
     internal static async ValueTask<ulong> ReadAsync(
-        KeyValueStore store, PipeReader reader, CancellationToken cancellationToken)
+        KeyValueStore store, LockTable locks, PipeReader reader, CancellationToken cancellationToken)
     {
         store.Clear();
-        (ulong index, ulong digest) = await ScanAsync(
-            reader, (key, value, isDeadline) => Restore(store, key, value, isDeadline), null, cancellationToken)
-            .ConfigureAwait(false);
+        locks.Clear();
+        var lockBytes = new ArrayBufferWriter<byte>();
+        Visitor restore = (key, value, isDeadline) => Restore(store, key, value, isDeadline);
+        (ulong index, ulong digest) =
+            await ScanAsync(reader, restore, lockBytes, null, cancellationToken).ConfigureAwait(false);
         store.Restored(digest);
+        if (lockBytes.WrittenCount > 0)
+        {
+            locks.Restore(lockBytes.WrittenSpan);
+        }
+
         return index;
     }
 
-    /// <summary>Shows every key to a visitor, and calls <paramref name="flush"/> between reads.</summary>
+    /// <summary>Shows every key to a visitor, copies the lock table to <paramref name="locks"/> unless that is null,
+    /// and calls <paramref name="flush"/> between reads.</summary>
     /// <exception cref="InvalidDataException">The bytes are malformed.</exception>
     internal static async ValueTask<(ulong Index, ulong Digest)> ScanAsync(
-        PipeReader reader, Visitor visitor, Func<ValueTask>? flush, CancellationToken cancellationToken)
+        PipeReader reader,
+        Visitor visitor,
+        IBufferWriter<byte>? locks,
+        Func<ValueTask>? flush,
+        CancellationToken cancellationToken)
     {
         (ulong Index, ulong Digest)? head = null;
         while (true)
         {
             System.IO.Pipelines.ReadResult read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> rest = read.Buffer;
-            bool isOver = Take(visitor, ref rest, ref head);
+            bool isOver = Take(visitor, locks, ref rest, ref head);
             reader.AdvanceTo(rest.Start, isOver ? rest.Start : read.Buffer.End);
             if (isOver && head is { } found)
             {
@@ -132,7 +156,8 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
     }
 
     /// <summary>Takes in whole keys. True when the end was met.</summary>
-    private static bool Take(Visitor visitor, ref ReadOnlySequence<byte> rest, ref (ulong, ulong)? head)
+    private static bool Take(
+        Visitor visitor, IBufferWriter<byte>? locks, ref ReadOnlySequence<byte> rest, ref (ulong, ulong)? head)
     {
         Span<byte> words = stackalloc byte[HeadBytes];
         if (head is null)
@@ -160,25 +185,35 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
                 return true;
             }
 
-            bool isDeadline = valueLength == DeadlineMark;
-            valueLength = isDeadline ? HeadBytes : valueLength;
-            if (keyLength is < 0 or > KeyValueCommand.KeyBytesMax
-            || valueLength is < 0 or > KeyValueCommand.ValueBytesMax)
-            {
-                throw new InvalidDataException("the store's snapshot contains an invalid key or value length");
-            }
-
+            int mark = valueLength;
+            valueLength = ValueLengthOf(keyLength, mark);
             if (rest.Length < LengthsBytes + keyLength + valueLength)
             {
                 return false;
             }
 
             ReadOnlySequence<byte> value = rest.Slice(LengthsBytes + keyLength, valueLength);
-            Visit(visitor, rest.Slice(LengthsBytes, keyLength), value, isDeadline);
+            if (mark == LocksMark)
+            {
+                locks?.Write(rest.Slice(LengthsBytes, keyLength).ToArray());
+            }
+            else
+            {
+                Visit(visitor, rest.Slice(LengthsBytes, keyLength), value, mark == DeadlineMark);
+            }
+
             rest = rest.Slice(LengthsBytes + keyLength + valueLength);
         }
 
         return false;
+    }
+
+    private static int ValueLengthOf(int keyLength, int lengthOrMark)
+    {
+        int length = lengthOrMark switch { DeadlineMark => HeadBytes, LocksMark => 0, _ => lengthOrMark };
+        return keyLength is < 0 or > KeyValueCommand.KeyBytesMax || length is < 0 or > KeyValueCommand.ValueBytesMax
+            ? throw new InvalidDataException("the store's snapshot contains an invalid key or value length")
+            : length;
     }
 
     private static void Visit(

@@ -50,7 +50,9 @@ internal sealed class RespServer : IAsyncDisposable
         _parts = new ColdPool<SessionParts>(
             () => new SessionParts(state.Group, state.Counters), static parts => parts.TryReset(), PartsKeptMax);
         _accepting = AcceptAsync();
-        _ticking = ExpiryTicker.RunAsync(state, _stopTicking.Token);
+        _ticking = Task.WhenAll(
+            ExpiryTicker.RunAsync(state, _stopTicking.Token),
+            LockCommands.ExpireSessionsAsync(state.Group, _stopTicking.Token));
     }
 
     /// <summary>Where clients connect.</summary>

@@ -279,6 +279,7 @@ internal sealed class RespSession : IDisposable
                 CommandKind.DocumentRead =>
                     _documents.ReadAsync(entry.Code, _reader, _server.Documents!.Document!, _replies),
                 CommandKind.DocumentEdit => _documents.SpliceAsync(_reader, _server.Documents!.Document!, _replies),
+                _ when entry.Code == CommandCode.Lock => LockCommands.AnswerAsync(_reader, _server, _replies),
                 _ => InquireAsync(entry.Code),
             });
         }

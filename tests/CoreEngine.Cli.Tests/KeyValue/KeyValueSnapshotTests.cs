@@ -57,7 +57,7 @@ public sealed class KeyValueSnapshotTests
         Assert.True(view.PagesKept > 0);
 
         KeyValueStore restored = Store();
-        ulong index = await KeyValueSnapshot.ReadAsync(restored, pipe.Reader, CancellationToken.None);
+        ulong index = await KeyValueSnapshot.ReadAsync(restored, new(), pipe.Reader, CancellationToken.None);
         await writing;
         Assert.Equal(5UL, index);
         Assert.Equal(digest, restored.Digest);
@@ -182,6 +182,6 @@ public sealed class KeyValueSnapshotTests
     private static async Task<ulong> ReadAsync(KeyValueStore store, byte[] bytes)
     {
         using var source = new MemoryStream(bytes);
-        return await KeyValueSnapshot.ReadAsync(store, PipeReader.Create(source), CancellationToken.None);
+        return await KeyValueSnapshot.ReadAsync(store, new(), PipeReader.Create(source), CancellationToken.None);
     }
 }

@@ -1,0 +1,161 @@
+using System;
+using System.Collections;
+using System.CommandLine;
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Admin;
+using CoreEngine.Cli.Config;
+using CoreEngine.Recipes.Locks;
+
+namespace CoreEngine.Cli.Locking;
+
+/// <summary><c>coreengine lock NAME -- COMMAND</c>: runs a program while holding a lock of a running cluster.</summary>
+internal static class LockTool
+{
+    internal const int Unavailable = 69;
+    internal const int TimedOut = 75;
+    internal const int Lost = 76;
+    internal const int CannotRun = 126;
+    internal const int NotFound = 127;
+
+    private const string TokenVariable = "COREENGINE_FENCING_TOKEN";
+
+    private static readonly Argument<string> Name = new("NAME") { Description = "The lock's name." };
+
+    private static readonly Argument<string[]> Program = new("COMMAND")
+    {
+        Description = "The program and its arguments, after '--'.",
+        Arity = ArgumentArity.OneOrMore,
+    };
+
+    private static readonly Option<string> Connect = new("--connect")
+    {
+        Description = "Client addresses as HOST:PORT, separated by commas. Name several to survive the loss of one.",
+        Required = true,
+    };
+
+    private static readonly Option<double?> WaitSeconds = new("--timeout")
+    {
+        Description = $"Seconds to wait before exiting with {TimedOut}; 0 does not wait. Default: forever.",
+    };
+
+    private static readonly Option<double> LeaseSeconds = new("--lease")
+    {
+        Description = "Seconds for which the lock stays taken if this process dies or is cut off.",
+        DefaultValueFactory = static _ => 10,
+    };
+
+    private static readonly Option<int> Count = new("--count")
+    {
+        Description = "How many may hold the lock at once.",
+        DefaultValueFactory = static _ => 1,
+    };
+
+    internal static Command Create()
+    {
+        var command = new Command(
+            "lock",
+            $"Runs a program under a lock, with the fencing token in ${TokenVariable}. If the lock cannot be kept, it "
+            + $"stops the program in time and exits with {Lost}.")
+        {
+            Name, Program, Connect, WaitSeconds, LeaseSeconds, Count,
+        };
+        command.SetAction((parsed, _) => RunAsync(parsed));
+        return AdminConnection.AddLoginOptions(command);
+    }
+
+    private static async Task<int> RunAsync(ParseResult parsed)
+    {
+        string[] addresses = Validate(parsed);
+        TimeSpan lease = Seconds(LeaseSeconds, parsed.GetValue(LeaseSeconds), 1, 3600);
+        TimeSpan timeout = parsed.GetValue(WaitSeconds) is { } seconds
+            ? Seconds(WaitSeconds, seconds, 0, 2_000_000)
+            : Timeout.InfiniteTimeSpan;
+        using var signals = new SignalRelay();
+        using var transport = new RespLockTransport(
+            addresses,
+            (address, stop) => AdminConnection.OpenAsync(parsed, address, stop),
+            TimeSpan.FromSeconds(double.Min(lease.TotalSeconds / 8, 0.5)));
+        await using var provider = new LockProvider(transport, new LockOptions { LeaseDuration = lease });
+        string name = parsed.GetRequiredValue(Name);
+        try
+        {
+            await using LockHandle? handle = await provider.CreateSemaphore(name, parsed.GetValue(Count))
+                .TryAcquireAsync(timeout, signals.Cancelled);
+            return handle is null
+                ? Fail(TimedOut, $"lock '{name}' was still taken after {timeout.TotalSeconds} s (--timeout)")
+                : Run(parsed.GetRequiredValue(Program), handle, lease, signals);
+        }
+        catch (LockRefusedException error)
+        {
+            return Fail(error.Refusal == LockRefusal.CountMismatch ? ExitCode.BadInput : Unavailable, error.Message);
+        }
+        catch (OperationCanceledException) when (signals.Cancelled.IsCancellationRequested)
+        {
+            return 128 + signals.Signal;
+        }
+    }
+
+    /// <returns>The addresses.</returns>
+    private static string[] Validate(ParseResult parsed)
+    {
+        string[] addresses = parsed.GetRequiredValue(Connect).Split(',', StringSplitOptions.TrimEntries);
+        int afterDashes = parsed.Tokens.SkipWhile(static token => token.Value != "--").Skip(1).Count();
+        string? problem = !OperatingSystem.IsLinux() ? "lock: runs only on Linux"
+            : afterDashes != parsed.GetRequiredValue(Program).Length
+                ? "lock: write the name and the options, then '--', then the program"
+            : !LockLimits.IsName(parsed.GetRequiredValue(Name))
+                ? $"NAME: must have 1 to {LockLimits.NameBytesMax} bytes"
+            : parsed.GetValue(Count) < 1 ? $"{Count.Name}: must be at least 1"
+            : Array.Find(addresses, static address => !EndpointText.TryParseRemote(address, out _)) is { } wrong
+                ? $"{Connect.Name}: \"{wrong}\" is not an address; {EndpointText.RemoteRemedy}"
+            : null;
+        return problem is null ? addresses : throw new BadInputException(problem);
+    }
+
+    private static TimeSpan Seconds(Option option, double value, double low, double high) =>
+        value >= low && value <= high
+            ? TimeSpan.FromSeconds(value)
+            : throw new BadInputException($"{option.Name}: is {value}; use {low} to {high} seconds");
+
+    /// <summary>Blocks, so that stopping the program needs no further thread from the pool.</summary>
+    private static int Run(string[] command, LockHandle handle, TimeSpan lease, SignalRelay signals)
+    {
+        string[] environment =
+        [
+            .. Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
+                .Where(static entry => (string)entry.Key != TokenVariable)
+                .Select(static entry => $"{entry.Key}={entry.Value}"),
+            $"{TokenVariable}={handle.FencingToken}",
+        ];
+        try
+        {
+            using ProcessTree program = signals.Start(command, environment);
+            _ = WaitHandle.WaitAny([((IAsyncResult)program.Exited).AsyncWaitHandle, handle.HandleLostToken.WaitHandle]);
+            bool wasHeld = handle.IsHeld;
+
+            // Processes that the program left behind would otherwise run on without the lock.
+            long start = Stopwatch.GetTimestamp();
+            program.Stop(() => handle.TimeToStop > TimeSpan.Zero && Stopwatch.GetElapsedTime(start) < lease / 10);
+            return wasHeld
+                ? program.Exited.GetAwaiter().GetResult()
+                : Fail(Lost, $"lock '{handle.Name}' could not be renewed, so the program was stopped; check the "
+                    + "cluster, or raise --lease");
+        }
+        catch (Win32Exception error)
+        {
+            return Fail(
+                error.NativeErrorCode == Posix.NoSuchFile ? NotFound : CannotRun,
+                $"cannot run {command[0]}: {error.Message}");
+        }
+    }
+
+    private static int Fail(int code, string message)
+    {
+        Console.Error.WriteLine(message);
+        return code;
+    }
+}

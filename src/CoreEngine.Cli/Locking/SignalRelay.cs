@@ -1,0 +1,65 @@
+using System;
+using System.Diagnostics.CodeAnalysis;
+using System.Linq;
+using System.Runtime.InteropServices;
+using System.Threading;
+
+namespace CoreEngine.Cli.Locking;
+
+/// <summary>Passes signals on to a program. Before it has started, a signal cancels the wait for the lock.</summary>
+[SuppressMessage("Usage", "CA2213", Justification = "A late signal may still cancel the source on another thread.")]
+internal sealed class SignalRelay : IDisposable
+{
+    private const int WindowChanged = 28;
+
+    /// <summary>SIGHUP, SIGINT, SIGQUIT, SIGUSR1, SIGUSR2, SIGTERM and SIGWINCH.</summary>
+    private static readonly int[] Relayed = [1, 2, 3, 10, 12, 15, WindowChanged];
+
+    private readonly Lock _gate = new();
+    private readonly CancellationTokenSource _cancelled = new();
+    private readonly PosixSignalRegistration[] _registrations;
+    private volatile ProcessTree? _program;
+
+    [SuppressMessage("Interoperability", "CA1416", Justification = "The command runs only on Linux.")]
+    internal SignalRelay() => _registrations =
+    [
+        .. Relayed.Select(signal => PosixSignalRegistration.Create((PosixSignal)signal, got => Relay(got, signal))),
+
+        // Ctrl+Z would stop the renewals and leave the program running.
+        PosixSignalRegistration.Create(PosixSignal.SIGTSTP, got => got.Cancel = _program is not null),
+    ];
+
+    internal CancellationToken Cancelled => _cancelled.Token;
+
+    /// <summary>The signal that cancelled the wait.</summary>
+    internal int Signal { get; private set; }
+
+    public void Dispose() => Array.ForEach(_registrations, static registration => registration.Dispose());
+
+    /// <exception cref="OperationCanceledException">A signal came first.</exception>
+    internal ProcessTree Start(string[] command, string[] environment)
+    {
+        lock (_gate)
+        {
+            Cancelled.ThrowIfCancellationRequested();
+            return _program = new ProcessTree(command, environment);
+        }
+    }
+
+    private void Relay(PosixSignalContext context, int signal)
+    {
+        context.Cancel = true;
+        lock (_gate)
+        {
+            if (_program is not null)
+            {
+                _program.Signal(signal);
+            }
+            else if (signal != WindowChanged)
+            {
+                Signal = signal;
+                _ = _cancelled.CancelAsync();
+            }
+        }
+    }
+}

@@ -1,0 +1,71 @@
+using System;
+using System.Diagnostics;
+using System.Globalization;
+using System.IO;
+using System.Threading.Channels;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Locking;
+using Xunit;
+
+namespace CoreEngine.Cli.Tests.Locking;
+
+/// <summary>A <c>coreengine lock</c> process.</summary>
+internal sealed class LockProcess : IDisposable
+{
+    internal static readonly TimeSpan Limit = TimeSpan.FromMinutes(2);
+
+    private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
+    private readonly string _log = Path.GetTempFileName();
+    private readonly ToolProcess _process;
+
+    /// <param name="options">The name and options, separated by spaces.</param>
+    /// <param name="program">The program and its arguments.</param>
+    internal LockProcess(string options, params string[] program) => _process = ToolProcess.Start(
+        ["lock", .. options.Split(' '), "--", .. program], _log, line => _lines.Writer.TryWrite(line));
+
+    internal string Errors => _process.Tail();
+
+    internal bool HasExited => _process.HasExited;
+
+    public void Dispose()
+    {
+        _process.Dispose();
+        File.Delete(_log);
+    }
+
+    /// <summary>Whether a process exists and is no zombie.</summary>
+    internal static bool IsRunning(string process)
+    {
+        try
+        {
+            return !File.ReadAllText($"/proc/{process}/stat").Contains(") Z ", StringComparison.Ordinal);
+        }
+        catch (IOException)
+        {
+            return false;
+        }
+    }
+
+    internal static async Task UntilAsync(Func<bool> condition)
+    {
+        for (var watch = Stopwatch.StartNew(); !condition(); await Task.Delay(20))
+        {
+            Assert.True(watch.Elapsed < Limit, "the condition never held");
+        }
+    }
+
+    internal Task<string> ReadLineAsync() => _lines.Reader.ReadAsync().AsTask().WaitAsync(Limit);
+
+    internal async Task<long> ReadNumberAsync() => long.Parse(await ReadLineAsync(), CultureInfo.InvariantCulture);
+
+    internal void Signal(int signal) => Assert.Equal(0, Posix.Send(_process.Id, signal));
+
+    internal void CloseInput() => _process.CloseInput();
+
+    internal async Task ExpectAsync(int code)
+    {
+        int actual = await _process.WaitAsync().WaitAsync(Limit);
+        Assert.True(actual == code, $"exit code {actual}, expected {code}: {Errors}");
+    }
+}

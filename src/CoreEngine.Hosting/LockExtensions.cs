@@ -13,7 +13,8 @@ public static class LockExtensions
     /// <param name="builder">The hosted engine.</param>
     /// <param name="name">The group's permanent name, equal on all replicas.</param>
     /// <param name="options">The settings, or null for the defaults.</param>
-    /// <param name="configure">Changes the group's options read from <c>Groups:name</c>.</param>
+    /// <param name="configure">Changes the group's options read from <c>Groups:name</c>, in which
+    /// <see cref="GroupOptions.NotifyFollowersEagerly"/> has been turned on.</param>
     /// <exception cref="ArgumentException">The name is empty or taken.</exception>
     public static CoreEngineBuilder AddLocks(
         this CoreEngineBuilder builder,
@@ -22,7 +23,8 @@ public static class LockExtensions
         Func<GroupOptions, GroupOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.AddGroup<LockStateMachine>(name, configure);
+        configure ??= static group => group;
+        builder.AddGroup<LockStateMachine>(name, group => configure(group with { NotifyFollowersEagerly = true }));
         builder.Add(name, services => new LockProvider(services.GetRequiredKeyedService<Group>(name), options));
         builder.Add<IDistributedLockProvider>(name, Provider);
         builder.Add<IDistributedSemaphoreProvider>(name, Provider);

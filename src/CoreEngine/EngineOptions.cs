@@ -273,6 +273,11 @@ public sealed record GroupOptions
     /// permanent, and replicas with another value are ignored.</remarks>
     public int MaxIdempotencyKeys { get; init; } = Limits.IdempotencyKeysMax;
 
+    /// <summary>Whether a Raft leader tells its followers of each commit at once, which costs a round of messages. By
+    /// default the next entries tell them, or a message a millisecond later. A follower's own proposals never wait.
+    /// </summary>
+    public bool NotifyFollowersEagerly { get; init; }
+
     internal int KeyScale => Protocol.Sessions.KeyCapacity.ScaleFor(MaxIdempotencyKeys);
 
     /// <summary>Enables <see cref="Read.Lease"/>. The value is permanent and must be equal on all replicas. The

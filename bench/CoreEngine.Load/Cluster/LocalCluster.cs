@@ -30,6 +30,9 @@ internal sealed class LocalCluster : IAsyncDisposable
     /// <summary>The group on each replica.</summary>
     internal IReadOnlyList<Group> Groups => _groups;
 
+    /// <summary>Changes the group's options.</summary>
+    internal Func<GroupOptions, GroupOptions> Configure { get; init; } = static options => options;
+
     /// <summary>Opens the engines and waits for a leader.</summary>
     internal async Task OpenAsync(Func<IStateMachine> newMachine)
     {
@@ -58,7 +61,7 @@ internal sealed class LocalCluster : IAsyncDisposable
             var settings = new ReplicaSettings(replica, home, ports, 4 * 1024 * 1024);
             _engines.Add(await Engine.OpenAsync(settings.ToOptions(log: null)));
             _groups.Add(await _engines[^1].OpenGroupAsync(
-                ReplicaSettings.Group, newMachine(), settings.ToGroupOptions()));
+                ReplicaSettings.Group, newMachine(), Configure(settings.ToGroupOptions())));
         }
 
         if (Medium.Of(_directory).IsMemory)

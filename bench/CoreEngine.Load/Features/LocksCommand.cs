@@ -30,7 +30,9 @@ internal static class LocksCommand
 
     private static async Task<int> RunAsync(CancellationToken stop)
     {
-        await using var cluster = new LocalCluster();
+        // As AddLocks opens the group.
+        await using var cluster =
+            new LocalCluster { Configure = static options => options with { NotifyFollowersEagerly = true } };
         await cluster.OpenAsync(static () => new LockStateMachine());
         Group[] followers = [.. cluster.Groups.Where(group => group != cluster.Leader)];
         (string Name, Group From, Group To)[] paths =

@@ -49,7 +49,7 @@ internal sealed class RaftFactory : IProtocolFactory
                 ? point.Backup | 1
                 : 0,
             HeartbeatNs = Nanoseconds(loop.Options.Heartbeat),
-            NoticeDelayNs = long.Min(NoticeDelayNsMax, Nanoseconds(loop.Options.Heartbeat)),
+            NoticeDelayNs = NoticeDelayNs(loop.Options, options),
             ElectionMinNs = Nanoseconds(loop.Options.ElectionMin),
             ElectionMaxNs = Nanoseconds(loop.Options.ElectionMax),
             StallNs = StallNs(loop.Options),
@@ -105,4 +105,7 @@ internal sealed class RaftFactory : IProtocolFactory
     private static long Nanoseconds(TimeSpan span) => span.Ticks * 100;
 
     private sealed record InitialMembers(uint[] Members, Configuration Configuration);
+
+    private static long NoticeDelayNs(EngineOptions engine, GroupOptions group) =>
+        group.NotifyFollowersEagerly ? 0 : long.Min(NoticeDelayNsMax, Nanoseconds(engine.Heartbeat));
 }

@@ -52,6 +52,7 @@ internal sealed class LockCluster : IAsyncDisposable
 
     internal static async Task<LockCluster> StartAsync(GroupOptions? options = null)
     {
+        options ??= GroupOptions.Raft() with { NotifyFollowersEagerly = true };
         InMemoryCluster engines = await InMemoryCluster.StartAsync();
         return new(engines, await engines.OpenGroupAsync("locks", static () => new LockStateMachine(), options));
     }

@@ -57,6 +57,7 @@ public class ManualTests
             .Select(project => Repository.AssemblyOf(Path.GetFileNameWithoutExtension(project)))
             .Concat(Directory.GetFiles(RuntimeEnvironment.GetRuntimeDirectory(), "System.*.dll"))
             .Concat(Directory.GetFiles(AspNetDirectory, "Microsoft.*.dll"))
+            .Append(typeof(Medallion.Threading.IDistributedLock).Assembly.Location)
             .Append(typeof(Microsoft.Data.Sqlite.SqliteConnection).Assembly.Location);
         var compilation = CSharpCompilation.Create(
             "Manual",

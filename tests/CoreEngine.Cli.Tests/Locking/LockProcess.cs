@@ -55,7 +55,14 @@ internal sealed class LockProcess : IDisposable
         }
     }
 
-    internal Task<string> ReadLineAsync() => _lines.Reader.ReadAsync().AsTask().WaitAsync(Limit);
+    internal async Task<string> ReadLineAsync()
+    {
+        Task<int> exit = _process.WaitAsync();
+        await Task.WhenAny(_lines.Reader.WaitToReadAsync().AsTask(), exit).WaitAsync(Limit);
+        return _lines.Reader.TryRead(out string? line)
+            ? line
+            : throw new IOException($"exit code {await exit} before the next line: {Errors}");
+    }
 
     internal async Task<long> ReadNumberAsync() => long.Parse(await ReadLineAsync(), CultureInfo.InvariantCulture);
 

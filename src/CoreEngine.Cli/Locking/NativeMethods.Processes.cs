@@ -1,5 +1,6 @@
 using System;
 using System.ComponentModel;
+using System.Linq;
 using System.Runtime.InteropServices;
 
 namespace CoreEngine.Cli.Locking;
@@ -46,7 +47,13 @@ internal static partial class Posix
         // The runtime ignores SIGPIPE, which a program would inherit.
         signals[0] = 1L << (Pipe - 1);
         Check(SetDefaults(attributes, signals));
-        Check(Spawn(out int process, command[0], 0, attributes, [.. command, null], [.. environment, null]));
+
+        // The generated marshaller for string arrays intermittently throws OverflowException in a checked build.
+        nint[] arguments = [.. command.Select(Marshal.StringToCoTaskMemUTF8), 0];
+        nint[] variables = [.. environment.Select(Marshal.StringToCoTaskMemUTF8), 0];
+        int error = Spawn(out int process, arguments[0], 0, attributes, arguments, variables);
+        Array.ForEach([.. arguments, .. variables], Marshal.FreeCoTaskMem);
+        Check(error);
         return process;
     }
 
@@ -105,8 +112,8 @@ internal static partial class Posix
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial int SetDefaults(Span<long> attributes, ReadOnlySpan<long> signals);
 
-    [LibraryImport("libc", EntryPoint = "posix_spawnp", StringMarshalling = StringMarshalling.Utf8)]
+    [LibraryImport("libc", EntryPoint = "posix_spawnp")]
     [DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
     private static partial int Spawn(
-        out int process, string file, nint actions, Span<long> attributes, string?[] arguments, string?[] environment);
+        out int process, nint file, nint actions, Span<long> attributes, Span<nint> arguments, Span<nint> environment);
 }

@@ -1,4 +1,3 @@
-using System.Data.Common;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Postgres;
@@ -63,15 +62,14 @@ public class PostgresSinkTests
         await cluster.SendAsync("a1", "s\0", "d1", "a2");
 
         // PostgreSQL refuses a zero byte in text.
-        cluster.Dispatch(new SqlEffectSink(cluster.Id, 1, () => Connect(server), async (effect, transaction, token) =>
-            await MailDatabase.InsertAsync(effect, transaction, token)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing)));
+        cluster.Dispatch(new SqlEffectSink(cluster.Id, 1, () => Connect(server), (effect, transaction, token) =>
+            Record.ExceptionAsync(() => MailDatabase.InsertAsync(effect, transaction, token))));
 
         _ = await cluster.UntilStatusAsync(status => status is { PendingEffects: 2, ParkedEffects: 2 });
         Assert.Equal("d1 a1 a2", await server.ExecuteAsync(Texts));
     }
 
-    private static DbConnection Connect(PostgresServer server) => new NpgsqlConnection(server.ConnectionString);
+    private static NpgsqlConnection Connect(PostgresServer server) => new(server.ConnectionString);
 
     private static async Task KillWhenWaitingAsync(PostgresServer server, string waitEvent)
     {

@@ -16,6 +16,7 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
     internal static readonly TimeSpan LockTimeout = TimeSpan.FromSeconds(2);
 
     private const int BackgroundCleanupsMax = 4096;
+    private const int FinishIntervalMs = 100;
 
     private int _cleanups;
 
@@ -116,6 +117,10 @@ internal sealed class LockResolver(IStoreRouter router, ClientClock clock, TimeS
                 ReleaseAsync(NewCall(CancellationToken.None), owner, decision, range).AsTask())).ConfigureAwait(false);
             if (finishes && Array.TrueForAll(released, static isReleased => isReleased))
             {
+                // Nobody waits for these entries. Sent together, they share one disk write instead of each delaying
+                // the next transaction's.
+                long wait = FinishIntervalMs - (router.Time.GetUtcNow().ToUnixTimeMilliseconds() % FinishIntervalMs);
+                await Task.Delay(TimeSpan.FromMilliseconds(wait), router.Time).ConfigureAwait(false);
                 await FinishAsync(NewCall(CancellationToken.None), decision!).ConfigureAwait(false);
             }
         }

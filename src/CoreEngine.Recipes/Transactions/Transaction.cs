@@ -127,7 +127,13 @@ public sealed class Transaction
         }
 
         StoreCall call = _client.NewCall(cancellationToken);
-        KeyWrite[] writes = [.. _writes.Select(static write => new KeyWrite(write.Key, write.Value))];
+        var writes = new KeyWrite[_writes.Count];
+        int next = 0;
+        foreach ((StoreKey key, byte[]? value) in _writes)
+        {
+            writes[next++] = new KeyWrite(key, value);
+        }
+
         RangeCheck[] checks;
         try
         {

@@ -64,7 +64,7 @@ public sealed class CommitScenarioTests
             bank.Cluster.Served += (call, _) => wasCommitSent |=
                 call.From == victim.Process && call.Storage?.Operation == StoreOperation.Commit;
             _ = transaction.CommitAsync().AsTask();
-            await bank.Cluster.DelayAsync(50);
+            await bank.Cluster.DelayAsync(150);
 
             if (bySweep)
             {
@@ -124,7 +124,7 @@ public sealed class CommitScenarioTests
         FakeGroup anchor = bank.GroupOf("a");
         bank.Fail(user, StoreOperation.Commit, isApplied ? CallFault.DropReply : CallFault.DropRequest);
         Task<TransactionResult> commit = transaction.CommitAsync().AsTask();
-        await bank.Cluster.DelayAsync(50);
+        await bank.Cluster.DelayAsync(150);
         anchor.IsDown = true;
 
         Assert.Equal(Outcome.Unknown, (await commit).Outcome);
@@ -177,12 +177,12 @@ public sealed class CommitScenarioTests
             Transaction transaction = user.Store.Begin();
             Array.ForEach(Accounts, account => transaction.Put(account, Bytes(account == "a" ? 80 : 110)));
             var sent = new List<FakeCall>();
-            bank.Cluster.Served = (call, _) => sent.Add(call);
+            bank.Cluster.Served = (call, _) => sent.AddRange(call.From == user.Process ? [call] : []);
             TransactionResult first = await transaction.CommitAsync();
-            await bank.Cluster.DelayAsync(50);
+            await bank.Cluster.DelayAsync(150);
             bank.Cluster.Served = null;
             AssertCommitted(await other.Store.RunAsync(TransferAsync));
-            await bank.Cluster.DelayAsync(50);
+            await bank.Cluster.DelayAsync(150);
 
             Assert.Equal(6, sent.Count);
             foreach (FakeCall call in isReversed ? Enumerable.Reverse(sent) : sent)
@@ -226,7 +226,7 @@ public sealed class CommitScenarioTests
                 return CallFault.DropReply;
             };
             AssertCommitted(await transaction.CommitAsync());
-            await bank.Cluster.DelayAsync(50);
+            await bank.Cluster.DelayAsync(150);
 
             Assert.Equal(MapOutcome.Completed, move is null ? MapOutcome.Completed : (await move).Outcome);
             await bank.AssertSettledAsync(1);

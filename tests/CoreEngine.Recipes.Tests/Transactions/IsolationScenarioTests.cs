@@ -237,6 +237,10 @@ public sealed class IsolationScenarioTests
                 _ = bank.AtStep(victim, step, _ => bank.Cluster.Kill(victim.Process));
                 Task commit = transaction.CommitAsync().AsTask();
                 await bank.Cluster.UntilAsync(() => commit.IsCompleted || !victim.Process.IsAlive);
+
+                // However many victims abort, the reader gets new states to see.
+                AssertCommitted(await (await bank.NewUserAsync()).Store.RunAsync(TransferAsync));
+                await bank.Cluster.DelayAsync(250);
                 if (step is 3 or 4 or 5)
                 {
                     await bank.Cluster[1].Map.SplitAsync(Accounts[step - 3], bank.Cluster.Map.Version, null, default);

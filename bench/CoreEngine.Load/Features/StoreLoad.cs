@@ -46,7 +46,13 @@ internal sealed class StoreLoad(int callers, CancellationToken stop) : IAsyncDis
 
     internal async Task OpenAsync(string home)
     {
-        var options = new ShardedStoreOptions { InitialRanges = [new(new(default, "m")), new(new("m", null))] };
+        var options = new ShardedStoreOptions
+        {
+            InitialRanges = [new(new(default, "m")), new(new("m", null))],
+
+            // A stall of a shared machine should not end a long run.
+            Timeout = TimeSpan.FromMinutes(2),
+        };
         foreach (EngineOptions settings in DocumentTrio.Format(home))
         {
             _engines.Add(await Engine.OpenAsync(settings, stop));

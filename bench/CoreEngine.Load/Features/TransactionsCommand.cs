@@ -2,6 +2,7 @@ using System;
 using System.CommandLine;
 using System.Diagnostics;
 using System.Linq;
+using System.Runtime;
 using System.Threading;
 using System.Threading.Tasks;
 using Work = CoreEngine.Load.Features.StoreLoad.Work;
@@ -15,7 +16,8 @@ internal static class TransactionsCommand
     private const double LatencyTarget = 3;
     private const double GrowthTarget = 1.1;
     private const int Rounds = 7;
-    private const int WarmUpRounds = 3;
+    private const int WarmUpSecondsMax = 25;
+    private const int QuietMethods = 10;
     private const int MemorySamples = 10;
 
     internal static Command Create()
@@ -51,17 +53,18 @@ internal static class TransactionsCommand
     private static async Task MeasureThroughputAsync(FeatureRun run, StoreLoad load)
     {
         Work[] works = [Work.Put, Work.Increment, Work.Transfer, Work.TwoGroupTransfer];
+        await WarmUpAsync(load, works);
         var rounds = new (double Rate, double CpuUs, double Bytes)[works.Length, Rounds];
-        for (int round = -WarmUpRounds; round < Rounds; round++)
+        for (int round = 0; round < Rounds; round++)
         {
             for (int turn = 0; turn < works.Length; turn++)
             {
-                int i = (round + WarmUpRounds + turn) % works.Length;
+                int i = (round + turn) % works.Length;
                 (long start, TimeSpan cpu, long bytes) =
                     (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime, GC.GetTotalAllocatedBytes());
                 double count = await load.RunAsync(
-                    _ => works[i], _ => Stopwatch.GetElapsedTime(start).TotalSeconds < run.Seconds / 4);
-                rounds[i, int.Max(round, 0)] = (
+                    _ => works[i], _ => Stopwatch.GetElapsedTime(start).TotalSeconds < RoundSeconds(run));
+                rounds[i, round] = (
                     count / Stopwatch.GetElapsedTime(start).TotalSeconds,
                     (Environment.CpuUsage.TotalTime - cpu).TotalMicroseconds / count,
                     (GC.GetTotalAllocatedBytes() - bytes) / count);
@@ -77,6 +80,21 @@ internal static class TransactionsCommand
 
         bool isMet = Median(r => rounds[1, r].Rate / rounds[0, r].Rate) >= ThroughputTarget;
         run.Print($"target: Increment reaches {ThroughputTarget} of Put: {(isMet ? "met" : "MISSED")}");
+    }
+
+    /// <summary>Runs all kinds of work until the JIT compiler is nearly done. The pauses give it a core.</summary>
+    private static async Task WarmUpAsync(StoreLoad load, Work[] works)
+    {
+        long start = Stopwatch.GetTimestamp();
+        long compiled;
+        do
+        {
+            compiled = JitInfo.GetCompiledMethodCount();
+            await load.RunAsync(turn => works[turn % works.Length], turn => turn * load.Callers < 2048 || turn < 4);
+            await Task.Delay(500);
+        }
+        while (JitInfo.GetCompiledMethodCount() - compiled > QuietMethods
+            && Stopwatch.GetElapsedTime(start).TotalSeconds < WarmUpSecondsMax);
     }
 
     private static async Task MeasureLatencyAsync(FeatureRun run, StoreLoad load)
@@ -96,7 +114,7 @@ internal static class TransactionsCommand
         {
             var latencies = new Latencies();
             long start = Stopwatch.GetTimestamp();
-            for (int i = 0; i == 0 || Stopwatch.GetElapsedTime(start).TotalSeconds < run.Seconds / 4; i++)
+            for (int i = 0; i == 0 || Stopwatch.GetElapsedTime(start).TotalSeconds < RoundSeconds(run); i++)
             {
                 // The calls take turns at the replicas, so that both kinds meet leaders and followers alike.
                 long started = Stopwatch.GetTimestamp();
@@ -127,6 +145,8 @@ internal static class TransactionsCommand
         run.Print($"heap of the last three samples to samples 2 to 4: {growth:F2}");
         run.Print($"target: at most {GrowthTarget}: {(growth <= GrowthTarget ? "met" : "MISSED")}");
     }
+
+    private static double RoundSeconds(FeatureRun run) => run.Seconds / Rounds;
 
     private static double Median(Func<int, double> ofRound) =>
         Enumerable.Range(0, Rounds).Select(ofRound).Order().ElementAt(Rounds / 2);

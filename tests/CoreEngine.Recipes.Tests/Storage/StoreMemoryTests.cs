@@ -1,0 +1,73 @@
+using System;
+using System.Linq;
+using CoreEngine.Recipes.Storage;
+using Xunit;
+using Xunit.Abstractions;
+
+namespace CoreEngine.Recipes.Tests.Storage;
+
+/// <summary>Measures the process's heap, so it runs alone.</summary>
+[Collection(nameof(StoreMemoryTests))]
+[CollectionDefinition(nameof(StoreMemoryTests), DisableParallelization = true)]
+public sealed class StoreMemoryTests(ITestOutputHelper output) : IKeyOwnership
+{
+    private const int Keys = 10_000;
+
+    private readonly GroupStore _store = new();
+    private ulong _index;
+
+    /// <summary>The stamps advance so slowly that only the bounds by count and size can remove anything.</summary>
+    private ulong Stamp => (1UL << 56) + _index;
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public void A_group_stays_the_same_size_over_ten_million_transactions()
+    {
+        long[] heap = new long[10];
+        for (int i = 0; i < 10_000_000; i++)
+        {
+            Transact(i);
+            if ((i + 1) % 1_000_000 == 0)
+            {
+                heap[i / 1_000_000] = GC.GetTotalMemory(forceFullCollection: true) >> 20;
+            }
+        }
+
+        output.WriteLine($"Heap in MiB after each million: {string.Join(' ', heap)}");
+        Assert.Equal(Keys, _store.State.Versions.Chains.Values.Count(static chain => chain.Latest.Value is not null));
+        Assert.Equal(StoreLimits.Default.DecisionsMax, _store.State.Decisions.Count);
+        Assert.InRange(heap[^3..].Average() / heap[1..4].Average(), 0, 1.1);
+    }
+
+    bool IKeyOwnership.Owns(StoreKey key) => true;
+
+    bool IKeyOwnership.Owns(KeyRange range) => true;
+
+    /// <summary>Every sixteenth transaction also prepares and deletes a key that never recurs.</summary>
+    private void Transact(int number)
+    {
+        var key = new StoreKey(BitConverter.GetBytes(number % Keys));
+        var owner = new LockOwner(new RequestId(key, Stamp, 0), 1);
+        bool prepares = number % 16 == 0;
+        if (prepares)
+        {
+            Apply(new(StoreOperation.Prepare) { Owner = owner, Writes = [new($"once/{number}", null)] });
+        }
+
+        Apply(new(StoreOperation.Commit)
+        {
+            Owner = owner,
+            Checks = [new(KeyRange.Of(key), _store.State.Clock)],
+            Writes = [new(key, new byte[16])],
+            Prepares = prepares ? [default] : [],
+        });
+        if (prepares)
+        {
+            Apply(new(StoreOperation.Resolve) { Owner = owner, Timestamp = _store.State.Clock });
+            Apply(new(StoreOperation.Finish) { Owner = owner });
+        }
+    }
+
+    private void Apply(StoreRequest request) =>
+        Assert.True(_store.Apply(request.Encode().Span, new EntryCoordinate(1, 1, ++_index), Stamp, this, null));
+}

@@ -94,7 +94,8 @@ internal sealed class FeedDownload(ServerState server) : IDisposable
         }
 
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 4 * FlushBytes, resumeWriterThreshold: FlushBytes));
-        (_reader, _stop) = (pipe.Reader, new CancellationTokenSource(IdleTimeout));
+        _reader = pipe.Reader;
+        _stop = new CancellationTokenSource(IdleTimeout);
         position ??= new FeedPosition(server.Group.Number, 0, server.Group.Frontiers.Committed);
         _producer = ProduceAsync(server.Group.ReadFeedAsync(position.Value, follow), pipe.Writer, _stop.Token);
         output.SimpleString("OK"u8);

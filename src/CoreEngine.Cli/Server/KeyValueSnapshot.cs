@@ -129,7 +129,10 @@ internal sealed class KeyValueSnapshot(BlockView view, ulong index, ulong digest
                 throw new InvalidDataException("the store's snapshot is truncated");
             }
 
-            await (flush?.Invoke() ?? default).ConfigureAwait(false);
+            if (flush is not null)
+            {
+                await flush().ConfigureAwait(false);
+            }
         }
     }
 

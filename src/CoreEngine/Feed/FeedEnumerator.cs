@@ -11,31 +11,39 @@ internal sealed record FeedEnumerable(
     Group Group, GroupFeed Feed, FeedPosition After, bool Follows, CancellationToken Token) : IAsyncEnumerable<FeedItem>
 {
     public IAsyncEnumerator<FeedItem> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
-        new FeedEnumerator(this, CancellationTokenSource.CreateLinkedTokenSource(Token, cancellationToken));
+        new FeedEnumerator(this, cancellationToken);
 }
 
 /// <summary>One consumer's progress. It is not a compiler-made iterator, so that a step within a batch costs only a few
 /// instructions.</summary>
-internal sealed class FeedEnumerator(FeedEnumerable source, CancellationTokenSource cancellation)
-    : IAsyncEnumerator<FeedItem>
+internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
 {
-    private readonly GroupFeed _feed = source.Feed;
+    private readonly FeedEnumerable _source;
+    private readonly GroupFeed _feed;
+    private readonly CancellationTokenSource _cancellation;
     private FeedBatch? _batch;
     private FeedSlot[] _slots = [];
     private int _slot = -1;
     private object? _content;
 
     /// <summary>The last index of the current batch or snapshot.</summary>
-    private ulong _after = source.After.Index;
+    private ulong _after;
     private ulong _end = ulong.MaxValue;
     private bool _isStarted;
 
     /// <summary>It is disposed, or has thrown and so cannot continue without a gap.</summary>
     private bool _isOver;
 
+    internal FeedEnumerator(FeedEnumerable source, CancellationToken cancellationToken)
+    {
+        (_source, _feed, _after) = (source, source.Feed, source.After.Index);
+        _cancellation = CancellationTokenSource.CreateLinkedTokenSource(source.Token, cancellationToken);
+        Token = _cancellation.Token;
+    }
+
     public FeedItem Current => new(_batch, _slot, _content);
 
-    private CancellationToken Token { get; } = cancellation.Token;
+    private CancellationToken Token { get; }
 
     public ValueTask<bool> MoveNextAsync()
     {
@@ -52,7 +60,7 @@ internal sealed class FeedEnumerator(FeedEnumerable source, CancellationTokenSou
     public ValueTask DisposeAsync()
     {
         End();
-        cancellation.Dispose();
+        _cancellation.Dispose();
         return default;
     }
 
@@ -120,7 +128,7 @@ internal sealed class FeedEnumerator(FeedEnumerable source, CancellationTokenSou
 
     private async ValueTask StartAsync()
     {
-        FeedPosition position = source.After;
+        FeedPosition position = _source.After;
         var foreign = new Refusal(RefusalCode.ForeignFeedPosition, position.Index);
         if (!_feed.Origin.Owns(position))
         {
@@ -128,7 +136,7 @@ internal sealed class FeedEnumerator(FeedEnumerable source, CancellationTokenSou
         }
 
         ulong committed = await CatchUpAsync(position).ConfigureAwait(false);
-        (_end, _isStarted) = (source.Follows ? ulong.MaxValue : committed, true);
+        (_end, _isStarted) = (_source.Follows ? ulong.MaxValue : committed, true);
         _feed.AddConsumers(1);
         if (position.Index > 0 && FeedOrigin.NamesEntry(position)
             && await _feed.ReadAsync(position.Index - 1, Token).ConfigureAwait(false) is { } batch)
@@ -150,7 +158,7 @@ internal sealed class FeedEnumerator(FeedEnumerable source, CancellationTokenSou
         if (refusal.Code == RefusalCode.NotReached)
         {
             // After a linearizable read, this replica knows every position that had been handed out before it.
-            ReadResult read = await source.Group.ReadAsync(Read.Linearizable, Token).ConfigureAwait(false);
+            ReadResult read = await _source.Group.ReadAsync(Read.Linearizable, Token).ConfigureAwait(false);
             (refusal, committed) = await _feed.CallAsync(() => _feed.Check(position), Token).ConfigureAwait(false);
             if (refusal.Code == RefusalCode.NotReached)
             {
@@ -206,7 +214,7 @@ internal sealed class FeedEnumerator(FeedEnumerable source, CancellationTokenSou
 
     private async ValueTask TakeSnapshotAsync(ulong index)
     {
-        Refusal refusal = (await source.Group.SnapshotAsync(Token).ConfigureAwait(false)).Refusal;
+        Refusal refusal = (await _source.Group.SnapshotAsync(Token).ConfigureAwait(false)).Refusal;
         if (refusal.Code != RefusalCode.None)
         {
             throw new FeedException(

@@ -170,6 +170,27 @@ internal sealed class GroupFeed
     internal bool Step()
     {
         long now = _group.Shard.Now;
+        bool isWakeDue = Copy(now);
+        FeedLoad? loaded = _load?.TryFinish() == true ? _load : null;
+        bool any = isWakeDue || _hasRequest || loaded is not null;
+        if (any)
+        {
+            (_hasRequest, _idleAt) = (false, long.Min(_idleAt, now + IdleNs));
+            _load = loaded is null ? _load : null;
+            Serve(isWakeDue, loaded);
+        }
+
+        if (now >= _idleAt || (_isCopying && Volatile.Read(ref _consumers) == 0))
+        {
+            ReleaseIfIdle(now);
+        }
+
+        return Snapshots.Step() || any;
+    }
+
+    /// <summary>Copies applied entries while there are consumers. Returns true if they must be woken.</summary>
+    private bool Copy(long now)
+    {
         if (_hasRequest && !_isCopying)
         {
             lock (_lock)
@@ -189,21 +210,7 @@ internal sealed class GroupFeed
             (_announced, _unannouncedBytes, _wakeAt) = (_copied, 0, now + WakeIntervalNs);
         }
 
-        FeedLoad? loaded = _load?.TryFinish() == true ? _load : null;
-        bool any = isWakeDue || _hasRequest || loaded is not null;
-        if (any)
-        {
-            (_hasRequest, _idleAt) = (false, long.Min(_idleAt, now + IdleNs));
-            _load = loaded is null ? _load : null;
-            Serve(isWakeDue, loaded);
-        }
-
-        if (now >= _idleAt || (_isCopying && Volatile.Read(ref _consumers) == 0))
-        {
-            ReleaseIfIdle(now);
-        }
-
-        return Snapshots.Step() || any;
+        return isWakeDue;
     }
 
     /// <summary>The group has stopped.</summary>

@@ -148,13 +148,17 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         TrimRule.TrimExpired(shard, group, Transfer, Retention);
         IsDue = IsWanted();
         any |= Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
+        TrimReclaimed();
+        return (IsDue && CanCapture && TryBegin()) || any;
+    }
+
+    private void TrimReclaimed()
+    {
         if (ReclaimIndex > 0)
         {
             TrimRule.TrimThrough(shard, group, ReclaimIndex);
             ReclaimIndex = _isAsked ? ReclaimIndex : 0;
         }
-
-        return (IsDue && CanCapture && TryBegin()) || any;
     }
 
     /// <summary>The group stops.</summary>

@@ -10,6 +10,7 @@ internal static class Program
 {
     private const string Usage = """
         usage: CoreEngine.Mutants.Weaver simulation <root> <output> <project folder>...
+               CoreEngine.Mutants.Weaver folder <root> <mutants> <output> <source folder>
                CoreEngine.Mutants.Weaver project <root> <output> <project name>
                CoreEngine.Mutants.Weaver test <root> [<mutant>...]
         """;
@@ -22,6 +23,10 @@ internal static class Program
             {
                 case ["simulation", var root, var output, _, ..]:
                     WeaveSimulation(Path.GetFullPath(root), Path.GetFullPath(output), arguments[3..]);
+                    return 0;
+                case ["folder", var root, var mutants, var output, var sources]:
+                    Write(Path.GetFullPath(output), MutantWeaver.Weave(
+                        [], ReadAll(mutants, "*.mutant", true), ReadSources(Path.GetFullPath(root), [sources])));
                     return 0;
                 case ["project", var root, var output, var project]:
                     Write(Path.GetFullPath(output), WeaveProject(Path.GetFullPath(root), project));
@@ -48,7 +53,7 @@ internal static class Program
             _ = WeaveProject(root, project);
         }
 
-        List<MutantFile> plain = ReadAll(root, "*.edits", false);
+        List<MutantFile> plain = ReadAll(MutantsOf(root), "*.edits", false);
         Write(output, MutantWeaver.Weave(plain, ReadMutants(root, hasTest: false), ReadSources(root, projects)));
     }
 
@@ -87,11 +92,13 @@ internal static class Program
     }
 
     private static List<MutantFile> ReadMutants(string root, bool hasTest) =>
-        ReadAll(root, "*.mutant", true).FindAll(mutant => mutant.HasTest == hasTest);
+        ReadAll(MutantsOf(root), "*.mutant", true).FindAll(mutant => mutant.HasTest == hasTest);
 
-    private static List<MutantFile> ReadAll(string root, string pattern, bool isMutant) =>
+    private static string MutantsOf(string root) => Path.Combine(root, "tests", "CoreEngine.Mutants", "Mutants");
+
+    private static List<MutantFile> ReadAll(string folder, string pattern, bool isMutant) =>
     [
-        .. Directory.EnumerateFiles(Path.Combine(root, "tests", "CoreEngine.Mutants", "Mutants"), pattern)
+        .. Directory.EnumerateFiles(folder, pattern)
             .Order(StringComparer.Ordinal)
             .Select(path => MutantFile.Parse(
                 Path.GetFileNameWithoutExtension(path), path, File.ReadAllText(path), isMutant)),

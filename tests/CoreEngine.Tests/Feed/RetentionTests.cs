@@ -85,10 +85,10 @@ public sealed class RetentionTests : IDisposable
         Group group = await engine.OpenGroupAsync("test", new Projection(), new GroupOptions());
         await WriteAsync(group, 3 * MiB);
         string oldest = Path.Combine(Data, LogFormat.SegmentName(engine.Host.Loop.Log.Segments.Oldest.Sequence));
-        using (var segment = File.OpenHandle(oldest, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        using (var segment = File.OpenHandle(
+            oldest, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, FileOptions.WriteThrough))
         {
             await RandomAccess.WriteAsync(segment, new byte[100], MiB / 2);
-            RandomAccess.FlushToDisk(segment);
         }
 
         Assert.Equal(1, (await new Projection().CatchUpAsync(group)).Snapshots);

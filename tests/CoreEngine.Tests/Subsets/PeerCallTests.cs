@@ -129,7 +129,9 @@ public sealed class PeerCallTests
         var release = new TaskCompletionSource();
         using IDisposable handler = cluster[2].Calls.Register("block", (_, request, token) =>
         {
+#pragma warning disable CA1849 // The handler blocks on purpose.
             release.Task.Wait(token);
+#pragma warning restore CA1849
             return new(request);
         });
         using var cancel = new CancellationTokenSource();

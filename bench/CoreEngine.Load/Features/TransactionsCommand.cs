@@ -54,7 +54,7 @@ internal static class TransactionsCommand
     {
         Work[] works = [Work.Put, Work.Increment, Work.Transfer, Work.TwoGroupTransfer];
         await WarmUpAsync(load, works);
-        var rounds = new (double Rate, double CpuUs, double Bytes)[works.Length, Rounds];
+        var rounds = Array.ConvertAll(works, static _ => new (double Rate, double CpuUs, double Bytes)[Rounds]);
         for (int round = 0; round < Rounds; round++)
         {
             for (int turn = 0; turn < works.Length; turn++)
@@ -64,7 +64,7 @@ internal static class TransactionsCommand
                     (Stopwatch.GetTimestamp(), Environment.CpuUsage.TotalTime, GC.GetTotalAllocatedBytes());
                 double count = await load.RunAsync(
                     _ => works[i], _ => Stopwatch.GetElapsedTime(start).TotalSeconds < RoundSeconds(run));
-                rounds[i, round] = (
+                rounds[i][round] = (
                     count / Stopwatch.GetElapsedTime(start).TotalSeconds,
                     (Environment.CpuUsage.TotalTime - cpu).TotalMicroseconds / count,
                     (GC.GetTotalAllocatedBytes() - bytes) / count);
@@ -73,12 +73,12 @@ internal static class TransactionsCommand
 
         for (int i = 0; i < works.Length; i++)
         {
-            run.Print($"{works[i]}: {Median(r => rounds[i, r].Rate):N0}/s, {Median(r => rounds[i, r].CpuUs):N0} us of "
-                + $"CPU, {Median(r => rounds[i, r].Bytes):N0} B allocated; "
-                + $"to Put {Describe(r => rounds[i, r].Rate / rounds[0, r].Rate)}");
+            run.Print($"{works[i]}: {Median(r => rounds[i][r].Rate):N0}/s, {Median(r => rounds[i][r].CpuUs):N0} us of "
+                + $"CPU, {Median(r => rounds[i][r].Bytes):N0} B allocated; "
+                + $"to Put {Describe(r => rounds[i][r].Rate / rounds[0][r].Rate)}");
         }
 
-        bool isMet = Median(r => rounds[1, r].Rate / rounds[0, r].Rate) >= ThroughputTarget;
+        bool isMet = Median(r => rounds[1][r].Rate / rounds[0][r].Rate) >= ThroughputTarget;
         run.Print($"target: Increment reaches {ThroughputTarget} of Put: {(isMet ? "met" : "MISSED")}");
     }
 

@@ -45,7 +45,8 @@ internal static class FeedRows
         }
 
         double[] ratios = [.. results[1].Zip(results[0], static (with, without) => with.Rate / without.Rate).Order()];
-        run.Print($"  ratio {ratios[rounds / 2]:F3} (quartiles {ratios[rounds / 4]:F3} to {ratios[3 * rounds / 4]:F3}), "
+        run.Print($"  ratio {ratios[rounds / 2]:F3} "
+            + $"(quartiles {ratios[rounds / 4]:F3} to {ratios[3 * rounds / 4]:F3}), "
             + $"target at least {Target}: {(ratios[rounds / 2] >= Target ? "met" : "MISSED")}");
     }
 

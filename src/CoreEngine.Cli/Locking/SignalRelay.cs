@@ -18,23 +18,31 @@ internal sealed class SignalRelay : IDisposable
     private readonly Lock _gate = new();
     private readonly CancellationTokenSource _cancelled = new();
     private readonly PosixSignalRegistration[] _registrations;
+    private readonly PosixSignalRegistration _suspension;
     private volatile ProcessTree? _program;
 
     [SuppressMessage("Interoperability", "CA1416", Justification = "The command runs only on Linux.")]
-    internal SignalRelay() => _registrations =
-    [
-        .. Relayed.Select(signal => PosixSignalRegistration.Create((PosixSignal)signal, got => Relay(got, signal))),
+    internal SignalRelay()
+    {
+        _registrations =
+        [
+            .. Relayed.Select(signal => PosixSignalRegistration.Create((PosixSignal)signal, got => Relay(got, signal))),
+        ];
 
         // Ctrl+Z would stop the renewals and leave the program running.
-        PosixSignalRegistration.Create(PosixSignal.SIGTSTP, got => got.Cancel = _program is not null),
-    ];
+        _suspension = PosixSignalRegistration.Create(PosixSignal.SIGTSTP, got => got.Cancel = _program is not null);
+    }
 
     internal CancellationToken Cancelled => _cancelled.Token;
 
     /// <summary>The signal that cancelled the wait.</summary>
     internal int Signal { get; private set; }
 
-    public void Dispose() => Array.ForEach(_registrations, static registration => registration.Dispose());
+    public void Dispose()
+    {
+        Array.ForEach(_registrations, static registration => registration.Dispose());
+        _suspension.Dispose();
+    }
 
     /// <exception cref="OperationCanceledException">A signal came first.</exception>
     internal ProcessTree Start(string[] command, string[] environment)

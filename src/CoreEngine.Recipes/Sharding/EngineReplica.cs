@@ -1,9 +1,9 @@
 using System;
 using System.Buffers;
+using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Linq;
-using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
@@ -46,7 +46,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     {
         Span<byte> bytes = stackalloc byte[16];
         RandomNumberGenerator.Fill(bytes);
-        return MemoryMarshal.Read<UInt128>(bytes);
+        return BinaryPrimitives.ReadUInt128LittleEndian(bytes);
     }
 
     public ValueTask<GroupReply> CallAsync(uint replica, GroupCall call, CancellationToken cancellationToken) =>

@@ -21,7 +21,7 @@ public class PackageContentTests(Feed feed)
     [InlineData("CoreEngine")]
     [InlineData("CoreEngine.Simulation")]
     [InlineData("CoreEngine.Hosting")]
-    [InlineData("CoreEngine.Recipes", "DistributedLock.Core")]
+    [InlineData("CoreEngine.Recipes", "CoreEngine DistributedLock.Core")]
     [InlineData("CoreEngine.Crypto", "NSec.Cryptography")]
     public async Task A_package_holds_assembly_documentation_and_readme(string project, string extra = "CoreEngine")
     {
@@ -37,7 +37,7 @@ public class PackageContentTests(Feed feed)
         Assert.All(
             metadata.Descendants().Where(static element => element.Name.LocalName == "dependency"),
             dependency => Assert.True(
-                Feed.Dependencies.Append(extra).Contains(dependency.Attribute("id")!.Value)
+                Feed.Dependencies.Concat(extra.Split()).Contains(dependency.Attribute("id")!.Value)
                 || dependency.Attribute("id")!.Value.StartsWith("CoreEngine.", StringComparison.Ordinal)));
         XElement description = metadata.Elements().Single(static element => element.Name.LocalName == "description");
         Assert.Contains("CoreEngine", description.Value, StringComparison.Ordinal);

@@ -29,14 +29,15 @@ public class ResumeTests
         _ = await cluster.SnapshotAsync();
         Assert.Equal((2, 0), (cluster.Machine().Commands, cluster.Machine().Restores));
 
+        // The peers must lose what the replica missed: from their logs, and from the 16 blocks that HotStuff caches.
         await cluster.StopAsync();
-        await cluster.PayAsync(15, 16, replica: 2);
-        await cluster.AssertRowsAsync(16);
-        _ = await Task.WhenAll(cluster.All[1..].Select(cluster.SnapshotAsync));
+        await cluster.PayAsync(15, 34, replica: 2);
+        await cluster.AssertRowsAsync(34);
+        await Task.WhenAll(cluster.All[1..].Select(cluster.TrimAsync));
         await cluster.StartAsync();
-        await cluster.AssertRowsAsync(16);
-        await cluster.PayAsync(14, 18);
-        await cluster.AssertRowsAsync(18);
+        await cluster.AssertRowsAsync(34);
+        await cluster.PayAsync(14, 36);
+        await cluster.AssertRowsAsync(36);
         Assert.NotEqual(0, cluster.Machine().Restores);
     }
 

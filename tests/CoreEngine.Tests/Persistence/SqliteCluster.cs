@@ -123,6 +123,14 @@ internal sealed class SqliteCluster(int size) : IAsyncDisposable
     internal Task<SnapshotResult> SnapshotAsync(uint replica = 1) =>
         RetryAsync(() => this[replica].SnapshotAsync(), static result => result.IsTaken);
 
+    /// <summary>Takes a snapshot, and waits until the log is trimmed through what was applied before.</summary>
+    internal async Task TrimAsync(uint replica)
+    {
+        ulong applied = this[replica].Frontiers.Applied;
+        _ = await SnapshotAsync(replica);
+        _ = await RetryAsync(() => new ValueTask<ulong>(this[replica].Frontiers.Trimmed), index => index >= applied);
+    }
+
     internal async Task AssertRowsAsync(int count)
     {
         foreach (uint replica in _running.Keys)

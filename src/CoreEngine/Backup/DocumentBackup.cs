@@ -41,8 +41,9 @@ internal sealed class DocumentBackup(BackupWriter writer, CancellationToken canc
         foreach (DocumentReplication document in documents)
         {
             // Not cancellable, because a captured view must be disposed.
-            (ItemHeader item, ISnapshot view) =
-                await EngineBackup.OnShardAsync(document.Post, () => Capture(document)).ConfigureAwait(false);
+            (ItemHeader item, ISnapshot view) = await EngineBackup
+                .OnShardAsync((run, lost) => document.Post(run, lost, refuse: null), () => Capture(document))
+                .ConfigureAwait(false);
             using var owned = (IDisposable)view;
             await writer.AddItemAsync(item).ConfigureAwait(false);
             await CopyAsync(view).ConfigureAwait(false);

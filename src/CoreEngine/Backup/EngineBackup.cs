@@ -67,7 +67,7 @@ internal static class EngineBackup
     /// <summary>Runs a function between two turns of a shard. Its exceptions reach only the caller.</summary>
     internal static Task<T> OnShardAsync<T>(EngineLoop loop, Func<T> function) => OnShardAsync(loop.Post, function);
 
-    internal static Task<T> OnShardAsync<T>(Action<Action, Action?> post, Func<T> function)
+    internal static Task<T> OnShardAsync<T>(Action<Action, Action> post, Func<T> function)
     {
         var done = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
         post(Run, () => done.SetException(new BackupException("Cannot take a backup: the engine has stopped.")

@@ -98,6 +98,7 @@ public sealed class Document
 
     /// <summary>Gets the document's status at this replica, or its last status if it has stopped.</summary>
     /// <remarks>For a named document it describes all named documents of its shard together.</remarks>
+    /// <exception cref="InvalidOperationException">65,536 such calls are waiting for a busy document.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<DocumentStatus> StatusAsync(CancellationToken cancellationToken = default) =>
         await _replication.InspectAsync(() => _replication.Status, cancellationToken).ConfigureAwait(false);

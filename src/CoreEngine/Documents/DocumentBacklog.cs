@@ -12,6 +12,8 @@ namespace CoreEngine.Documents;
 /// <remarks>Shard's thread, except that the handler of an offloaded frame emits its effects.</remarks>
 internal sealed class DocumentBacklog(DocumentReplication document)
 {
+    internal const int RequestsMax = 65_536;
+
     /// <summary>Further frames are dropped, and replication sends them again.</summary>
     private const int FrameBytesMax = 16 * 1024 * 1024;
 
@@ -19,7 +21,10 @@ internal sealed class DocumentBacklog(DocumentReplication document)
     private const int FrameOverheadBytes = 128;
 
     private readonly Queue<(FrameHeader Header, byte[] Body, int Length)> _frames = new();
-    private readonly Queue<(Action Request, Action? Lost)> _requests = new();
+    private readonly Queue<(Action Request, Action Lost)> _requests = new();
+
+    /// <summary>For each changed link: whether it was down at any time, and whether it is up now.</summary>
+    private readonly Dictionary<uint, (bool WasDown, bool IsUp)> _links = [];
 
     /// <summary>What an offloaded frame wants done on the shard, in order. False means that there is no room.</summary>
     private readonly Queue<Func<bool>> _effects = new();
@@ -28,7 +33,9 @@ internal sealed class DocumentBacklog(DocumentReplication document)
     /// <summary>A frame is being handled by a query, which owns the replication state until it ends.</summary>
     internal bool IsOffloaded { get; private set; }
 
-    internal bool IsEmpty => !IsOffloaded && _frames.Count + _requests.Count + _effects.Count == 0;
+    internal bool IsEmpty => !IsOffloaded && _frames.Count + _requests.Count + _links.Count + _effects.Count == 0;
+
+    internal bool HasRoomForRequest => _requests.Count < RequestsMax;
 
     /// <summary>Whether handling a frame takes time in proportion to the state.</summary>
     internal static bool ScansState(in FrameHeader header) =>
@@ -47,7 +54,10 @@ internal sealed class DocumentBacklog(DocumentReplication document)
         }
     }
 
-    internal void Add(Action request, Action? lost) => _requests.Enqueue((request, lost));
+    internal void Add(Action request, Action lost) => _requests.Enqueue((request, lost));
+
+    internal void AddLinkChange(uint peer, bool isUp) =>
+        _links[peer] = (!isUp || _links.GetValueOrDefault(peer).WasDown, isUp);
 
     internal void Emit(Action effect) => _effects.Enqueue(() =>
     {
@@ -83,7 +93,14 @@ internal sealed class DocumentBacklog(DocumentReplication document)
             _ = _effects.Dequeue();
         }
 
-        while (_requests.TryDequeue(out (Action Request, Action? Lost) next))
+        foreach ((uint peer, (bool wasDown, bool isUp)) in _links)
+        {
+            document.DeliverLinkChange(peer, !wasDown);
+            document.DeliverLinkChange(peer, isUp);
+        }
+
+        _links.Clear();
+        while (_requests.TryDequeue(out (Action Request, Action Lost) next))
         {
             next.Request();
         }
@@ -109,9 +126,10 @@ internal sealed class DocumentBacklog(DocumentReplication document)
     internal void Abandon()
     {
         _frames.Clear();
-        while (_requests.TryDequeue(out (Action Request, Action? Lost) next))
+        _links.Clear();
+        while (_requests.TryDequeue(out (Action Request, Action Lost) next))
         {
-            next.Lost?.Invoke();
+            next.Lost();
         }
     }
 

@@ -266,15 +266,15 @@ internal sealed class DocumentReplication : ISyncPort
         Wake();
         if (_log.Fault is null && (IsBusy || _backlog is { IsEmpty: false }))
         {
-            DeferLinkChange(peer, isUp);
+            Backlog.AddLinkChange(peer, isUp);
             return;
         }
 
-        _sync.LinkChanged(peer, isUp);
+        DeliverLinkChange(peer, isUp);
         _hasMoved = true;
     }
 
-    private void DeferLinkChange(uint peer, bool isUp) => Backlog.Add(() => _sync.LinkChanged(peer, isUp), null);
+    internal void DeliverLinkChange(uint peer, bool isUp) => _sync.LinkChanged(peer, isUp);
 
     /// <summary>A message of another replica.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
@@ -311,20 +311,26 @@ internal sealed class DocumentReplication : ISyncPort
 
     /// <summary>Any thread: runs a request on the shard's thread once no worker has the state.</summary>
     /// <param name="lost">Runs instead if the shard stops, or if the document stops while it is busy.</param>
-    internal void Post(Action request, Action? lost) => _loop.Post(
+    /// <param name="refuse">Runs instead if too many requests are waiting. A backup passes null: it has one request at
+    /// a time and cannot abandon it.</param>
+    internal void Post(Action request, Action lost, Action? refuse) => _loop.Post(
         () =>
         {
             if (_log.Fault is not null)
             {
-                (_log.Applier.IsRunning ? lost : request)?.Invoke();
+                (_log.Applier.IsRunning ? lost : request)();
             }
-            else if (IsBusy)
+            else if (!IsBusy)
+            {
+                request();
+            }
+            else if (refuse is null || Backlog.HasRoomForRequest)
             {
                 Backlog.Add(request, lost);
             }
             else
             {
-                request();
+                refuse();
             }
         },
         lost);
@@ -350,11 +356,20 @@ internal sealed class DocumentReplication : ISyncPort
     /// works after the document has stopped.</summary>
     internal Task<T> InspectAsync<T>(Func<T> inspect, CancellationToken cancellationToken)
     {
-        var task = new Task<T>(inspect, CancellationToken.None, TaskCreationOptions.RunContinuationsAsynchronously);
-        Post(Run, () => _ = RunStoppedAsync());
+        var task = new Task<T>(
+            () => inspect(), CancellationToken.None, TaskCreationOptions.RunContinuationsAsynchronously);
+        Post(Run, () => _ = RunStoppedAsync(), Refuse);
         return task.WaitAsync(cancellationToken);
 
         void Run() => task.RunSynchronously(TaskScheduler.Default);
+
+        void Refuse()
+        {
+            inspect = () => throw new InvalidOperationException(
+                $"{Identity} is busy, and {DocumentBacklog.RequestsMax} status calls are waiting for it. Check whether "
+                + "a custom type blocks, and await each call before making the next.");
+            Run();
+        }
 
         async Task RunStoppedAsync()
         {

@@ -129,6 +129,32 @@ public sealed class LargeDocumentTests
     }
 
     [Fact]
+    public async Task A_busy_document_refuses_surplus_status_calls_and_catches_up_with_a_peer_that_restarted()
+    {
+        using var type = new Blocking();
+        await using Cluster cluster = await Cluster.OpenAsync(2, QuickClose);
+        DocumentOptions options = Carts with { Types = [type] };
+        Document[] d = await OpenAsync(cluster, 2, default, options);
+        await FillAsync(d[0], Large, (change, i) => change.Add(d[0].Set("s"), Key(i)));
+
+        Task busy = d[0].Object(type, "t").ReadAsync().AsTask();
+        await type.Entered.Task.WaitAsync(Cluster.Patience);
+        Task[] waiting = [.. Enumerable.Range(0, 65_536).Select(_ => d[0].StatusAsync().AsTask())];
+        InvalidOperationException refusal = await Assert.ThrowsAsync<InvalidOperationException>(
+            () => d[0].StatusAsync().AsTask().WaitAsync(Cluster.Patience));
+        Assert.Contains("is busy", refusal.Message, StringComparison.Ordinal);
+
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        d[1] = await cluster.Engine(2).OpenDocumentAsync("carts", options);
+        DocumentReceipt remote = await d[1].Counter("n").AddAsync(5);
+
+        type.Release.Set();
+        await Task.WhenAll([busy, .. waiting]).WaitAsync(Cluster.Patience);
+        Assert.Equal(5, (await d[0].Counter("n").ReadAsync(DocumentRead.AtLeast(remote.Token))).Value);
+    }
+
+    [Fact]
     public async Task Reads_behind_a_write_can_be_cancelled_dropped_and_misused_without_harm()
     {
         using var type = new Blocking();

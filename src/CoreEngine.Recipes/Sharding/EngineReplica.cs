@@ -16,6 +16,8 @@ namespace CoreEngine.Recipes.Sharding;
 /// <summary>Runs a store's groups in an engine, and serves them to the other replicas.</summary>
 internal sealed partial class EngineReplica(Engine engine, StoreSettings settings) : IReplicaPort
 {
+    private const int SmallQueryReplyBytes = 96;
+
     private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan OpenRetryDelay = TimeSpan.FromSeconds(30);
 
@@ -167,24 +169,25 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             _ => default,
         };
         ReplyBuffers.Return(buffer);
-        return reply;
+        return reply with { Leader = group.Status.Leader };
     }
 
     private static async ValueTask<GroupReply> QueryAsync(
         Group group, GroupCall call, CancellationToken cancellationToken)
     {
-        (ReadResult point, GroupReply reply) = await group.QueryAsync(
+        (ReadResult point, (GroupOutcome outcome, ReadOnlyMemory<byte> payload)) = await group.QueryAsync(
             static (IStoreMachine machine, ReadOnlyMemory<byte> query) =>
             {
-                var writer = new ArrayBufferWriter<byte>();
-                return new GroupReply(machine.Query(query.Span, writer), writer.WrittenMemory);
+                var writer = new ArrayBufferWriter<byte>(SmallQueryReplyBytes);
+                return (machine.Query(query.Span, writer), writer.WrittenMemory);
             },
             call.Request,
             Read.Linearizable,
             cancellationToken).ConfigureAwait(false);
+        var reply = new GroupReply(outcome, payload) { Leader = group.Status.Leader };
         return point.IsGranted
             ? reply with { Coordinate = new(group.Number, point.Certificate.ConfigEpoch, point.Term, point.Index) }
-            : new GroupReply(GroupOutcome.Refused) { Refusal = point.Refusal };
+            : reply with { Outcome = GroupOutcome.Refused, Refusal = point.Refusal };
     }
 
     private async Task DeleteAsync(Group group)
@@ -229,22 +232,21 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         uint caller, ReadOnlyMemory<byte> request, CancellationToken cancellationToken) =>
         CallCodec.Encode(await ServeAsync(CallCodec.DecodeCall(request), cancellationToken).ConfigureAwait(false));
 
-    private async ValueTask<GroupReply> ServeAsync(GroupCall call, CancellationToken cancellationToken)
+    private ValueTask<GroupReply> ServeAsync(GroupCall call, CancellationToken cancellationToken)
     {
         switch (call.Kind)
         {
             case CallKind.Survey:
-                return new GroupReply(GroupOutcome.Applied, GroupState.EncodeAll(Hosted));
+                return new(new GroupReply(GroupOutcome.Applied, GroupState.EncodeAll(Hosted)));
             case CallKind.Wake:
                 Woken?.Invoke();
-                return new GroupReply(GroupOutcome.Applied);
+                return new(new GroupReply(GroupOutcome.Applied));
             case CallKind.Propose or CallKind.Query when _groups.TryGetValue(call.Group, out var open):
-                GroupReply reply = call.Kind == CallKind.Propose
-                    ? await ProposeAsync(open.Group, call, cancellationToken).ConfigureAwait(false)
-                    : await QueryAsync(open.Group, call, cancellationToken).ConfigureAwait(false);
-                return reply with { Leader = open.Group.Status.Leader };
+                return call.Kind == CallKind.Propose
+                    ? ProposeAsync(open.Group, call, cancellationToken)
+                    : QueryAsync(open.Group, call, cancellationToken);
             default:
-                return new GroupReply(GroupOutcome.Refused);
+                return new(new GroupReply(GroupOutcome.Refused));
         }
     }
 }

@@ -18,6 +18,12 @@ public readonly struct StoreKey : IEquatable<StoreKey>, IComparable<StoreKey>
     /// <exception cref="ArgumentException">The text is null or has a lone surrogate.</exception>
     public StoreKey(string text) => _bytes = StrictUtf8.GetBytes(text);
 
+    private StoreKey(StoreKey previous)
+    {
+        _bytes = new byte[previous.Length + 1];
+        previous.Span.CopyTo(_bytes);
+    }
+
     /// <summary>The key's bytes.</summary>
     public ReadOnlySpan<byte> Span => _bytes;
 
@@ -46,7 +52,7 @@ public readonly struct StoreKey : IEquatable<StoreKey>, IComparable<StoreKey>
     public static bool operator >=(StoreKey left, StoreKey right) => left.CompareTo(right) >= 0;
 
     /// <summary>Returns the next key in the order: this key followed by a zero byte.</summary>
-    public StoreKey Successor() => new([.. Span, 0]);
+    public StoreKey Successor() => new(previous: this);
 
     /// <inheritdoc/>
     public int CompareTo(StoreKey other) => Span.SequenceCompareTo(other.Span);

@@ -48,10 +48,23 @@ public sealed class Transaction
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public async ValueTask<byte[]?> GetAsync(StoreKey key, CancellationToken cancellationToken = default)
     {
-        Enter(Idle);
-        return _writes.TryGetValue(key, out byte[]? own)
-            ? own?.AsSpan().ToArray()
-            : (await ReadAsync(KeyRange.Of(key), 1, cancellationToken).ConfigureAwait(false)).FirstValue;
+        Enter(Reading);
+        try
+        {
+            if (_writes.TryGetValue(key, out byte[]? own))
+            {
+                return own?.AsSpan().ToArray();
+            }
+
+            int known = _reads.Count;
+            ReadPage page = await ReadAsync(KeyRange.Of(key), 1, cancellationToken).ConfigureAwait(false);
+            Account(page, known);
+            return page.FirstValue;
+        }
+        finally
+        {
+            Volatile.Write(ref _state, Idle);
+        }
     }
 
     /// <summary>Reads a range in key order, a page at a time, taking this transaction's writes into account.</summary>
@@ -70,7 +83,7 @@ public sealed class Transaction
         ArgumentOutOfRangeException.ThrowIfNegative(limit);
         for (KeyRange? rest = range; limit > 0 && rest is { IsEmpty: false } next;)
         {
-            ReadPage page = await ReadAsync(next, limit, cancellationToken).ConfigureAwait(false);
+            ReadPage page = await ScanPageAsync(next, limit, cancellationToken).ConfigureAwait(false);
             KeyValuePair<StoreKey, byte[]>[] items =
             [
                 .. page.Pairs.Where(item => !_writes.ContainsKey(item.Key))
@@ -156,26 +169,35 @@ public sealed class Transaction
     private static int SizeOf(StoreKey key, byte[]? value) =>
         ItemOverheadBytes + (2 * key.Length) + (value?.Length ?? 0);
 
-    private async ValueTask<ReadPage> ReadAsync(KeyRange range, int limit, CancellationToken cancellationToken)
+    private async ValueTask<ReadPage> ScanPageAsync(KeyRange range, int limit, CancellationToken cancellationToken)
     {
         Enter(Reading);
         try
         {
-            Require(null);
             int known = _reads.Count;
-            ReadPage page = await _reads.ReadAsync(_client.NewCall(cancellationToken), range, limit)
-                .ConfigureAwait(false);
-            if (_reads.Count > known)
-            {
-                _keysRead += page.Items.Count;
-                Grow(ItemOverheadBytes + page.Range.Start.Length + (page.Range.End?.Length ?? 0));
-            }
-
+            ReadPage page = await ReadAsync(range, limit, cancellationToken).ConfigureAwait(false);
+            Account(page, known);
             return page;
         }
         finally
         {
             Volatile.Write(ref _state, Idle);
+        }
+    }
+
+    private ValueTask<ReadPage> ReadAsync(KeyRange range, int limit, CancellationToken cancellationToken)
+    {
+        Require(null);
+        return _reads.ReadAsync(_client.NewCall(cancellationToken), range, limit);
+    }
+
+    /// <summary>Counts a page against the limits, unless its range was among the known reads.</summary>
+    private void Account(in ReadPage page, int known)
+    {
+        if (_reads.Count > known)
+        {
+            _keysRead += page.Items.Count;
+            Grow(ItemOverheadBytes + page.Range.Start.Length + (page.Range.End?.Length ?? 0));
         }
     }
 

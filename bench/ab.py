@@ -9,6 +9,7 @@ DIR is an output folder of bench/CoreEngine.Load; a row is awaited, inline (the 
 thread) or ticket, payload, outstanding. Needs Linux."""
 import argparse
 import json
+import math
 import os
 import random
 import shutil
@@ -140,6 +141,18 @@ def row_of(text):
     return form, int(rest[0]), int(rest[1])
 
 
+def print_ratios(results: dict, rows: list, names: list[str]) -> None:
+    """Pairs each build with the first one round by round, which cancels drift that is slower than a round."""
+    for row, name in ((row, name) for row in rows for name in names[1:]):
+        base, other = results.get((row, names[0]), {}), results.get((row, name), {})
+        logs = [math.log(other[i]['rate'] / base[i]['rate']) for i in base if i in other]
+        if len(logs) > 1:
+            mean, margin = statistics.mean(logs), 2 * statistics.stdev(logs) / math.sqrt(len(logs))
+            print(f'{row[0]} {row[1]}/{row[2]}: {name} / {names[0]} = {math.exp(mean):.3f}, the geometric mean of '
+                  f'{len(logs)} rounds ({math.exp(mean - margin):.3f} to {math.exp(mean + margin):.3f} within two '
+                  'standard errors)')
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument('builds', nargs='+', metavar='NAME=DIR')
@@ -169,12 +182,13 @@ def main():
             for row in options.rows:
                 for name in sorted(clusters, reverse=i % 2 == 1):
                     if one := clusters[name].measure(row, options.seconds):
-                        results.setdefault((row, name), []).append(one)
+                        results.setdefault((row, name), {})[i] = one
         print(f"{'row':<20}{'build':<10}" + ''.join(f'{column:>11}' for column in COLUMNS))
         for (form, payload, n), name in ((row, name) for row in options.rows for name in clusters):
-            seen = results.get(((form, payload, n), name), [])
+            seen = results.get(((form, payload, n), name), {}).values()
             medians = (statistics.median(one[column] for one in seen) for column in COLUMNS if seen)
             print(f'{form} {payload}/{n}'.ljust(20) + name.ljust(10) + ''.join(f'{value:>11.1f}' for value in medians))
+        print_ratios(results, options.rows, list(clusters))
     finally:
         for cluster in clusters.values():
             cluster.close()

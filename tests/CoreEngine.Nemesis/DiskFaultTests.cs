@@ -15,6 +15,7 @@ namespace CoreEngine.Nemesis;
 public sealed class DiskFaultTests(ITestOutputHelper notes)
 {
     private const string Writes = "pwritev2,pwrite64,fdatasync,fsync";
+    private const int LogWritesInFlightMax = 8;
     private const int SegmentBytes = 1024 * 1024;
     private const int ValueBytes = 16 * 1024;
 
@@ -61,7 +62,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
         using var stage = new Stage();
         await stage.StartAsync(new ClusterShape { AreCallsSeen = true });
         NemesisReplica leader = await stage.Cluster.FindLeaderAsync();
-        await FailAsync(stage, leader, "pwritev2:error=EIO:when=5", never: Writes);
+        await FailAsync(stage, leader, "pwritev2:error=EIO:when=5");
         await stage.Cluster.FindLeaderAsync(otherThan: leader);
         await stage.Load.GoesOnAsync();
         await leader.StartAsync();
@@ -77,9 +78,8 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
         await stage.StartAsync(shape, pipeline: 2, ValueBytes);
         NemesisReplica follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
 
-        // A sync comes with every new segment; log writes carry their own, and one of them, to another file, may be on
-        // its way to the disk's other thread when the sync fails.
-        await FailAsync(stage, follower, "fdatasync,fsync:error=EIO:when=1", never: "fdatasync,fsync");
+        // A sync comes with every new segment; log writes carry their own.
+        await FailAsync(stage, follower, "fdatasync:error=EIO:when=1");
         await stage.Load.GoesOnAsync();
         await follower.StartAsync();
         await stage.Cluster.CaughtUpAsync(follower);
@@ -124,17 +124,20 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     /// <param name="stage">Where it runs.</param>
     /// <param name="replica">Whose calls.</param>
     /// <param name="inject">What is to fail, in strace's words.</param>
-    /// <param name="never">Calls that must not be made any more afterwards.</param>
-    private static async Task FailAsync(Stage stage, NemesisReplica replica, string inject, string never)
+    private static async Task FailAsync(Stage stage, NemesisReplica replica, string inject)
     {
         using CallTrace trace = await CallTrace.AttachAsync(
             replica.ProcessId, stage.Scratch.Sub("calls"), Writes, inject);
         int code = await replica.ExitAsync();
-        string[] after = await trace.ReadAfterFailureAsync();
+        DiskCall[] calls = await trace.ReadFromFailureAsync();
         Assert.True(code == 1, $"ended with {code}: {replica.Tail()}");
         Assert.Contains("fault: ", replica.Tail(), StringComparison.Ordinal);
         Assert.Contains("Input/output error", replica.Tail(), StringComparison.Ordinal);
-        Assert.DoesNotContain(
-            after, line => never.Split(',').Any(call => line.Contains($" {call}(", StringComparison.Ordinal)));
+
+        // The disk threads finish what was submitted before the failure: other files' calls, and log writes at other
+        // offsets. The failed call is not repeated, and no sync may report its file as durable.
+        DiskCall[] sameFile = [.. calls[1..].Where(call => call.Path == calls[0].Path)];
+        Assert.DoesNotContain(sameFile, call => call.Offset is null || call == calls[0]);
+        Assert.InRange(sameFile.Length, 0, calls[0].Offset is null ? 0 : LogWritesInFlightMax - 1);
     }
 }

@@ -2,12 +2,17 @@ using System;
 using System.Diagnostics;
 using System.Globalization;
 using System.IO;
+using System.Linq;
+using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 
 namespace CoreEngine.Nemesis.Machine;
 
+/// <summary>A write at an offset of a file, or a sync of the file if the offset is null.</summary>
+internal readonly record struct DiskCall(string Path, string? Offset);
+
 /// <summary>strace on a running process: lets a call fail, and writes down what is called afterwards.</summary>
-internal sealed class CallTrace : IDisposable
+internal sealed partial class CallTrace : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
@@ -28,8 +33,11 @@ internal sealed class CallTrace : IDisposable
     internal static async Task<CallTrace> AttachAsync(int process, string output, string calls, string inject)
     {
         string id = process.ToString(CultureInfo.InvariantCulture);
+
+        // With a status filter, strace prints each call on one line even if threads overlap.
+        string[] format = ["-y", "-s", "0", "-e", "status=successful,failed"];
         var start = new ProcessStartInfo(
-            "strace", ["-f", "-e", $"trace={calls}", "-e", $"inject={inject}", "-o", output, "-p", id])
+            "strace", ["-f", .. format, "-e", $"trace={calls}", "-e", $"inject={inject}", "-o", output, "-p", id])
         {
             RedirectStandardError = true,
         };
@@ -45,15 +53,17 @@ internal sealed class CallTrace : IDisposable
     }
 
     /// <summary>
-    /// Waits for the traced process to end and returns the calls after the first that was made to fail.
+    /// Waits for the traced process to end, and returns the first call that was made to fail and those after it.
     /// </summary>
     /// <exception cref="NemesisException">None was.</exception>
-    internal async Task<string[]> ReadAfterFailureAsync()
+    internal async Task<DiskCall[]> ReadFromFailureAsync()
     {
         await _process.WaitForExitAsync().WaitAsync(Patience);
         string[] lines = await File.ReadAllLinesAsync(_output);
         int failed = Array.FindIndex(lines, static line => line.Contains("(INJECTED)", StringComparison.Ordinal));
-        return failed >= 0 ? lines[(failed + 1)..] : throw new NemesisException("no call was made to fail");
+        return failed >= 0
+            ? [.. lines[failed..].Where(static line => line.Contains(" = ", StringComparison.Ordinal)).Select(Parse)]
+            : throw new NemesisException("no call was made to fail");
     }
 
     public void Dispose()
@@ -66,4 +76,11 @@ internal sealed class CallTrace : IDisposable
 
         _process.Dispose();
     }
+
+    private static DiskCall Parse(string line) => CallLine().Match(line) is { Success: true } match
+        ? new DiskCall(match.Groups["path"].Value, match.Groups["offset"] is { Success: true } at ? at.Value : null)
+        : throw new NemesisException($"unexpected strace output: {line}");
+
+    [GeneratedRegex(@"\w+\(\d+<(?<path>[^>]*)>(\(deleted\))?(, [^,]*, \d+, (?<offset>\d+))?[,)]")]
+    private static partial Regex CallLine();
 }

@@ -26,6 +26,9 @@ internal sealed class StoreCall(
         router.IsClosed ? StoreRefusal.Closed : reply is null ? Refusals.Unavailable : Refusals.Of(reply.Status);
 
     /// <summary>Makes one attempt. The reply is null unless the outcome is Applied.</summary>
+    /// <remarks>A leader that pauses after reading its clock stamps a newer request with that old time. A request that
+    /// is refused for clock skew is therefore sent once more, and gets a time that was read after it was made.
+    /// </remarks>
     internal async ValueTask<(GroupOutcome Outcome, StoreReply? Reply)> SendAsync(uint group, StoreRequest request)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -38,12 +41,18 @@ internal sealed class StoreCall(
         int replyBytes = request.Operation is StoreOperation.Commit or StoreOperation.Prepare or StoreOperation.Abort
             ? StoreLimits.CommandReplyBytesMax
             : SmallReplyBytes;
-        GroupReply reply = request.IsQuery
-            ? await router.QueryAsync(group, bytes, cancellationToken).ConfigureAwait(false)
-            : await router.ProposeAsync(group, bytes, replyBytes, cancellationToken).ConfigureAwait(false);
-        StoreReply? decoded = reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null;
-        clock.ObserveGroup(decoded?.Clock ?? 0);
-        return (reply.Outcome, decoded);
+        for (bool isRepeat = false; ; isRepeat = true)
+        {
+            GroupReply reply = request.IsQuery
+                ? await router.QueryAsync(group, bytes, cancellationToken).ConfigureAwait(false)
+                : await router.ProposeAsync(group, bytes, replyBytes, cancellationToken).ConfigureAwait(false);
+            StoreReply? decoded = reply.Outcome == GroupOutcome.Applied ? StoreReply.Decode(reply.Payload.Span) : null;
+            clock.ObserveGroup(decoded?.Clock ?? 0);
+            if (isRepeat || decoded?.Status != StoreStatus.ClockSkew)
+            {
+                return (reply.Outcome, decoded);
+            }
+        }
     }
 
     /// <summary>Repeats a request until the group that owns a key replies.</summary>

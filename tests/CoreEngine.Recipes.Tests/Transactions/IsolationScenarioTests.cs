@@ -106,6 +106,42 @@ public sealed class IsolationScenarioTests
         await bank.AssertSettledAsync(1);
     });
 
+    [Theory]
+    [InlineData("put")]
+    [InlineData("prepare")]
+    [InlineData("snapshot")]
+    [InlineData("pin")]
+    public void A_leader_that_paused_between_reading_its_clock_and_stamping_refuses_nothing(string work) => Run(
+        async bank =>
+        {
+            FakeUser user = await bank.NewUserAsync();
+            var paused = bank.GroupOf(work == "pin" ? "a" : "k");
+            await bank.Cluster.DelayAsync(2000);
+            ulong before = paused.Index;
+            paused.ClockOffset = TimeSpan.FromSeconds(-1);
+            bank.Cluster.Served = (_, _) => paused.ClockOffset = paused.Index == before ? paused.ClockOffset : default;
+
+            switch (work)
+            {
+                case "put":
+                    AssertCommitted(await user.Store.PutAsync("k", Bytes(1)));
+                    break;
+                case "prepare":
+                    Transaction transaction = user.Store.Begin();
+                    transaction.Put("a", Bytes(1));
+                    transaction.Put("k", Bytes(1));
+                    AssertCommitted(await transaction.CommitAsync());
+                    break;
+                case "snapshot":
+                    Assert.Equal(100, Number(await user.Store.OpenSnapshot().GetAsync("k")));
+                    break;
+                default:
+                    StoreSnapshot pinned = await user.Store.PinSnapshotAsync(TimeSpan.FromMinutes(1));
+                    Assert.Equal(100, Number(await pinned.GetAsync("k")));
+                    break;
+            }
+        });
+
     [Fact]
     public void Compose_TX07_A_leader_whose_clock_jumps_years_ahead_and_back_leaves_nothing_stuck() => Run(
         async bank =>

@@ -3,7 +3,6 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Package.Tests;
 using Microsoft.Extensions.Configuration;
@@ -42,22 +41,13 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
         Directory.Delete(Root, recursive: true);
     }
 
-    internal static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        while (!await condition())
-        {
-            await Task.Delay(10, timeout.Token);
-        }
-    }
-
     /// <summary>Retries across elections, which a loaded machine can cause at any time.</summary>
     internal static async Task<CommandResult<TReply>> CommitAsync<TCommand, TReply>(
         IGroup<TypedStateMachine<TCommand, TReply>> group, TCommand command)
     {
         var key = IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromHours(1));
         CommandResult<TReply> result = default;
-        await UntilAsync(async () =>
+        await Polling.UntilAsync(async () =>
             (result = await group.ProposeAsync(command, key)).Receipt.Outcome == Model.Outcome.Committed);
         return result;
     }
@@ -107,5 +97,5 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
             .CheckHealthAsync(check => check.Tags.Contains(tag))).Entries.Values.Single();
 
     internal Task UntilAsync(int replica, string tag, HealthStatus status) =>
-        UntilAsync(async () => (await CheckAsync(replica, tag)).Status == status);
+        Polling.UntilAsync(async () => (await CheckAsync(replica, tag)).Status == status);
 }

@@ -168,7 +168,7 @@ public class HostLifetimeTests
         Assert.Equal(5, (await HostCluster.CommitAsync(tally, new Add("a", 5))).Reply.Value);
         Assert.Equal("6", (await HostCluster.CommitAsync(sql, "INSERT INTO t VALUES (6) RETURNING n")).Reply);
         await Task.WhenAll(new[] { tally.Group, sql.Group }.Select(static group =>
-            HostCluster.UntilAsync(async () => (await group.SnapshotAsync()).IsTaken)));
+            UntilAsync(async () => (await group.SnapshotAsync()).IsTaken)));
     }
 
     private sealed class Circular(IGroup<Circular> self) : StateMachine<int, int, string>(0, TallyJson.Default)

@@ -34,7 +34,7 @@ public class OutboxHostingTests
             OutboxDispatcher outbox = cluster[1].GetRequiredKeyedService<OutboxDispatcher>("shop");
             await Task.WhenAll(Enumerable.Range(0, 2).Select(
                 _ => HostCluster.CommitAsync(shop, new OutboxCommand<string>("alice"))));
-            await HostCluster.UntilAsync(async () => (await outbox.GetStatusAsync()).Value is { PendingEffects: 0 });
+            await UntilAsync(async () => (await outbox.GetStatusAsync()).Value is { PendingEffects: 0 });
             Assert.NotNull(((SqlEffectSink)cluster[1].GetRequiredKeyedService<IEffectSink>("shop")).Keys);
             await cluster.StopAsync(1);
         }

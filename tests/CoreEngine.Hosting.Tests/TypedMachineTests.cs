@@ -57,7 +57,7 @@ public class TypedMachineTests
 #pragma warning disable CA2012 // Awaiting late is what this tests.
             late.Add(tally.ProposeAsync(new Add("a", ReplyPadding: i * 5000)));
 #pragma warning restore CA2012
-            await HostCluster.UntilAsync(() => Task.FromResult(late[^1].IsCompleted));
+            await UntilAsync(() => Task.FromResult(late[^1].IsCompleted));
         }
 
         for (int i = 0; i < late.Count; i++)
@@ -141,7 +141,7 @@ public class TypedMachineTests
         cluster.Settings["Groups:tally:DigestEvery"] = "4";
         await cluster.StartAllAsync();
         cluster.Group<Tally>(3).Machine.RejectsAll = true;
-        await HostCluster.UntilAsync(async () =>
+        await UntilAsync(async () =>
             (await cluster.Group<Tally>().ProposeAsync(new Add("a"))).Status == CommandStatus.Applied
             && cluster.Group<Tally>(3).Group.Fault is not null);
         Assert.Matches("diverged", cluster.Group<Tally>(3).Group.Fault!.Reason);

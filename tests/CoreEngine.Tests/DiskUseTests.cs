@@ -5,7 +5,6 @@ using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.IO.Log;
@@ -250,15 +249,6 @@ public sealed class DiskUseTests : IDisposable
 
     private static Task<Group> OpenAsync(Engine engine, GroupOptions options) =>
         engine.OpenGroupAsync($"g{options.Group}", new RecordingMachine(), options).AsTask();
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
-        while (!condition())
-        {
-            await Task.Delay(10, timeout.Token);
-        }
-    }
 
     private Task UntilLoggedAsync(string text) =>
         UntilAsync(() => _log.Any(line => line.Contains(text, StringComparison.Ordinal)));

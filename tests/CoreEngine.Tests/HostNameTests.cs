@@ -85,13 +85,4 @@ public sealed class HostNameTests
         Advertise = Name(options.Listen),
         Peers = [.. options.Peers.Select(peer => new Peer(peer.Replica, Name(peer.Address)))],
     };
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
-        while (!condition())
-        {
-            await Task.Delay(10, timeout.Token);
-        }
-    }
 }

@@ -94,7 +94,7 @@ public sealed class MeterTests
 
         _ = await cluster.Group(Replica).ReadAsync(Read.Local);
         string[] histograms = ["flush", "commit", "proposal", "read"];
-        await ScriptedMachine.UntilAsync(
+        await UntilAsync(
             () => histograms.All(name => values.ContainsKey($"coreengine.{name}.duration")));
         listener.RecordObservableInstruments();
         Assert.Equal(Named, values.Keys.Order(StringComparer.Ordinal));

@@ -146,16 +146,6 @@ public sealed class TransportSecurityTests : IDisposable
         return count;
     }
 
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        using var patience = new CancellationTokenSource(Cluster.Patience);
-        while (!condition())
-        {
-            await pace.WaitForNextTickAsync(patience.Token);
-        }
-    }
-
     private int Renewals() =>
         _lines.Count(static line => line.Contains("credentials were renewed: ", StringComparison.Ordinal));
 

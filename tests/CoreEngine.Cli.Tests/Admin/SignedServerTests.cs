@@ -146,16 +146,6 @@ public sealed class SignedServerTests : IDisposable
         return (await connection.CallAsync(words)).String ?? string.Empty;
     }
 
-    private static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        long deadline = Environment.TickCount64 + (long)Timeout.TotalMilliseconds;
-        while (!await condition())
-        {
-            Assert.True(Environment.TickCount64 < deadline, "timed out");
-            await Task.Delay(20);
-        }
-    }
-
     private VerifiedCommit Verify(byte[] proof, string value)
     {
         Assert.True(

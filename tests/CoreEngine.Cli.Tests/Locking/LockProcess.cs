@@ -1,5 +1,4 @@
 using System;
-using System.Diagnostics;
 using System.Globalization;
 using System.IO;
 using System.Threading.Channels;
@@ -44,14 +43,6 @@ internal sealed class LockProcess : IDisposable
         catch (IOException)
         {
             return false;
-        }
-    }
-
-    internal static async Task UntilAsync(Func<bool> condition)
-    {
-        for (var watch = Stopwatch.StartNew(); !condition(); await Task.Delay(20))
-        {
-            Assert.True(watch.Elapsed < Limit, "the condition never held");
         }
     }
 

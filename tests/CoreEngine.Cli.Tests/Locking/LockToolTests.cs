@@ -57,7 +57,7 @@ public sealed class LockToolTests
         }
 
         using var waiter = new LockProcess($"a {at}", "true");
-        await LockProcess.UntilAsync(() => Requests(replica) == 2);
+        await UntilAsync(() => Requests(replica) == 2);
         waiter.Signal(Posix.Terminate);
         await waiter.ExpectAsync(128 + Posix.Terminate);
         Assert.Equal(1, Requests(replica));
@@ -103,7 +103,7 @@ public sealed class LockToolTests
         long token = await holder.ReadNumberAsync();
         string child = await holder.ReadLineAsync();
         using var next = new LockProcess(options, "sh", "-c", PrintToken);
-        await LockProcess.UntilAsync(() => Requests(replica) == 2);
+        await UntilAsync(() => Requests(replica) == 2);
 
         holder.Signal(Posix.Kill);
 

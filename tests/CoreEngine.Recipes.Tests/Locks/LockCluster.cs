@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Crypto;
 using CoreEngine.Recipes.Locks;
 
 namespace CoreEngine.Recipes.Tests.Locks;
@@ -22,10 +23,12 @@ internal sealed class ManualClock
     internal void Advance(double leases) => Interlocked.Add(ref _ticks, (Lease * leases).Ticks);
 }
 
-/// <summary>Three real engines, each with a provider that has its own clock.</summary>
+/// <summary>Real engines, each with a provider that has its own clock.</summary>
 internal sealed class LockCluster : IAsyncDisposable
 {
     internal static readonly TimeSpan Limit = TimeSpan.FromMinutes(1);
+
+    private static readonly GroupOptions Eager = GroupOptions.Raft() with { NotifyFollowersEagerly = true };
 
     private readonly Dictionary<uint, LockProvider> _providers;
 
@@ -52,21 +55,37 @@ internal sealed class LockCluster : IAsyncDisposable
 
     internal static async Task<LockCluster> StartAsync(GroupOptions? options = null)
     {
-        options ??= GroupOptions.Raft() with { NotifyFollowersEagerly = true };
+        options ??= Eager;
         InMemoryCluster engines = await InMemoryCluster.StartAsync();
         return new(engines, await engines.OpenGroupAsync("locks", static () => new LockStateMachine(), options));
     }
 
-    internal static async Task UntilAsync(Func<Task<bool>> condition)
+    internal static async Task<LockCluster> StartHotStuffAsync()
     {
-        using var timeout = new CancellationTokenSource(Limit);
-        while (!await condition())
+        InMemoryCluster engines = await InMemoryCluster.StartAsync(4);
+        var keys = Ed25519Keys.Generate(1, 2, 3, 4);
+        Dictionary<uint, Group> groups = [];
+        for (uint id = 1; id <= 4; id++)
         {
-            await Task.Delay(5, timeout.Token);
+            var options = GroupOptions.HotStuff(keys[(int)id - 1], new() { AllowUnauthenticatedPeers = true });
+            groups[id] = await engines[id].OpenGroupAsync("locks", new LockStateMachine(), options);
         }
+
+        return new(engines, groups);
     }
 
-    internal static Task UntilAsync(Func<bool> condition) => UntilAsync(() => Task.FromResult(condition()));
+    /// <summary>Stops every engine before it starts any, with new providers. The old ones can release nothing.
+    /// </summary>
+    internal async Task<LockCluster> RestartAllAsync()
+    {
+        await Task.WhenAll(Groups.Keys.Select(id => Engines[id].DisposeAsync().AsTask()));
+        foreach (uint id in Groups.Keys)
+        {
+            _ = await Engines.RestartAsync(id);
+        }
+
+        return new(Engines, await Engines.OpenGroupAsync("locks", static () => new LockStateMachine(), Eager));
+    }
 
     internal Task<LockHandle> AcquireAsync(uint replica, string name = "a") =>
         this[replica].CreateLock(name).AcquireAsync(Limit).AsTask();

@@ -24,7 +24,7 @@ public sealed class LockProviderTests
         Assert.NotNull(second);
         Assert.Null(await semaphore.TryAcquireAsync());
         await Assert.ThrowsAsync<TimeoutException>(() => semaphore.AcquireAsync(TimeSpan.FromMilliseconds(5)).AsTask());
-        await LockCluster.UntilAsync(() => _transport.Requests == 2);
+        await UntilAsync(() => _transport.Requests == 2);
 
         await first.DisposeAsync();
         await first.DisposeAsync();
@@ -66,7 +66,7 @@ public sealed class LockProviderTests
         using var cancel = new CancellationTokenSource();
         Task cancelled = provider.CreateLock("a").AcquireAsync(null, cancel.Token).AsTask();
         Task<LockHandle> next = provider.CreateLock("a").AcquireAsync(LockCluster.Limit).AsTask();
-        await LockCluster.UntilAsync(() => _transport.Requests == 3);
+        await UntilAsync(() => _transport.Requests == 3);
 
         await cancel.CancelAsync();
         await held.DisposeAsync();
@@ -118,7 +118,7 @@ public sealed class LockProviderTests
             await Assert.ThrowsAsync<LockRefusedException>(() => provider.CreateLock("a").TryAcquireAsync().AsTask());
 
         Assert.Equal(LockRefusal.Unavailable, refused.Refusal);
-        await LockCluster.UntilAsync(() => _transport.Requests == 0);
+        await UntilAsync(() => _transport.Requests == 0);
     }
 
     [Fact]
@@ -130,12 +130,12 @@ public sealed class LockProviderTests
         int renewals = 0;
         _transport.Intercept = (_, _) => replies[int.Min(1, Interlocked.Increment(ref renewals) - 1)].Task;
         _clock.Advance(0.2);
-        await LockCluster.UntilAsync(() => Volatile.Read(ref renewals) == 1);
+        await UntilAsync(() => Volatile.Read(ref renewals) == 1);
         _clock.Advance(0.5);
-        await LockCluster.UntilAsync(() => Volatile.Read(ref renewals) == 2);
+        await UntilAsync(() => Volatile.Read(ref renewals) == 2);
         TimeSpan before = handle.TimeToStop;
         replies[0].SetResult(new LockReply(LockStatus.Ok));
-        await LockCluster.UntilAsync(() => handle.TimeToStop > before);
+        await UntilAsync(() => handle.TimeToStop > before);
 
         _clock.Advance(0.24);
         Assert.True(handle.IsHeld);
@@ -154,7 +154,7 @@ public sealed class LockProviderTests
         LockHandle held = await holder.CreateLock("a").AcquireAsync();
         LockHandle other = await waiter.CreateLock("b").AcquireAsync();
         Task<LockHandle> next = waiter.CreateLock("a").AcquireAsync(LockCluster.Limit).AsTask();
-        await LockCluster.UntilAsync(() => _transport.Requests == 3);
+        await UntilAsync(() => _transport.Requests == 3);
 
         _transport.Apply(new LockCommand(LockOperation.Expire, _transport.Sent[^1].Session));
         await held.DisposeAsync();
@@ -173,12 +173,12 @@ public sealed class LockProviderTests
         for (int renewal = 0; renewal < 4; renewal++)
         {
             _clock.Advance(0.2);
-            await LockCluster.UntilAsync(() => first.TimeToStop == ManualClock.Lease * 0.85);
+            await UntilAsync(() => first.TimeToStop == ManualClock.Lease * 0.85);
         }
 
         _clock.Advance(0.2);
 
-        await LockCluster.UntilAsync(() => _transport.Read(static table => table.Sessions.Count) == 0);
+        await UntilAsync(() => _transport.Read(static table => table.Sessions.Count) == 0);
         Assert.True((await provider.CreateLock("a").AcquireAsync()).FencingToken > first.FencingToken);
     }
 
@@ -206,7 +206,7 @@ public sealed class LockProviderTests
 
         await cluster[1].DisposeAsync();
 
-        await LockCluster.UntilAsync(() => lost.IsCancellationRequested);
+        await UntilAsync(() => lost.IsCancellationRequested);
         LockRefusedException refused =
             await Assert.ThrowsAsync<LockRefusedException>(() => provider.CreateLock("b").AcquireAsync().AsTask());
         Assert.Equal(LockRefusal.Unavailable, refused.Refusal);

@@ -46,7 +46,7 @@ public sealed class LockScenarioTests
         await cluster.UntilRequestsAsync(2, 4);
 
         await cluster.Engines[1].DisposeAsync();
-        await LockCluster.UntilAsync(() =>
+        await UntilAsync(() =>
         {
             cluster.Clocks[2].Advance(0.02);
             return waiting.IsCompleted;
@@ -141,6 +141,36 @@ public sealed class LockScenarioTests
     }
 
     [Fact]
+    public async Task A_lock_stays_held_for_a_lease_after_every_replica_has_restarted()
+    {
+        await using LockCluster before = await LockCluster.StartAsync();
+        long held = (await before.AcquireAsync(1)).FencingToken;
+
+        await using LockCluster after = await before.RestartAllAsync();
+        await after.UntilRequestsAsync(2, 1);
+        await using LockHandle next = await after.TakeOverAsync(2);
+        Assert.True(after.Clocks[2].Now() >= ManualClock.Lease);
+        Assert.True(next.FencingToken > held);
+    }
+
+    [Fact]
+    public async Task A_hotstuff_group_hands_a_lock_over_and_expires_a_dead_holder()
+    {
+        await using LockCluster cluster = await LockCluster.StartHotStuffAsync();
+        LockHandle first = await cluster.AcquireAsync(1);
+        Task<LockHandle> waiting = cluster.AcquireAsync(2);
+        await cluster.UntilRequestsAsync(2, 2);
+        Assert.False(waiting.IsCompleted);
+        await first.DisposeAsync();
+        LockHandle second = await waiting;
+
+        await cluster.Engines[2].DisposeAsync();
+        await using LockHandle third = await cluster.TakeOverAsync(3);
+        Assert.True(first.FencingToken < second.FencingToken && second.FencingToken < third.FencingToken);
+        Assert.Equal(LockRefusal.StaleToken, await cluster[4].VerifyAsync("a", second.FencingToken));
+    }
+
+    [Fact]
     public async Task A_waiter_learns_of_its_grant_from_a_snapshot()
     {
         GroupOptions options = GroupOptions.Raft();
@@ -152,7 +182,7 @@ public sealed class LockScenarioTests
         cluster.Engines.Partition(3);
         await first.DisposeAsync();
         ulong released = cluster.Groups[1].Frontiers.Applied;
-        await LockCluster.UntilAsync(async () =>
+        await UntilAsync(async () =>
         {
             _ = await cluster.Groups[1].ProposeAsync(new byte[1]);
             _ = await cluster.Groups[1].SnapshotAsync();

@@ -56,7 +56,7 @@ internal sealed class LocalLog : IOutboxLog
     {
         using var lost = new CancellationTokenSource();
         Task leading = LeadAsync(sink, options, lost.Token);
-        await OutboxCluster.UntilAsync(condition ?? (() => Pending == 0));
+        await UntilAsync(condition ?? (() => Pending == 0));
         await lost.CancelAsync();
         await leading;
     }

@@ -42,17 +42,6 @@ internal sealed class OutboxCluster(InMemoryCluster engines) : IAsyncDisposable
         return cluster;
     }
 
-    internal static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var limit = new CancellationTokenSource(Limit);
-        while (!await condition())
-        {
-            await Task.Delay(5, limit.Token);
-        }
-    }
-
-    internal static Task UntilAsync(Func<bool> condition) => UntilAsync(() => Task.FromResult(condition()));
-
     internal async Task OpenAsync(uint id, OutboxLimits? limits = null, GroupOptions? options = null) => Groups[id] =
         (await engines[id].OpenGroupAsync("mail", new Mailer(limits), options ?? GroupOptions.Raft())).As<Mailer>();
 

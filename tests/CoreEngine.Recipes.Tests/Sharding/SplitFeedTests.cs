@@ -36,7 +36,7 @@ public sealed class SplitFeedTests
     {
         foreach (StoreKey key in keys)
         {
-            await StoreCluster.UntilAsync(async () =>
+            await UntilAsync(async () =>
                 (await store.PutAsync(key, new byte[] { 1 }, cancellationToken: timeout)).IsCommitted);
         }
     }
@@ -49,7 +49,7 @@ public sealed class SplitFeedTests
 
         internal static async Task<Copy> OpenAsync(Engine engine, uint id)
         {
-            await StoreCluster.UntilAsync(() => Task.FromResult(engine.Groups.Any(open => open.Number == id)));
+            await UntilAsync(() => Task.FromResult(engine.Groups.Any(open => open.Number == id)));
             StoredGroup stored = (await engine.ListGroupsAsync()).Single(one => one.Id == id);
             return new Copy(
                 engine.Groups.Single(open => open.Number == id), new DataMachine(Placement.FromName("test", stored)!));
@@ -59,7 +59,7 @@ public sealed class SplitFeedTests
         internal async Task CatchUpAsync(CancellationToken timeout)
         {
             QueryResult<ulong> live = default;
-            await StoreCluster.UntilAsync(async () =>
+            await UntilAsync(async () =>
                 (live = await group.QueryAsync(static (DataMachine own, int _) => own.StateDigest, 0, default, timeout))
                 .Point.IsGranted);
             await foreach (FeedItem item in group.ReadFeedAsync(_position, follow: false, timeout))

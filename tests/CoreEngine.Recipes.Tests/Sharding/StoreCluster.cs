@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Sharding;
 using Xunit;
@@ -43,15 +42,6 @@ internal sealed class StoreCluster(InMemoryCluster engines, ShardedStoreOptions 
     {
         Assert.True(result.Outcome == MapOutcome.Completed, result.ToString());
         return result.Map;
-    }
-
-    internal static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var timeout = new CancellationTokenSource(Timeout);
-        while (!await condition())
-        {
-            await Task.Delay(20, timeout.Token);
-        }
     }
 
     /// <summary>The engine goes first, so that the store hands nothing over.</summary>

@@ -88,7 +88,7 @@ public sealed class ApplyCallbackTests
 
         Assert.Equal(RefusalCode.StateMachineBusy, (await snapshot).Refusal.Code);
         replica.Unblock();
-        await ScriptedMachine.UntilAsync(() => !replica.Group.Runtime.Applier.IsStalled);
+        await UntilAsync(() => !replica.Group.Runtime.Applier.IsStalled);
         Assert.True((await replica.Group.ReadAsync(Read.Local)).IsGranted);
     }
 
@@ -111,7 +111,7 @@ public sealed class ApplyCallbackTests
         Task<SnapshotResult>? snapshot = null;
         if (callback == "WriteAsync")
         {
-            await ScriptedMachine.UntilAsync(() => replica.Machine.Count == 105);
+            await UntilAsync(() => replica.Machine.Count == 105);
             await replica.Group.ReadAsync(Read.Local);
             snapshot = replica.SnapshotAsync();
         }

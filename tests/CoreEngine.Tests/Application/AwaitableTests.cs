@@ -29,7 +29,7 @@ public sealed class AwaitableTests
         await (cancel ? cancellation.CancelAsync() : Task.CompletedTask);
         replica.Unblock();
 
-        await ScriptedMachine.UntilAsync(() => replica.Group.Status.PendingProposals == 0);
+        await UntilAsync(() => replica.Group.Status.PendingProposals == 0);
         await replica.CommitAsync(64);
 
         Task<Receipt>[] late = [.. calls.Select(call => call.AsTask())];
@@ -109,7 +109,7 @@ public sealed class AwaitableTests
         var options = new SessionOptions { Timeout = TimeSpan.FromSeconds(1) };
         Assert.True(await Task.Run(async () => (await replica.Group.OpenSessionAsync(options)).IsOpen));
         int polls = 0;
-        await ScriptedMachine.UntilAsync(() =>
+        await UntilAsync(() =>
         {
             if (++polls % 100 == 2)
             {

@@ -41,7 +41,7 @@ public sealed class DiagnosticsTests
         }
 
         gate.Unblock();
-        await ScriptedMachine.UntilAsync(() => lines.Count == HostLog.LinesMax);
+        await UntilAsync(() => lines.Count == HostLog.LinesMax);
         Assert.Equal(@"a\n\u001b", lines.First());
         Assert.Matches("^7 log lines were dropped", lines.Last());
     }

@@ -52,7 +52,7 @@ public sealed class LoggerTests
 
         internal async Task<Entry> WaitAsync(string name)
         {
-            await ScriptedMachine.UntilAsync(() => Entries.Any(entry => entry.Id.Name == name));
+            await UntilAsync(() => Entries.Any(entry => entry.Id.Name == name));
             return Entries.First(entry => entry.Id.Name == name);
         }
 

@@ -27,7 +27,7 @@ public sealed class SnapshotCallbackTests
         Assert.Equal(RefusalCode.SnapshotFailed, (await replica.SnapshotAsync()).Refusal.Code);
         Assert.Equal(0UL, replica.Group.Frontiers.Trimmed);
         await replica.LoggedAsync($"{callback} is broken");
-        await ScriptedMachine.UntilAsync(() => isDisposed || callback == "Capture");
+        await UntilAsync(() => isDisposed || callback == "Capture");
 
         replica.Machine.Hook = null;
         await replica.Group.WaitAsync(Frontier.Trimmed, 1).WaitAsync(Cluster.Patience);
@@ -73,7 +73,7 @@ public sealed class SnapshotCallbackTests
         });
         await replica.CommitAsync(10);
         Task<SnapshotResult> snapshot = replica.SnapshotAsync();
-        await ScriptedMachine.UntilAsync(() => isWriting);
+        await UntilAsync(() => isWriting);
 
         Assert.Equal(10, await replica.RecoverAsync());
         Assert.False((await snapshot).IsTaken);

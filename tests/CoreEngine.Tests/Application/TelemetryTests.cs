@@ -35,7 +35,7 @@ public sealed class TelemetryTests
         _ = await group.ReadAsync(Read.Linearizable);
         Assert.Same(parent, Activity.Current);
 
-        await ScriptedMachine.UntilAsync(() => recorder.Spans.Any(span => span.OperationName == "coreengine.read"));
+        await UntilAsync(() => recorder.Spans.Any(span => span.OperationName == "coreengine.read"));
         Assert.Equal(
             receipts.Select(receipt => $"{receipt.Outcome} {receipt.Coordinate.Index}"),
             recorder.Spans.SkipLast(1)
@@ -59,7 +59,7 @@ public sealed class TelemetryTests
         using var last = new Activity("last");
         last.Start().ActivityTraceFlags = ActivityTraceFlags.Recorded;
         await replica.CommitAsync(1);
-        await ScriptedMachine.UntilAsync(() => recorder.Spans.Any(span => span.ParentId == last.Id));
+        await UntilAsync(() => recorder.Spans.Any(span => span.ParentId == last.Id));
 
         // More than seven standard deviations on either side.
         Assert.InRange(recorder.Spans.Count, 350, 650);
@@ -75,13 +75,13 @@ public sealed class TelemetryTests
         var outer = Stopwatch.StartNew();
         Task<Receipt> proposal = replica.Group.ProposeAsync([1]).AsTask();
         var inner = Stopwatch.StartNew();
-        await ScriptedMachine.UntilAsync(() => recorder.Value("groups.stalled") == 1);
+        await UntilAsync(() => recorder.Value("groups.stalled") == 1);
         inner.Stop();
         replica.Unblock();
         _ = await proposal;
         outer.Stop();
 
-        await ScriptedMachine.UntilAsync(() => !recorder.Spans.IsEmpty);
+        await UntilAsync(() => !recorder.Spans.IsEmpty);
         double seconds = Assert.Single(recorder.Durations, item => item.Name == "coreengine.proposal.duration").Seconds;
         Assert.InRange(TimeSpan.FromSeconds(seconds), inner.Elapsed, outer.Elapsed);
         Assert.InRange(Assert.Single(recorder.Spans).Duration, inner.Elapsed, outer.Elapsed);
@@ -104,7 +104,7 @@ public sealed class TelemetryTests
         Assert.Equal(3, recorder.Value("refusals", "operation=propose", "replica.id=1", "shard.id=0"));
         Assert.Equal(2, recorder.Value("refusals", "code=GroupFaulted"));
         Assert.Equal(1, recorder.Value("proposals.unknown"));
-        await ScriptedMachine.UntilAsync(() => recorder.Spans.Count == 6);
+        await UntilAsync(() => recorder.Spans.Count == 6);
         Assert.Equal(
             ["EntryTooLarge", "RepeatDiffers", "Unknown", "GroupFaulted", "GroupFaulted"],
             recorder.Spans.Where(span => span.Status == ActivityStatusCode.Error)
@@ -142,7 +142,7 @@ public sealed class TelemetryTests
         await replica.Engine.Host.Loop.Calls.Drained.WaitAsync(Cluster.Patience);
         Assert.Equal(1, recorder.Value("groups.stopped"));
         await replica.Engine.DisposeAsync();
-        await ScriptedMachine.UntilAsync(() => recorder.Value("groups.stopped") == 0);
+        await UntilAsync(() => recorder.Value("groups.stopped") == 0);
     }
 
     [Fact]
@@ -151,7 +151,7 @@ public sealed class TelemetryTests
         using var recorder = new TelemetryRecorder();
         await using Cluster cluster = await Cluster.OpenAsync(2);
         _ = await cluster.LeaderAsync();
-        await ScriptedMachine.UntilAsync(() =>
+        await UntilAsync(() =>
         {
             _ = cluster.Group(1).ReadAsync(Read.Linearizable).AsTask();
             return recorder.Value("read.rounds") > 0;

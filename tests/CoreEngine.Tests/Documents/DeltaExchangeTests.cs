@@ -178,7 +178,7 @@ public sealed class DeltaExchangeTests
         late.Text.Insert(2, "!");
         _ = late.Flush();
         int typed = 0;
-        await DocumentSteps.UntilAsync(async () =>
+        await UntilAsync(async () =>
         {
             for (int i = 0; i < 20; i++, typed++)
             {

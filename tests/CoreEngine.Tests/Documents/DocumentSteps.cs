@@ -41,14 +41,4 @@ internal static class DocumentSteps
             is not (RefusalCode.AnotherIncarnation or RefusalCode.NoLeader or RefusalCode.ChangeInProgress));
         Assert.True(outcome.Outcome == Outcome.Committed, outcome.ToString());
     }
-
-    internal static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var patience = new CancellationTokenSource(Cluster.Patience);
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
-        while (!await condition())
-        {
-            Assert.True(await pace.WaitForNextTickAsync(patience.Token));
-        }
-    }
 }

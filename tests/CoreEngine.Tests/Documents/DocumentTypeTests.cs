@@ -260,7 +260,7 @@ public sealed class DocumentTypeTests
         }
 
         _ = await shops[0].Fields("f").SetAsync("key", longest, 2, patience.Token);
-        await DocumentSteps.UntilAsync(() => Task.FromResult(Directory.EnumerateFiles(
+        await UntilAsync(() => Task.FromResult(Directory.EnumerateFiles(
             cluster.Directory(1), "snap-00000007-*", SearchOption.AllDirectories).Any()));
         await cluster.StopAsync(1);
         await cluster.StartAsync(1);

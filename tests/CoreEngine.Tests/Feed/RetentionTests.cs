@@ -3,7 +3,6 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
@@ -105,15 +104,6 @@ public sealed class RetentionTests : IDisposable
         await UntilAsync(
             () => _log.Any(static line => line.Contains("before its retention", StringComparison.Ordinal)));
         Assert.NotNull((await group.ReadFeedAsync().FirstAsync()).Snapshot);
-    }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
-        while (!condition())
-        {
-            await Task.Delay(10, timeout.Token);
-        }
     }
 
     private ValueTask<Engine> OpenAsync()

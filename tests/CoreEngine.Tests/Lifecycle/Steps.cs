@@ -15,8 +15,6 @@ internal static class Steps
 
     internal static Task Soon(this Task task) => task.WaitAsync(Cluster.Patience);
 
-    internal static Task UntilAsync(Func<bool> condition) => ScriptedMachine.UntilAsync(condition);
-
     internal static Task<IReadOnlyDictionary<uint, Group>> OpenAsync(InMemoryCluster cluster) =>
         cluster.OpenGroupAsync("test", static () => new RecordingMachine()).Soon();
 

@@ -3,7 +3,6 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Tests.Support;
@@ -133,15 +132,6 @@ public sealed class InitialMembersTests
         await UntilAsync(
             async () => (receipt = await group.ProposeAsync(RecordingMachine.Command(1))).Outcome == Outcome.Committed);
         return receipt;
-    }
-
-    internal static async Task UntilAsync(Func<Task<bool>> condition)
-    {
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
-        while (!await condition())
-        {
-            await Task.Delay(10, timeout.Token);
-        }
     }
 
     private static Task<Group> OpenAsync(Engine engine, GroupOptions options) =>

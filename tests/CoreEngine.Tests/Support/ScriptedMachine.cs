@@ -29,16 +29,6 @@ internal sealed class ScriptedMachine : IVersionedMachine, IKeyedMachine
 
     public ulong OldestVersion => Call(nameof(OldestVersion), 1UL);
 
-    internal static async Task UntilAsync(Func<bool> condition)
-    {
-        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
-        while (!condition())
-        {
-            await poll.WaitForNextTickAsync(timeout.Token);
-        }
-    }
-
     /// <summary>A hook that throws in one callback.</summary>
     internal static Action<string> ThrowIn(string callback) => name =>
     {

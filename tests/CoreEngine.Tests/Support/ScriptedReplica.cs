@@ -68,12 +68,12 @@ internal sealed class ScriptedReplica : IAsyncDisposable
 
     internal async Task<string> FaultAsync()
     {
-        await ScriptedMachine.UntilAsync(() => Group.Fault is not null);
+        await UntilAsync(() => Group.Fault is not null);
         return Group.Fault!.Reason;
     }
 
     internal Task LoggedAsync(string text) =>
-        ScriptedMachine.UntilAsync(() => _log.Any(line => line.Contains(text, StringComparison.Ordinal)));
+        UntilAsync(() => _log.Any(line => line.Contains(text, StringComparison.Ordinal)));
 
     /// <summary>A hook that blocks in one callback until <see cref="Unblock"/>.</summary>
     internal Action<string> BlockIn(string callback) => name =>
@@ -90,7 +90,7 @@ internal sealed class ScriptedReplica : IAsyncDisposable
         _gate.Task.Wait();
     }
 
-    internal Task BlockedAsync() => ScriptedMachine.UntilAsync(() => Volatile.Read(ref _isBlocked));
+    internal Task BlockedAsync() => UntilAsync(() => Volatile.Read(ref _isBlocked));
 
     internal void Unblock() => _gate.TrySetResult();
 

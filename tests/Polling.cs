@@ -1,0 +1,26 @@
+using System;
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+using System.Threading.Tasks;
+using Xunit;
+
+namespace CoreEngine;
+
+/// <summary>Waits for a condition that has no event, and names it if it never holds.</summary>
+internal static class Polling
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
+
+    internal static Task UntilAsync(
+        Func<bool> condition, [CallerArgumentExpression(nameof(condition))] string text = "") =>
+        UntilAsync(() => Task.FromResult(condition()), text);
+
+    internal static async Task UntilAsync(
+        Func<Task<bool>> condition, [CallerArgumentExpression(nameof(condition))] string text = "")
+    {
+        for (var watch = Stopwatch.StartNew(); !await condition(); await Task.Delay(10))
+        {
+            Assert.True(watch.Elapsed < Timeout, $"timed out waiting for {text}");
+        }
+    }
+}

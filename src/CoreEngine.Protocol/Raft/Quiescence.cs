@@ -357,6 +357,7 @@ internal static class Quiescence
             && state.Frontiers.Durable == state.LastIndex
             && state.Reads.Count == 0
             && !state.Configuration.IsJoint
+            && LevelRule.Reachable(state) == state.Configuration.Level
             && ConfigurationRule.MayCampaign(state)
             && !IsTimed(state)
             && HasQuorumAlive(state);

@@ -68,7 +68,7 @@ internal sealed class ServedReplica : IAsyncDisposable
         };
 
         // The second entry raises the feature level.
-        await group.WaitAsync(Frontier.Applied, featureLevel is null ? 2UL : 1);
+        await UntilAsync(() => group.Frontiers.Applied >= (featureLevel is null ? 2UL : 1));
         return new ServedReplica(
             directory, engine, state, RespServer.Start(new IPEndPoint(IPAddress.Loopback, 0), state));
     }

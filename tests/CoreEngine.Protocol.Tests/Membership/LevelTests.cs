@@ -70,6 +70,27 @@ public sealed class LevelTests
         Assert.Equal(epoch, cluster[2].Commit);
     }
 
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void A_level_that_is_requested_just_before_quiescence_is_still_reached(int replicas)
+    {
+        const int Wanted = FeatureLevels.KeyExpiry;
+        for (int idleMs = 0; idleMs <= 500; idleMs += 10)
+        {
+            var cluster = new Cluster(
+                replicas, change: static options => options with { Level = Wanted, QuiesceAfterNs = 200_000_000 });
+            cluster.Elect(1);
+            cluster.Run(idleMs);
+            cluster[1].Turn(static (core, _) => core.RequestLevel(Wanted));
+
+            // An engine does not tick an idle group before its next heartbeat.
+            cluster.Run(1500, stepMs: 50);
+            Assert.Equal((idleMs, Wanted), (idleMs, cluster[1].State.Configuration.Level));
+            Assert.True(cluster[1].Core.IsQuiescent);
+        }
+    }
+
     [Fact]
     public void AFollower_OfAnOldBuildSaysThatItDoesNotSpeakTheEntry()
     {

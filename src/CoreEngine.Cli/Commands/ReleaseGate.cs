@@ -9,8 +9,8 @@ using CoreEngine.Simulation.Monitoring;
 namespace CoreEngine.Cli.Commands;
 
 /// <summary>
-/// What a release must hold up against: a simulated year without a violation, with every rare state reached. Takes half
-/// a day, so it notes how far it came, and the same command goes on from there.
+/// What a release must hold up against: a simulated year without a violation, with every rare state reached. Takes many
+/// hours, so it notes how far it came, and the same command goes on from there.
 /// </summary>
 internal sealed class ReleaseGate(string path, double hours, int jobs)
 {
@@ -33,10 +33,11 @@ internal sealed class ReleaseGate(string path, double hours, int jobs)
         Resume();
         while (_totals.VirtualNs < hours * HourNs && _totals.Failed is null)
         {
+            double seedsLeft = Math.Ceiling(((hours * HourNs) - _totals.VirtualNs) / 1e9 / FaultSeconds);
             var runs = new SeedRuns(new SeedRunsOptions
             {
                 First = 1 + (ulong)_totals.Seeds,
-                SeedsMax = SeedsPerNote,
+                SeedsMax = (int)double.Min(SeedsPerNote, seedsLeft),
                 Jobs = jobs,
                 OptionsOf = OptionsOf,
             });

@@ -84,6 +84,7 @@ public class ConsumerTests(Feed feed)
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task The_simulations_example_of_thirty_lines_finds_the_bank_sound_and_a_forger_not()
     {
         string program = ReadmeExample.Read(ReadmeExample.Simulation);

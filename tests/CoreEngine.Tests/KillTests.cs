@@ -12,6 +12,7 @@ namespace CoreEngine.Tests;
 public sealed class KillTests
 {
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Io_every_acknowledged_proposal_survives_twenty_kills()
     {
         using var scratch = new ScratchDirectory();

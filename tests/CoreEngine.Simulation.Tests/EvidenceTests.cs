@@ -3,6 +3,7 @@ using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Simulation.Scripting;
 using Xunit;
 using Monitor = CoreEngine.Simulation.Monitoring.Monitor;
 
@@ -59,6 +60,26 @@ public sealed class EvidenceTests
         var broken = Assert.Throws<InvariantException>(() => world.RunFor(1_000_000_000));
         Assert.Equal(Monitor.CommitCertificate, world.Violation!.Monitor);
         Assert.Contains("never said", broken.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void AConfigurationThatOnlyMemoryHeld_IsKnownAfterARestart()
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1 });
+        (ulong term, ulong last) = (script[1].Core.Term, script[1].Core.LastIndex);
+        script.Depose(1);
+        script.Elect(2);
+        script.World.Network.Heal();
+        script.Until(() => script[1].Core.Term > term, "the old leader learns of the new term");
+
+        // What a leader leaves that appends a configuration, commits by it and is overwritten, all in one turn.
+        var lost = new Configuration(last + 100, script[1].Core.Configuration.Members);
+        script[1].Core.Log.Configurations.Append(lost);
+        script[1].Core.Log.Configurations.TruncateTo(last);
+        Assert.Same(lost, script.World.Monitors.Configurations.Of(term, lost.Epoch));
+
+        script.Restart(1);
+        Assert.Same(lost, script.World.Monitors.Configurations.Of(term, lost.Epoch));
     }
 
     private static ReadCertificate Read(ulong round, ulong voters) =>

@@ -60,6 +60,12 @@ internal sealed class ConfigurationHistory(World world)
             known ??= givenUp?.Epoch == epoch && replica.Core.Term > term ? givenUp : null;
         }
 
+        // The certificate may be shown again after a restart has erased the last trace of its configuration.
+        if (known is not null)
+        {
+            _ofLeaders[(term, epoch)] = known;
+        }
+
         return known;
     }
 

@@ -297,6 +297,7 @@ internal static class Election
         state.Matched = 0;
         state.Acknowledged = 0;
         state.RoundSeen = 0;
+        state.EarlyProof = default;
         state.IsQuiescent = false;
         if (state.TrustsLeaderNode)
         {

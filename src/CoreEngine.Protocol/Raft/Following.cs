@@ -227,6 +227,16 @@ internal static class Following
     /// <summary>C follows the leader's certificate, as far as our log is known to match the leader's.</summary>
     private static void Commit(RaftState state, CommitCertificate proof, Outputs outputs)
     {
+        // A commit notice can overtake its entries, and the leader does not repeat it before the next heartbeat.
+        if (state.EarlyProof.Index > proof.Index)
+        {
+            proof = state.EarlyProof;
+        }
+        else if (proof.Index > state.Matched)
+        {
+            state.EarlyProof = proof;
+        }
+
         ulong index = ulong.Min(proof.Index, state.Matched);
         if (index <= state.CommitIndex)
         {

@@ -56,6 +56,10 @@ internal sealed class RaftState
     /// <summary>Proves C; default until the first commit is known.</summary>
     internal CommitCertificate CommitProof;
 
+    /// <summary>Follower: the highest certificate of this term's leader that came before the entries it covers.
+    /// </summary>
+    internal CommitCertificate EarlyProof;
+
     /// <summary>Proves that we lead; default when we do not.</summary>
     internal AuthorityCertificate Authority;
 

@@ -111,6 +111,10 @@ internal static class LocalEncoding
         writer.Add(proof.Index);
         writer.Add(proof.Term);
         writer.Add(proof.ConfigEpoch);
+        CommitCertificate early = state.EarlyProof.Index > proof.Index ? state.EarlyProof : default;
+        writer.Add(early.Index);
+        writer.Add(early.Term);
+        writer.Add(early.ConfigEpoch);
         writer.Add(state.CommitFloor);
         writer.Add(state.Frontiers.Durable);
         writer.Add(state.Frontiers.Applied);

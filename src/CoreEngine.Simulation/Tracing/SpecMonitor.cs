@@ -225,6 +225,12 @@ internal sealed class SpecMonitor
         replica.DurableTerm = e.DurableTerm;
         replica.DurableVote = e.DurableVote;
         replica.DurableIndex = e.DurableIndex;
+        if (e is { Name: EventNames.ReceiveAppend, Message: { } append }
+            && (append.Term, append.Commit).CompareTo(replica.Told) > 0)
+        {
+            replica.Told = (append.Term, append.Commit);
+        }
+
         if (EventNames.IsReceive(e.Name))
         {
             replica.Receiving = e;

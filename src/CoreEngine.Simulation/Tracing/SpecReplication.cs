@@ -159,7 +159,7 @@ internal static class SpecReplication
     private static (string, string)? JudgeFollower(SpecReplica replica, ProtocolEvent e)
     {
         bool isTold = replica.Receiving is { Name: EventNames.ReceiveAppend, Message: { } message }
-            && message.Term == e.Term && message.Commit >= e.Commit;
+            && message.Term == e.Term && replica.Told.Term == e.Term && replica.Told.Commit >= e.Commit;
         return isTold ? null : ("commit-told", Text($"commit {e.Commit} that no leader's message said"));
     }
 

@@ -18,6 +18,9 @@ internal sealed class SpecReplica
     /// <summary>The event of the call in hand, when a message caused it.</summary>
     internal ProtocolEvent? Receiving;
 
+    /// <summary>The highest commit index that the newest leader has sent to it.</summary>
+    internal (ulong Term, ulong Commit) Told;
+
     /// <summary>Terms of the log in memory, from index 1.</summary>
     internal List<ulong> Log { get; } = [];
 

@@ -164,6 +164,24 @@ public sealed class ReplicationTests
     }
 
     [Fact]
+    public void CommitNotice_ThatOvertakesItsEntries_CountsWhenTheyArrive()
+    {
+        var cluster = new Cluster(3);
+        cluster.Elect(1);
+        cluster[1].Propose("late");
+        Mail entries = cluster.Wire.Single(m => m.To == 2 && m.Append.EntryCount > 0);
+        cluster.Wire.Remove(entries);
+        cluster.Settle();
+        cluster.Run(60);
+        Assert.Equal((2ul, 1ul), (cluster[1].Commit, cluster[2].Commit));
+        Assert.Equal(1ul, entries.Append.Proof.Index);
+
+        cluster.Wire.Add(entries);
+        cluster.Deliver(m => ReferenceEquals(m, entries));
+        Assert.Equal(2ul, cluster[2].Commit);
+    }
+
+    [Fact]
     public void Raft_S43_RestartedFollowerWithAShorterLogIsFilledAgain()
     {
         var cluster = new Cluster(3);

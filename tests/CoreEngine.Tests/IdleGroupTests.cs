@@ -119,9 +119,9 @@ public sealed class IdleGroupTests
 
         // One that leads enough already goes slowly, and never stops for good.
         now += 10 * CampaignPace.PeriodNs;
-        Assert.Equal(0, Taken(pace, CampaignPace.LedAwakeMax, now));
+        Assert.Equal(0, Taken(pace, CampaignPace.FullRateMax, now));
         now += 3 * CampaignPace.SlowPeriodNs;
-        Assert.Equal(3, Taken(pace, CampaignPace.LedAwakeMax, now));
+        Assert.Equal(3, Taken(pace, CampaignPace.FullRateMax, now));
         Assert.True(pace.Held > 0);
     }
 
@@ -136,7 +136,11 @@ public sealed class IdleGroupTests
         pace.Begin(now);
         Assert.False(pace.IsBehind);
         pace.End(goesOn: true);
-        now += HeartbeatNs / 4;
+        now += HeartbeatNs / 2;
+        pace.Begin(now);
+        Assert.False(pace.IsBehind);
+        pace.End(goesOn: true);
+        now += 2 * HeartbeatNs;
         pace.Begin(now);
         Assert.True(pace.IsBehind);
         Assert.Equal(CampaignPace.SlowBurstMax, Taken(pace, 0, now));

@@ -38,6 +38,9 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <inheritdoc cref="SlowHeartbeats.DefersDurable"/>
     bool DefersDurable { get; }
 
+    /// <inheritdoc cref="SlowHeartbeats.AreOn"/>
+    bool HasSlowHeartbeats { get; }
+
     /// <summary>Appends a prefix of the batch, if this replica leads.</summary>
     ProposeResult Propose(ProposalReader proposals, Outputs outputs);
 

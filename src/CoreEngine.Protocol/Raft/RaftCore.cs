@@ -118,6 +118,9 @@ internal sealed class RaftCore : IRaftCore
     public bool DefersDurable => SlowHeartbeats.DefersDurable(_state);
 
     /// <inheritdoc/>
+    public bool HasSlowHeartbeats => SlowHeartbeats.AreOn(_state);
+
+    /// <inheritdoc/>
     public bool IsQuiescent => _state.IsQuiescent;
 
     /// <inheritdoc/>

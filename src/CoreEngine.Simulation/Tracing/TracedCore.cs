@@ -127,6 +127,8 @@ internal sealed class TracedCore : IRaftCore
 
     public bool DefersDurable => _core.DefersDurable;
 
+    public bool HasSlowHeartbeats => _core.HasSlowHeartbeats;
+
     public void CreditNoted(int inflightBytes) => _core.CreditNoted(inflightBytes);
 
     public void RoomNoted(bool hasRoom) => _core.RoomNoted(hasRoom);

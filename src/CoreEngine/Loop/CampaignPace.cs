@@ -4,9 +4,10 @@ namespace CoreEngine.Loop;
 /// once, are led one after the other in place of all being led by nobody.</summary>
 /// <remarks>
 /// A question of liveness alone. A shard that is behind hears heartbeats late, and would take every leader for dead;
-/// each campaign costs it more of the time that it lacks, and each group led sends heartbeats until it rests. So a
-/// bucket of tokens is filled fast while turns are short and few groups led are awake, and slowly otherwise; a group
-/// that finds it empty waits for another election timeout. Few groups never find it empty. Shard's thread only.
+/// each campaign costs it more of the time that it lacks, and each group led sends every heartbeat until its
+/// followers accept fewer. So a bucket of tokens is filled fast while turns are short and few groups send every
+/// heartbeat, and slowly otherwise; a group that finds it empty waits for another election timeout. Few groups never
+/// find it empty. Shard's thread only.
 /// </remarks>
 internal sealed class CampaignPace
 {
@@ -22,8 +23,8 @@ internal sealed class CampaignPace
     /// <summary>The same of a shard that is behind, or leads many.</summary>
     internal const long SlowPeriodNs = 8_000_000;
 
-    /// <summary>A shard that leads so many groups that are not at rest lets them come to rest first.</summary>
-    internal const int LedAwakeMax = 256;
+    /// <summary>A shard with so many groups that send every heartbeat lets them slow down first.</summary>
+    internal const int FullRateMax = 256;
 
     private readonly long _turnNsMax;
     private readonly long _behindNs;
@@ -33,11 +34,11 @@ internal sealed class CampaignPace
     private long _filledNs;
     private long _tokens = BurstMax;
 
-    /// <param name="heartbeatNs">A turn that lasts longer than an eighth of that is a long one, and the shard is behind
-    /// until four heartbeats after the last of them.</param>
+    /// <param name="heartbeatNs">A turn that lasts longer than that is a long one, and the shard is behind until four
+    /// heartbeats after the last of them.</param>
     internal CampaignPace(long heartbeatNs)
     {
-        _turnNsMax = heartbeatNs / 8;
+        _turnNsMax = heartbeatNs;
         _behindNs = 4 * heartbeatNs;
     }
 
@@ -63,9 +64,9 @@ internal sealed class CampaignPace
     internal void End(bool goesOn) => _wentOn = goesOn;
 
     /// <summary>Takes a token; false when there is none.</summary>
-    internal bool TryTake(int ledAwake, long nowNs)
+    internal bool TryTake(int ledAtFullRate, long nowNs)
     {
-        bool isSlow = IsBehind || ledAwake >= LedAwakeMax;
+        bool isSlow = IsBehind || ledAtFullRate >= FullRateMax;
         long period = isSlow ? SlowPeriodNs : PeriodNs;
         long burst = isSlow ? SlowBurstMax : BurstMax;
         long gained = (nowNs - _filledNs) / period;

@@ -26,6 +26,9 @@ internal struct ScheduleEntry
     /// <summary>Was led here and did not rest, as of its last turn.</summary>
     internal bool IsLedAwake;
 
+    /// <summary>It also sent every heartbeat.</summary>
+    internal bool IsLedAtFullRate;
+
     /// <summary>Waits for the log to complete or to take something.</summary>
     internal bool WaitsForLog;
 
@@ -57,6 +60,10 @@ internal sealed class GroupSchedule
     /// <summary>Outputs kept for the next turns at least.</summary>
     private const int OutputsKeptMin = 32;
 
+    /// <summary>Groups whose timers one turn serves. Their heartbeats must cause fewer replies than a turn receives,
+    /// or the replies queue up, look like silence and cause yet more heartbeats.</summary>
+    private const int DuePerTurnMax = 512;
+
     private readonly Dictionary<uint, GroupRuntime> _byNumber = [];
     private readonly DeadlineHeap _deadlines = new();
     private readonly List<GroupRuntime> _active = [];
@@ -82,6 +89,9 @@ internal sealed class GroupSchedule
 
     /// <summary>Groups that are led here and do not rest.</summary>
     internal int LedAwake { get; private set; }
+
+    /// <summary>Those among them that send every heartbeat.</summary>
+    internal int LedAtFullRate { get; private set; }
 
     /// <summary>When some group wants to be ticked. Monotonic nanoseconds.</summary>
     internal long NextDeadline => _deadlines.Earliest;
@@ -195,7 +205,7 @@ internal sealed class GroupSchedule
     internal void Gather(EngineLoop loop, bool hasLogMoved)
     {
         TakeArrivals();
-        while (_deadlines.TakeDue(loop.Now) is { } due)
+        for (int i = 0; i < DuePerTurnMax && _deadlines.TakeDue(loop.Now) is { } due; i++)
         {
             _ = Activate(due);
         }
@@ -284,6 +294,13 @@ internal sealed class GroupSchedule
         {
             group.Schedule.IsLedAwake = isLedAwake;
             LedAwake += isLedAwake ? 1 : -1;
+        }
+
+        bool isAtFullRate = isLedAwake && !group.Driver.HasSlowHeartbeats;
+        if (isAtFullRate != group.Schedule.IsLedAtFullRate)
+        {
+            group.Schedule.IsLedAtFullRate = isAtFullRate;
+            LedAtFullRate += isAtFullRate ? 1 : -1;
         }
     }
 

@@ -26,6 +26,9 @@ internal interface IGroupDriver : IApplyObserver
     /// <summary>The end of the group's write needs no turn of its own: a frame or a deadline follows soon.</summary>
     bool DefersDurable => false;
 
+    /// <summary>The group is led here, and node heartbeats replace most of its own.</summary>
+    bool HasSlowHeartbeats => false;
+
     /// <summary>An orderly shutdown should wait for the driver.</summary>
     bool DelaysClose => false;
 

@@ -15,28 +15,29 @@ namespace CoreEngine.Raft;
 /// </summary>
 /// <remarks>
 /// A beat names its sender's life and round, and the newest round of ours that it heard. A node is silent when no beat
-/// came for the shortest election timeout, and was lost when its life changed. What has changed is told to the groups
-/// one after the other, a few at a time: thousands of elections in one instant would help nobody. Shard's thread only.
+/// came for the shortest election timeout, and was lost when its life changed. A group learns of a change on its next
+/// turn. The others are visited at the rate at which they could elect leaders, so most of them never notice a short
+/// silence. Shard's thread only.
 /// </remarks>
 internal sealed class NodeLiveness : IShardService, IPeerObserver
 {
-    private const int RoundsKept = 64;
-
     /// <summary>Groups that are told in one step, and those among them that wake.</summary>
-    private const int ToldPerStep = 1024;
-    private const int WokenPerStep = 32;
+    private const int ToldPerStep = 256;
+    private const int WokenPerStep = 16;
     private const int ExcusedPeriods = 3;
-    private const long StepNs = 1_000_000;
+    private const long StepNs = WokenPerStep * CampaignPace.PeriodNs;
 
     private readonly EngineLoop _loop;
     private readonly List<Node> _nodes = [];
-    private readonly long[] _sentNs = new long[RoundsKept];
     private readonly long _periodNs;
     private readonly long _patienceNs;
     private ulong _round;
     private ulong _excusedRound;
     private long _nextBeatNs;
     private long _nextStepNs;
+
+    /// <summary>Groups, in the order in which they were opened, that were visited since the last change.</summary>
+    private int _visited;
 
     internal NodeLiveness(EngineLoop loop)
     {
@@ -57,6 +58,9 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     /// <summary>Groups that have stopped.</summary>
     internal FaultedGroups Faulted { get; }
 
+    /// <summary>Counts the changes of all nodes.</summary>
+    internal long Version { get; private set; }
+
     public bool TrustsPeers => true;
 
     /// <summary>When the next beat or step is due. Monotonic nanoseconds.</summary>
@@ -67,21 +71,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     /// <summary>Our life as beats name it: never 0.</summary>
     private ulong OwnLife => (1UL << 32) | _loop.Life;
 
-    private bool IsTelling
-    {
-        get
-        {
-            foreach (Node node in _nodes)
-            {
-                if (node.Told < _loop.Groups.Length)
-                {
-                    return true;
-                }
-            }
-
-            return false;
-        }
-    }
+    private bool IsTelling => _visited < _loop.Groups.Length;
 
     /// <summary>A replica with which groups may be shared.</summary>
     public void PeerAdded(uint replica)
@@ -110,7 +100,19 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         {
             if (IsOn && node.Level != PeerLiveness.Alive)
             {
-                RaftDriver.Of(group).Core.PeerChanged(node.Replica, node.Level, node.WasLost);
+                RaftDriver.Of(group).Core.PeerChanged(node.Replica, node.Level, wasLost: false);
+            }
+        }
+    }
+
+    /// <summary>Tells a core, whose turn has begun, what has changed since the given <see cref="Version"/>.</summary>
+    internal void Tell(IRaftCore core, long since)
+    {
+        foreach (Node node in _nodes)
+        {
+            if (node.ChangedAt > since)
+            {
+                core.PeerChanged(node.Replica, node.Level, wasLost: node.RestartedAt > since);
             }
         }
     }
@@ -135,17 +137,11 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
 
         _nextStepNs = _loop.Now + StepNs;
-        int woken = 0;
-        foreach (Node node in _nodes)
-        {
-            Tell(node, ref woken);
-        }
-
+        Visit();
         return true;
     }
 
-    public void GroupRemoved(GroupRuntime group, int position) =>
-        _nodes.ForEach(node => node.Told -= position < node.Told ? 1 : 0);
+    public void GroupRemoved(GroupRuntime group, int position) => _visited -= position < _visited ? 1 : 0;
 
     public bool Handles(MessageType type) => type == MessageType.NodeBeat;
 
@@ -185,10 +181,11 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         node.Round = header.Sequence;
         node.HeardNs = _loop.Now;
         node.IsExcused = false;
-        bool isEcho = body.EchoLife == OwnLife && body.EchoRound <= _round && body.EchoRound + RoundsKept > _round;
-        if (isEcho && body.EchoRound > 0)
+
+        // Progress counts, not the round trip: a busy node answers late, and more heartbeats would only slow it further.
+        if (body.EchoLife == OwnLife && body.EchoRound > node.EchoedRound && body.EchoRound <= _round)
         {
-            node.EchoedNs = long.Max(node.EchoedNs, _sentNs[body.EchoRound % RoundsKept]);
+            (node.EchoedRound, node.EchoedNs) = (body.EchoRound, _loop.Now);
         }
 
         Judge(node, isReborn);
@@ -234,7 +231,6 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     {
         _nextBeatNs = _loop.Now + _periodNs;
         _round++;
-        _sentNs[_round % RoundsKept] = _loop.Now;
         Faulted.Tell();
         Span<byte> body = stackalloc byte[NodeBeatBody.Bytes];
         foreach (Node node in _nodes)
@@ -262,29 +258,26 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
 
         node.Level = level;
-        node.WasLost |= isReborn || level == PeerLiveness.Silent;
-        node.Told = 0;
+        node.ChangedAt = ++Version;
+        node.RestartedAt = isReborn ? Version : node.RestartedAt;
+        _visited = 0;
     }
 
-    private void Tell(Node node, ref int woken)
+    private void Visit()
     {
         ReadOnlySpan<GroupRuntime> groups = _loop.Groups;
-        int end = int.Min(groups.Length, node.Told + ToldPerStep);
-        while (node.Told < end && woken < WokenPerStep)
+        int end = int.Min(groups.Length, _visited + ToldPerStep);
+        for (int woken = 0; _visited < end && woken < WokenPerStep;)
         {
-            GroupRuntime group = groups[node.Told++];
-            if (group.Fault is not null || group.Options.IsLocal)
+            GroupRuntime group = groups[_visited++];
+            if (group.Fault is null && group.Driver is RaftDriver { HasMissedNodeChanges: true } driver)
             {
-                continue;
+                _loop.Activate(group);
+                long deadline = driver.Core.Deadline;
+                driver.TakeNodeChanges();
+                woken += driver.Core.Deadline < deadline ? 1 : 0;
             }
-
-            bool rested = group.Driver.IsQuiescent;
-            _loop.Activate(group);
-            RaftDriver.Of(group).Core.PeerChanged(node.Replica, node.Level, node.WasLost);
-            woken += rested && !group.Driver.IsQuiescent ? 1 : 0;
         }
-
-        node.WasLost &= node.Told < groups.Length;
     }
 
     private sealed class Node(uint replica)
@@ -306,7 +299,10 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         /// <summary>When the newest beat came.</summary>
         internal long HeardNs { get; set; }
 
-        /// <summary>When our newest round left that it says to have heard.</summary>
+        /// <summary>Our newest round that it has heard.</summary>
+        internal ulong EchoedRound { get; set; }
+
+        /// <summary>When it first reported that round.</summary>
         internal long EchoedNs { get; set; }
 
         /// <summary>Its silence has been excused once since its last beat.</summary>
@@ -314,10 +310,10 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
         internal PeerLiveness Level { get; set; } = PeerLiveness.Alive;
 
-        /// <summary>It was silent, or was born again, since all groups were told last.</summary>
-        internal bool WasLost { get; set; }
+        /// <summary>The <see cref="Version"/> of its last change.</summary>
+        internal long ChangedAt { get; set; }
 
-        /// <summary>So many groups, in the order in which they were opened, know the level.</summary>
-        internal int Told { get; set; }
+        /// <summary>The <see cref="Version"/> of its last restart.</summary>
+        internal long RestartedAt { get; set; }
     }
 }

@@ -21,6 +21,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     /// <summary>Under load, this limits a shard to 25,000 commit notices a second for each follower.</summary>
     private const long NoticeNsPerGroup = 40_000;
 
+    private readonly NodeLiveness _nodes = loop.Service<NodeLiveness>();
     private readonly StateDigests _digests = new(loop, group);
     private readonly SnapshotTransfers _snapshots = new(loop, group, core);
 
@@ -33,6 +34,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     /// <summary>The state digest, between <see cref="Executed"/> and <see cref="Applied"/>.</summary>
     private ulong _digest;
+    private long _nodesVersion;
     private bool _isStopped;
 
     public long Deadline =>
@@ -44,6 +46,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public bool DefersDurable => core.DefersDurable && _early is not { IsWaiting: true };
 
+    public bool HasSlowHeartbeats => core.HasSlowHeartbeats;
+
     public bool DelaysClose => Volatile.Read(ref _transfers) is { IsPending: true };
 
     public bool IsRewriting => core.IsCopying;
@@ -53,6 +57,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     public ISnapshotTransfer SnapshotTransfer => _snapshots;
 
     internal IRaftCore Core => core;
+
+    internal bool HasMissedNodeChanges => _nodesVersion != _nodes.Version && !group.Options.IsLocal;
 
     internal MemberChanges MemberChanges => _memberChanges ??= new(loop, group, core);
 
@@ -69,6 +75,17 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     /// <summary>The driver of a group that is known to use Raft.</summary>
     internal static RaftDriver Of(GroupRuntime runtime) => (RaftDriver)runtime.Driver;
+
+    /// <summary>Tells the core which nodes have changed. Needs the core's tick, and precedes frames and requests.
+    /// </summary>
+    internal void TakeNodeChanges()
+    {
+        if (HasMissedNodeChanges)
+        {
+            _nodes.Tell(core, _nodesVersion);
+            _nodesVersion = _nodes.Version;
+        }
+    }
 
     public void Expect()
     {
@@ -93,7 +110,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         bool isBusy = isCrowded && loop.Proposals.InLog >= loop.Options.CrowdedGroups;
         long slowNs = SlowHeartbeats.Factor * ShardContext.Nanoseconds(loop.Options.Heartbeat);
         core.LoadNoted(isCrowded, isBusy ? long.Min(led * NoticeNsPerGroup, slowNs) : 0);
-        if (core.IsCampaignDue(loop.Now) && !loop.Campaigns.TryTake(loop.Schedule.LedAwake, loop.Now))
+        if (core.IsCampaignDue(loop.Now) && !loop.Campaigns.TryTake(loop.Schedule.LedAtFullRate, loop.Now))
         {
             core.HoldCampaign(loop.Now);
         }
@@ -101,6 +118,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
+        TakeNodeChanges();
         switch ((MessageType)header.Type)
         {
             case MessageType.ForwardAnswer:
@@ -131,6 +149,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public bool Step()
     {
+        TakeNodeChanges();
         _memberChanges?.Advance();
         bool any = Sessions?.Expire() == true;
         _early?.Release();
@@ -168,7 +187,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     public void MembersChanged(Configuration before, Configuration after)
     {
         Incarnations.MembersChanged(before, after, core.Status.Leader);
-        loop.Service<NodeLiveness>().TellAgain(group);
+        _nodes.TellAgain(group);
     }
 
     public ulong Rewrite(ulong first, ulong last) => core.Rewrite(first, last, group.Outputs);
@@ -214,7 +233,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         if (!_isStopped)
         {
             _isStopped = true;
-            loop.Service<NodeLiveness>().Faulted.Add(group);
+            _nodes.Faulted.Add(group);
             _memberChanges?.EndAll();
         }
 

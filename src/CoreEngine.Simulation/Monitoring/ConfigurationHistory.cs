@@ -39,10 +39,19 @@ internal sealed class ConfigurationHistory(World world)
     /// <summary>What a certificate of a leader means by an epoch; null when no such leader had one.</summary>
     internal Configuration? Of(ulong term, ulong epoch)
     {
-        if (_ofLeaders.TryGetValue((term, epoch), out Configuration? known))
+        // The certificate may be shown again after a restart has erased the last trace of its configuration.
+        if (!_ofLeaders.TryGetValue((term, epoch), out Configuration? known)
+            && (known = FindInMemory(term, epoch)) is not null)
         {
-            return known;
+            _ofLeaders[(term, epoch)] = known;
         }
+
+        return known;
+    }
+
+    private Configuration? FindInMemory(ulong term, ulong epoch)
+    {
+        Configuration? known = null;
 
         // Appended in the turn at hand, which was not looked at yet; its leader may have stepped down in the same turn,
         // and may even have taken in what the next one holds in that place.
@@ -58,12 +67,6 @@ internal sealed class ConfigurationHistory(World world)
         {
             Configuration? givenUp = replica.IsRunning ? replica.Core.Log.Configurations.GivenUp : null;
             known ??= givenUp?.Epoch == epoch && replica.Core.Term > term ? givenUp : null;
-        }
-
-        // The certificate may be shown again after a restart has erased the last trace of its configuration.
-        if (known is not null)
-        {
-            _ofLeaders[(term, epoch)] = known;
         }
 
         return known;

@@ -68,7 +68,8 @@ public sealed record EngineOptions
     public TimeSpan? DiskStall { get; init; }
 
     /// <summary>The idle time after which a group stops its own heartbeats and relies on those between nodes. A
-    /// proposal or read wakes it. Zero disables this. The default is one second.</summary>
+    /// proposal or read wakes it. Zero disables this. The default is one second. A shard with proposals in flight and
+    /// many active groups waits ten times as long.</summary>
     public TimeSpan QuiesceAfter { get; init; } = TimeSpan.FromSeconds(1);
 
     internal const int DefaultCrowdedGroups = 64;

@@ -311,7 +311,10 @@ internal static class Quiescence
             Forget(state);
         }
 
-        return state.NowNs - state.QuietSinceNs >= state.Options.QuiesceAfterNs;
+        // On a busy shard a group may look idle only because its callers wait in other groups. Resting and waking
+        // cost several writes' worth of messages, which would make them wait longer still.
+        int stretch = state.BusyNoticeDelayNs > 0 ? SlowHeartbeats.Factor : 1;
+        return (state.NowNs - state.QuietSinceNs) / stretch >= state.Options.QuiesceAfterNs;
     }
 
     private static void RestIfAgreed(RaftState state)

@@ -161,7 +161,7 @@ internal sealed class RaftState
     /// <summary>Follower: has accepted them, and stretched its election timeout.</summary>
     internal bool TrustsLeaderNode;
 
-    /// <summary>Replaces <see cref="RaftOptions.NoticeDelayNs"/> if it is longer.</summary>
+    /// <summary>Replaces <see cref="RaftOptions.NoticeDelayNs"/> if it is longer. 0 unless the shard is busy.</summary>
     internal long BusyNoticeDelayNs;
 
     /// <summary>Leader: the last heartbeat was a question whether the group may rest.</summary>

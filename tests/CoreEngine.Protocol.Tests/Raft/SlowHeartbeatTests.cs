@@ -50,6 +50,20 @@ public sealed class SlowHeartbeatTests
         Assert.Contains(cluster.Nodes, static node => node.Role == Role.Leader);
     }
 
+    [Theory]
+    [InlineData(0, 1_000)]
+    [InlineData(1_000_000, 10_000)]
+    public void Leader_OnABusyShard_BecomesQuiescentTenTimesLater(long noticeDelayNs, long idleMs)
+    {
+        var cluster = new Cluster(3, change: static options => options with { QuiesceAfterNs = 1_000_000_000 });
+        cluster.Elect(1);
+        cluster[1].Core.LoadNoted(isCrowded: true, noticeDelayNs);
+        cluster.Run(idleMs - 100);
+        Assert.False(cluster[1].State.IsQuiescent);
+        cluster.Run(1_200);
+        Assert.True(cluster[1].State.IsQuiescent);
+    }
+
     private static Cluster Crowded(uint ignoring = 0)
     {
         var cluster = new Cluster(

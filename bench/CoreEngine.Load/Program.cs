@@ -94,7 +94,7 @@ internal static class Shared
         }
 
         console.WriteLine($"machine: {Machine.Describe()}");
-        console.WriteLine($"medium:  {path}: {medium}");
+        console.WriteLine($"disk:    {path}: {medium}");
         console.WriteLine($"commit:  {Machine.Commit()}");
         return path;
     }

@@ -42,13 +42,13 @@ public sealed class KnownSeedTests
     /// <summary>The nine bug classes, as far as the engine has their parts: trim and reconfiguration come
     /// later.</summary>
     [Theory]
-    [InlineData("Phantom commit", "sets x epochs coupling")]
-    [InlineData("Split brain", "fencing/authority regime")]
-    [InlineData("Resurrected history", "trunk monotonicity")]
-    [InlineData("Zombie side effects", "externalization certificate")]
-    [InlineData("Read anomaly", "observation contract")]
-    [InlineData("Data loss after durable ack", "D frontier not advanced")]
-    [InlineData("No progress", "synchrony/liveness conditions")]
+    [InlineData("Phantom commit", "commit rule")]
+    [InlineData("Split brain", "leadership")]
+    [InlineData("Resurrected history", "committed prefix")]
+    [InlineData("Zombie side effects", "receipts")]
+    [InlineData("Read anomaly", "read guarantees")]
+    [InlineData("Data loss after durable ack", "durability")]
+    [InlineData("No progress", "liveness")]
     public void ABugClass_HasAMutantThatItsComponentAnswersFor(string bugClass, string component) =>
         Assert.Contains(
             Mutation.All,

@@ -67,11 +67,11 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor ReadRound { get; } = new("read round", Monitoring.Component.Observation);
 
-    internal static Monitor AnswerDurable { get; } = new("ack <= D", Monitoring.Component.DurableFrontier);
+    internal static Monitor AnswerDurable { get; } = new("ack <= durable", Monitoring.Component.DurableFrontier);
 
-    internal static Monitor AnswerOnMedia { get; } = new("ack on media", Monitoring.Component.DurableFrontier);
+    internal static Monitor AnswerOnMedia { get; } = new("ack on disk", Monitoring.Component.DurableFrontier);
 
-    internal static Monitor DurableOnMedium { get; } = new("D on medium", Monitoring.Component.DurableFrontier);
+    internal static Monitor DurableOnMedium { get; } = new("durable on disk", Monitoring.Component.DurableFrontier);
 
     internal static Monitor FailClosed { get; } = new("fail-closed", Monitoring.Component.DurableFrontier);
 
@@ -89,21 +89,21 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor Stickiness { get; } = new("leader stickiness", Monitoring.Component.Liveness);
 
-    internal static Monitor RestTrust { get; } = new("trust at rest", Monitoring.Component.Liveness);
+    internal static Monitor RestTrust { get; } = new("quiescent trust", Monitoring.Component.Liveness);
 
-    internal static Monitor RestSilence { get; } = new("silence at rest", Monitoring.Component.Liveness);
+    internal static Monitor RestSilence { get; } = new("quiescent silence", Monitoring.Component.Liveness);
 
-    internal static Monitor RestComplete { get; } = new("complete at rest", Monitoring.Component.Liveness);
+    internal static Monitor RestComplete { get; } = new("quiescent completeness", Monitoring.Component.Liveness);
 
-    internal static Monitor BoundaryOrder { get; } = new("boundary lattice", Monitoring.Component.Lattice);
+    internal static Monitor BoundaryOrder { get; } = new("frontier order", Monitoring.Component.Lattice);
 
-    internal static Monitor MonotoneBoundaries { get; } = new("monotone boundaries", Monitoring.Component.Lattice);
+    internal static Monitor MonotoneBoundaries { get; } = new("monotone frontiers", Monitoring.Component.Lattice);
 
-    internal static Monitor AppliedCommitted { get; } = new("applied <= C", Monitoring.Component.Lattice);
+    internal static Monitor AppliedCommitted { get; } = new("applied <= committed", Monitoring.Component.Lattice);
 
     internal static Monitor Truncation { get; } = new("truncation", Monitoring.Component.Lattice);
 
-    internal static Monitor LeadsWhole { get; } = new("leads whole", Monitoring.Component.Recovery);
+    internal static Monitor LeadsWhole { get; } = new("leader log intact", Monitoring.Component.Recovery);
 
     internal static Monitor ReadableApplied { get; } = new("applied readable", Monitoring.Component.Recovery);
 
@@ -111,13 +111,13 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor TrimProof { get; } = new("trim proof", Monitoring.Component.Lattice);
 
-    internal static Monitor SnapshotDurable { get; } = new("snapshot <= D", Monitoring.Component.DurableFrontier);
+    internal static Monitor SnapshotDurable { get; } = new("snapshot <= durable", Monitoring.Component.DurableFrontier);
 
     internal static Monitor StateDigest { get; } = new("state digest", Monitoring.Component.Machine);
 
     internal static Monitor Contradiction { get; } = new("contradiction", Monitoring.Component.Protocol);
 
-    internal static Monitor HostInvariant { get; } = new("host's invariant", Monitoring.Component.Machine);
+    internal static Monitor HostInvariant { get; } = new("application invariant", Monitoring.Component.Machine);
 
     internal static Monitor BoundedMemory { get; } = new("bounded memory", Monitoring.Component.Memory);
 
@@ -140,7 +140,7 @@ internal sealed record Monitor(string Name, string Component)
 
     internal static Monitor StableCut { get; } = new("stable cut", Monitoring.Component.Documents);
 
-    internal static Monitor NumberKept { get; } = new("number kept", Monitoring.Component.Documents);
+    internal static Monitor NumberKept { get; } = new("actor ID kept", Monitoring.Component.Documents);
 
     internal static Monitor RightsExclusive { get; } = new("rights exclusive", Monitoring.Component.Documents);
 

@@ -127,7 +127,7 @@ internal static class StallExplainer
                 $"the state machine is stalled ({at.Applied} of {at.Committed} committed entries applied); "
                 + "check whether Apply is blocked",
             ProgressCondition.Room => notes.IsLogFull
-                ? "the disk has no room for another log segment; free space on it"
+                ? "the disk is too full for another log segment; free space on it"
                 : $"the group is at capacity ({at.Appended - at.Committed} entries uncommitted); check for slow peers",
             _ => string.Empty,
         };

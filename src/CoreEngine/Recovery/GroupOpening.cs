@@ -47,7 +47,7 @@ internal static class GroupOpening
         OpeningStep step = OpeningStep.None;
         return TryStage(loop, recovered, request, membership, ref step)
             ? Make(loop, recovered, request, membership)
-            : throw new EngineOpenException($"the log has no room for the first records of group '{request.Name}'");
+            : throw new EngineOpenException($"the log has no space for the first records of group '{request.Name}'");
     }
 
     /// <summary>Stages what the log must hold before the group takes part: each record once, in order.</summary>
@@ -115,8 +115,8 @@ internal static class GroupOpening
         {
             loop.Options.Report(
                 LogEvent.CorruptionFound,
-                $"group {options.Group} '{name}': the snapshot up to {recovered.LostBase} is missing or damaged; this "
-                + "replica gives no vote and serves nothing until a leader has sent what it lost");
+                $"group {options.Group} '{name}': the snapshot up to {recovered.LostBase} is missing or corrupt; this "
+                + "replica does not vote or serve requests until a leader has sent the lost data");
         }
 
         if (recovered.Snapshot is { } snapshot)
@@ -239,7 +239,7 @@ internal static class GroupOpening
         {
             throw new EngineOpenException(
                 $"the log of group '{wanted.Name}' begins after entry {recovered.LostBase}, the snapshot that holds "
-                + "what came before is missing or damaged, and there is no other replica to ask for one; restore the "
+                + "what came before is missing or corrupt, and there is no other replica to ask for one; restore the "
                 + "directory from a copy")
             {
                 IsDamage = true,
@@ -249,7 +249,7 @@ internal static class GroupOpening
         if (recovered.IsDamaged && isAlone)
         {
             throw new EngineOpenException(
-                $"acknowledged entries of group '{wanted.Name}' are damaged ({WhatIsLost(recovered)}), and there is no "
+                $"acknowledged entries of group '{wanted.Name}' are corrupt ({WhatIsLost(recovered)}), and there is no "
                 + "other replica to ask for them; restore the directory from a copy")
             {
                 IsDamage = true,

@@ -98,7 +98,7 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
         {
             return loop.Log.IsExhausted
                 ? throw new EngineOpenException(
-                    $"the disk is full: the log has no room for the first records of group '{opening.Request.Name}'; "
+                    $"the disk is full: the log has no space for the first records of group '{opening.Request.Name}'; "
                     + "free some space, then open it again")
                 : null;
         }

@@ -294,7 +294,7 @@ internal sealed class GroupRecovery(
             return;
         }
 
-        group.Complaint ??= $"a truncation to {index} stands behind entry {group.Suffix.LastIndex}";
+        group.Complaint ??= $"a truncation to {index} is past the last entry, {group.Suffix.LastIndex}";
     }
 
     /// <returns>False when the line ends before the index.</returns>

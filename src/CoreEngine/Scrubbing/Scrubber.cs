@@ -185,7 +185,7 @@ internal sealed class Scrubber : IShardService
         GroupRuntime? group = _loop.Find(file.Manifest.Group);
         if (group is null || group.Fault is not null)
         {
-            _loop.Options.Report(LogEvent.CorruptionFound, $"{file.Name} is damaged, and its group is not open");
+            _loop.Options.Report(LogEvent.CorruptionFound, $"{file.Name} is corrupt, and its group is not open");
             return;
         }
 

@@ -56,7 +56,7 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
     {
         if (!SnapshotChunk.TryRead(source, out SnapshotChunk chunk, out ReadOnlySpan<byte> stored))
         {
-            throw new InvalidDataException($"chunk {_ordinal} is damaged");
+            throw new InvalidDataException($"chunk {_ordinal} is corrupt");
         }
 
         Span<byte> raw = _raw.AsSpan(0, chunk.Raw);

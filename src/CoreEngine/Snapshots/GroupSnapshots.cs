@@ -183,7 +183,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// part in this turn.</summary>
     internal void NoteDamage(SnapshotFile damaged)
     {
-        group.Report(LogEvent.CorruptionFound, $"{damaged.Name} is damaged on this disk; another one is taken");
+        group.Report(LogEvent.CorruptionFound, $"{damaged.Name} is corrupt on this disk; taking a new snapshot");
         shard.Snapshots.Discard(damaged);
         _isAsked = true;
     }

@@ -191,7 +191,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         ReadOnlySpan<byte> bytes = _source.Bytes;
         if (!SnapshotChunk.TryReadHeader(bytes, out SnapshotChunk chunk) || chunk.Size > bytes.Length)
         {
-            Fail(new InvalidDataException($"no chunk stands at byte {_next}"));
+            Fail(new InvalidDataException($"no chunk starts at byte {_next}"));
             return true;
         }
 

@@ -50,6 +50,7 @@ public sealed class ThousandsOfGroupsTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1_000)]
     [InlineData(NeverMs)]
     public void AShortPauseOfTheLeader_LeavesMostGroupsAlone(int quiesceAfterMs)
@@ -64,6 +65,7 @@ public sealed class ThousandsOfGroupsTests
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1_000)]
     [InlineData(NeverMs)]
     public void AllGroupsOfADeadLeader_HaveANewOneWithinThreeSeconds(int quiesceAfterMs)

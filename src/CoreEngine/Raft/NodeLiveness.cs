@@ -182,7 +182,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         node.HeardNs = _loop.Now;
         node.IsExcused = false;
 
-        // Progress counts, not the round trip: a busy node answers late, and more heartbeats would only slow it further.
+        // Progress counts, not the round trip: a busy node answers late, and more heartbeats would slow it further.
         if (body.EchoLife == OwnLife && body.EchoRound > node.EchoedRound && body.EchoRound <= _round)
         {
             (node.EchoedRound, node.EchoedNs) = (body.EchoRound, _loop.Now);

@@ -35,7 +35,8 @@ internal static class CatchUp
         Progress peer = state.Peers[place];
         bool isInTime = peer.Match == state.LastIndex
             || state.NowNs - peer.RoundStartNs < state.Options.ElectionMinNs;
-        return peer.IsCaughtUp && isInTime && state.NowNs - peer.ContactNs < state.Options.ElectionMinNs;
+        bool isHeard = state.NowNs - SlowHeartbeats.ContactNs(state, peer) < state.Options.ElectionMinNs;
+        return peer.IsCaughtUp && isInTime && isHeard;
     }
 
     /// <summary>How many entries a replica lacks.</summary>

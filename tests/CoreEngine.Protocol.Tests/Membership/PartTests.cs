@@ -1,6 +1,7 @@
 using System.Linq;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Tests.Harness;
 using Xunit;
 
@@ -45,6 +46,25 @@ public sealed class PartTests
         cluster[1].Change(Change.Learn(4, isPromoted: true));
         cluster.Run(1000);
         Assert.Equal([1u, 2u, 3u, 4u], Change.Voters(cluster[4]));
+    }
+
+    [Fact]
+    public void Raft_S32_ALearnerCanBePromotedBetweenSlowHeartbeats()
+    {
+        var first = new Configuration(Configuration.FirstEpoch, [Change.Voter(1), Change.Voter(2), Change.Voter(3)]);
+        var cluster = new Cluster(3, change: options => options with { First = first, QuiesceAfterNs = long.MaxValue });
+        cluster.Elect(1);
+        Assert.Equal(RefusalCode.None, cluster[1].Change(Change.Learn(3)).Refusal.Code);
+        cluster[1].Core.LoadNoted(isCrowded: true, 0);
+        cluster.Run(1000);
+        RaftState leader = cluster[1].State;
+        for (int step = 0; step < 50 && leader.NowNs - leader.Peers[2].ContactNs < 400_000_000; step++)
+        {
+            cluster.Run(10);
+        }
+
+        Assert.True(leader.NowNs - leader.Peers[2].ContactNs > leader.Options.ElectionMinNs);
+        Assert.Equal(RefusalCode.None, cluster[1].Change(new MemberChange { Set = [Change.Voter(3)] }).Refusal.Code);
     }
 
     [Fact]

@@ -291,6 +291,15 @@ public enum RefusalCode : byte
 
     /// <summary>A local document has too many changes that no replica has confirmed.</summary>
     TooManyPendingChanges = 177,
+
+    /// <summary>The command uses a member or kind that a replica's release lacks. Argument: that replica.</summary>
+    NotDeployed = 180,
+
+    /// <summary>This replica's release cannot apply an entry. Argument: its index.</summary>
+    ReplicaPaused = 181,
+
+    /// <summary>Serializing would lose or change a part of the command.</summary>
+    NotSerializable = 182,
 }
 
 /// <summary>Explains why a request had no effect.</summary>

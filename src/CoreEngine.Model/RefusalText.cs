@@ -206,6 +206,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
         >= RefusalCode.NotSupportedByProtocol and <= RefusalCode.TooFewReachable => HotStuffRefusalText.Of(code),
         >= RefusalCode.NoKeys and <= RefusalCode.SnapshotsDiffer => CheckpointRefusalText.Of(code),
         >= RefusalCode.ForeignFeedPosition and <= RefusalCode.TooManyFeedConsumers => FeedRefusalText.Of(code),
+        >= RefusalCode.NotDeployed and <= RefusalCode.NotSerializable => ReleaseRefusalText.Of(code),
         _ => MemberRefusalText.Of(code),
     };
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using CoreEngine.Apply;
+using CoreEngine.Typed;
 
 namespace CoreEngine;
 
@@ -36,6 +37,9 @@ public sealed class PersistentBatch
 
     /// <summary>Records with a lower index are no longer needed and should be deleted.</summary>
     public ulong KeepFrom { get; }
+
+    /// <summary>Set if the batch raises the application version. It then has no commands.</summary>
+    internal VersionRise? Rise { get; init; }
 
     /// <summary>Whether a record was created after the last reply.</summary>
     internal bool IsRecorded { get; private set; }

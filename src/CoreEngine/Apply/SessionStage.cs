@@ -36,6 +36,13 @@ internal sealed class SessionStage
     /// <summary>Overrides the scale in signed entries, so that no member can make the others use more memory.</summary>
     internal int SignedKeyScale { get; set; }
 
+    /// <summary>Whether the group is in strict mode at the applied index, so that no member runs 0.2.0.</summary>
+    internal bool IsStrict { get; set; }
+
+    /// <summary>Snapshots leave out the replies of entries up to this index, which may differ between replicas.
+    /// </summary>
+    internal ulong RepliesKeptAfter { get; set; }
+
     /// <summary>The replicated table. Another one may be put in its place only while nobody applies.</summary>
     internal SessionTable Table
     {

@@ -1,4 +1,6 @@
+using System.Collections.Immutable;
 using System.Threading;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
@@ -77,6 +79,10 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
 
     internal GroupView View { get; } = new();
 
+    /// <summary>Any thread. The current problems that do not stop the group, each with its cause and remedy.</summary>
+    internal ImmutableSortedDictionary<LogEvent, string> Problems { get; private set; } =
+        ImmutableSortedDictionary<LogEvent, string>.Empty;
+
     /// <summary>Any thread. Null for the control group, whose calls are the engine's own.</summary>
     internal CallMonitor? Monitor => Number == 0 ? null : shard.Monitor;
 
@@ -125,6 +131,18 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
         _outputs = null;
         return outputs;
     }
+
+    /// <summary>Logs a problem, and shows it in the health checks until <see cref="ClearProblem"/>.</summary>
+    internal void SetProblem(LogEvent kind, string text)
+    {
+        if (Problems.GetValueOrDefault(kind) != text)
+        {
+            Problems = Problems.SetItem(kind, text);
+            this.Report(kind, text);
+        }
+    }
+
+    internal void ClearProblem(LogEvent kind) => Problems = Problems.Remove(kind);
 
     /// <summary>The first fault stays.</summary>
     internal void RecordFault(EngineFault fault)

@@ -10,4 +10,8 @@ public readonly record struct CommandContext(ulong Index, ulong Term, ulong Stam
 {
     /// <summary>The leader's time when it appended the command. Use it in place of the system clock.</summary>
     public DateTimeOffset Time => DateTimeOffset.FromUnixTimeMilliseconds((long)(Stamp >> 16));
+
+    /// <summary>The group's application version at this index: 0 until all members have declared a higher one.
+    /// </summary>
+    public int ApplicationVersion { get; init; }
 }

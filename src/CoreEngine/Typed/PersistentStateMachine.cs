@@ -55,6 +55,11 @@ public abstract class PersistentStateMachine<TCommand, TReply>
     {
         ArgumentNullException.ThrowIfNull(batch);
         ArgumentNullException.ThrowIfNull(apply);
+        if (batch.Rise is { } rise)
+        {
+            OnVersionRaised(rise.PreviousVersion, rise.Context);
+        }
+
         foreach (PersistentCommand entry in batch.Commands)
         {
             if (!TryDecode(entry.Bytes.Span, entry.Index, out TCommand? command))

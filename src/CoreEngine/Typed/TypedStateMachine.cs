@@ -35,7 +35,24 @@ public abstract class TypedStateMachine<TCommand, TReply> : ILoggingMachine
     /// such as an old version that cannot decode a new command.</summary>
     private protected ulong RejectionDigest { get; set; }
 
+    /// <summary>The rules for the commands that are being applied, or the snapshot that is being captured.</summary>
+    internal ApplyRules Rules { get; set; }
+
+    /// <summary>The highest version of the application's behaviour that this release implements. The default is 0.
+    /// </summary>
+    /// <remarks>Read once. The group's version rises at one index after all members have declared a higher one, and
+    /// never falls. Use <see cref="CommandContext.ApplicationVersion"/> to change what a command does.</remarks>
+    protected virtual int ApplicationVersion => 0;
+
     void ILoggingMachine.LogTo(Action<string> warn) => _warn = warn;
+
+    /// <summary>Runs once on every replica, at the index where the group's version rises. The rules for Apply hold.
+    /// </summary>
+    /// <param name="previousVersion">The group's version until now. Versions in between may have been left out.</param>
+    /// <param name="context">The position in the log, with the new version.</param>
+    protected virtual void OnVersionRaised(int previousVersion, CommandContext context)
+    {
+    }
 
     private protected bool TryDecode(ReadOnlySpan<byte> bytes, ulong index, [MaybeNullWhen(false)] out TCommand command)
     {

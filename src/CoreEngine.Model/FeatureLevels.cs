@@ -4,8 +4,9 @@ namespace CoreEngine.Model;
 /// builds of adjacent levels can run together.</summary>
 /// <remarks>
 /// Level 1 is the base format. Level 2 records the level in the configuration and lets a departing leader return
-/// forwarded proposals. Level 3 compresses large commands. Level 4 lets idempotency keys expire in any order. A build
-/// refuses to open a group whose level it does not support.
+/// forwarded proposals. Level 3 compresses large commands. Level 4 lets idempotency keys expire in any order. Level 5
+/// checks the releases of typed state machines and allows larger key tables. A build refuses to open a group whose
+/// level it does not support.
 /// </remarks>
 public static class FeatureLevels
 {
@@ -25,6 +26,12 @@ public static class FeatureLevels
     /// </summary>
     public const int KeyExpiry = 4;
 
+    /// <summary>
+    /// From here on the replicas of a typed group check that their application releases agree, and a key table may hold
+    /// more than 2,097,152 keys. A group enters this level only when it is typed or asks for such a table.
+    /// </summary>
+    public const int Releases = 5;
+
     /// <summary>The highest level that this build supports, including levels that groups enter on demand.</summary>
-    public static int Highest => KeyExpiry;
+    public static int Highest => Releases;
 }

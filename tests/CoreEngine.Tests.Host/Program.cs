@@ -5,7 +5,6 @@ using System.Globalization;
 using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Model;
-using CoreEngine.Tests.Host.Sample;
 
 namespace CoreEngine.Tests.Host;
 
@@ -22,8 +21,6 @@ internal static class Program
 
     private static Task Main(string[] args) => args switch
     {
-        ["write-sample", string kind, string directory] => SampleDirectory.WriteAsync(directory, kind == "snapshot"),
-        ["check-sample", string directory] => SampleDirectory.CheckAsync(directory),
         ["format", string directory] => Task.Run(() => Engine.Format(directory, new(5, 5), 1, 1024 * 1024)),
         _ => ServeAsync(args),
     };

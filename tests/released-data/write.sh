@@ -1,16 +1,60 @@
 #!/usr/bin/env bash
-# Writes the sample data directories of a release: write.sh NAME FOLDER, where FOLDER is that release's out/cli.
-# Run ./build.sh first. The archives must open in every later version, so never rewrite a committed one.
+# Writes the sample data of a release, and what the release prints when it opens that data.
+#   write.sh COMMIT TREE [SAMPLE...]    TREE is a checkout of the release after "./build.sh pack"
+# The archives must open in every later version, so never rewrite a committed one.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-name=${1:?name the release} release=${2:?name the folder with the assemblies of the release}
+name=${1:?name the commit of the release}
+tree=$(cd "${2:?name the checkout of the release}" && pwd)
+shift 2
+[ $# != 0 ] || set -- log snapshot typed sql-scripts documents recipes signed-raft hotstuff
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-cp -R "$release" "$work/host"
-cp "$here"/../CoreEngine.Tests.Host/bin/Release/net10.0/CoreEngine.Tests.Host.{dll,runtimeconfig.json} "$work/host"
-for kind in log snapshot; do
-    # Sessions and keys expire by the wall clock. ReleasedDataTests opens the samples one hour after this time.
-    TZ=UTC FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 faketime -m '2026-01-01 00:00:00' \
-        dotnet "$work/host/CoreEngine.Tests.Host.dll" write-sample "$kind" "$work/$kind"
-    tar -C "$work/$kind" --sort=name --owner=0 --group=0 --numeric-owner -c . | gzip -9n >"$here/$name-$kind.tar.gz"
+
+# The samples are compiled against the release's packages, as an application would be.
+sqlite=$(sed -n 's/.*"Microsoft.Data.Sqlite" Version="\([^"]*\)".*/\1/p' "$tree/Directory.Packages.props")
+mkdir "$work/src"
+cp "$here"/../CoreEngine.ReleasedData.Tests/Samples/*.cs "$here/../../src/CoreEngine.Cli/Demo/FreePorts.cs" "$work/src"
+cat >"$work/src/Samples.csproj" <<PROJECT
+<Project Sdk="Microsoft.NET.Sdk">
+  <PropertyGroup>
+    <OutputType>Exe</OutputType>
+    <TargetFramework>net10.0</TargetFramework>
+    <Nullable>enable</Nullable>
+    <InvariantGlobalization>true</InvariantGlobalization>
+    <RestorePackagesPath>$work/packages</RestorePackagesPath>
+    <RestoreAdditionalProjectSources>$tree/out/packages</RestoreAdditionalProjectSources>
+  </PropertyGroup>
+  <ItemGroup>
+    <PackageReference Include="CoreEngine.Recipes;CoreEngine.Crypto" Version="*" />
+    <PackageReference Include="Microsoft.Data.Sqlite" Version="$sqlite" />
+  </ItemGroup>
+</Project>
+PROJECT
+dotnet build "$work/src" -c Release -o "$work/bin" -v q --nologo --disable-build-servers
+
+# Sessions and keys expire by the wall clock. ReleasedDataTests uses the second of these times.
+run_at() {
+    TZ=UTC FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 \
+        faketime -m "2026-01-01 $1" dotnet "$work/bin/Samples.dll" "${@:2}"
+}
+
+for sample in "$@"; do
+    data=$work/$sample
+    mkdir "$data"
+    case $sample in
+        signed-raft) "$tree/out/coreengine" keys --replicas 3 --dir "$data/keys" ;;
+        hotstuff) "$tree/out/coreengine" keys --replicas 4 --dir "$data/keys" ;;
+    esac
+    run_at 00:00:00 write "$sample" "$data"
+    case $sample in
+        typed | documents | recipes)
+            cp -R "$data" "$data.copy"
+            run_at 00:30:00 back-up "$sample" "$data.copy"
+            cp "$data.copy/backup" "$data"
+            ;;
+    esac
+    tar -C "$data" --sort=name --owner=0 --group=0 --numeric-owner -c . | gzip -9n >"$data.tar.gz"
+    run_at 01:00:00 check "$sample" "$data" >"$here/$name-$sample.txt"
+    mv "$data.tar.gz" "$here/$name-$sample.tar.gz"
 done

@@ -14,9 +14,6 @@ public enum Need
 
     /// <summary>The right to mount a small file system.</summary>
     Mount,
-
-    /// <summary>faketime, to set the wall clock of a process.</summary>
-    FakeTime,
 }
 
 /// <summary>
@@ -34,7 +31,6 @@ public sealed class NeedsFactAttribute : FactAttribute
         Skip = need switch
         {
             Need.Strace => CanTrace.Value ? null : "strace is not installed or may not trace (apt-get install strace)",
-            Need.FakeTime => Works("faketime", "now", "true") ? null : "faketime is not installed",
             _ => CanMount.Value ? null : "mounting a tmpfs is not permitted here (needs root)",
         };
     }

@@ -8,9 +8,9 @@ using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
-using static CoreEngine.Tests.Host.Sample.SampleDirectory;
+using static CoreEngine.ReleasedData.Tests.Samples.SampleDirectory;
 
-namespace CoreEngine.Tests.Host.Sample;
+namespace CoreEngine.ReleasedData.Tests.Samples;
 
 /// <summary>The sample's Raft groups: small, batched and compressed commands, a session, keys and a lease.</summary>
 internal static class SampleGroups

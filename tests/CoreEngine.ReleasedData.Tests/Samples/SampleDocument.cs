@@ -6,9 +6,9 @@ using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Custom;
-using static CoreEngine.Tests.Host.Sample.SampleDirectory;
+using static CoreEngine.ReleasedData.Tests.Samples.SampleDirectory;
 
-namespace CoreEngine.Tests.Host.Sample;
+namespace CoreEngine.ReleasedData.Tests.Samples;
 
 /// <summary>The sample's document: every kind of object, with removals and an ordered change.</summary>
 internal static class SampleDocument

@@ -7,7 +7,7 @@ using System.Runtime.CompilerServices;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 
-namespace CoreEngine.Tests.Host.Sample;
+namespace CoreEngine.ReleasedData.Tests.Samples;
 
 /// <summary>Writes a data directory with every kind of stored data, and checks that one still holds all of it.
 /// Uses only the API of the first release, so that it runs against any release.</summary>

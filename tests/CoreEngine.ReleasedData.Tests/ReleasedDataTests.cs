@@ -1,0 +1,115 @@
+// Goal: data stored by a release opens whole, replays to the same state, takes writes, and survives restarts.
+// Method: the program that wrote the archives under tests/released-data checks them on this build. It must print what
+// it printed on the release.
+using System;
+using System.Diagnostics;
+using System.Formats.Tar;
+using System.IO;
+using System.IO.Compression;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.IO.Log;
+using Xunit;
+
+namespace CoreEngine.ReleasedData.Tests;
+
+public sealed class ReleasedDataTests : IDisposable
+{
+    private readonly string _root = Directory.CreateTempSubdirectory("coreengine-released-").FullName;
+
+    public static TheoryData<string> Archives(string samples) =>
+    [
+        .. samples.Split().SelectMany(sample => Directory.GetFiles(AppContext.BaseDirectory, $"*-{sample}.tar.gz"))
+            .Select(static path => Path.GetFileName(path)[..^".tar.gz".Length]).Order(StringComparer.Ordinal),
+    ];
+
+    public void Dispose() => Directory.Delete(_root, recursive: true);
+
+    [FakeTimeTheory]
+    [MemberData(nameof(Archives), "log snapshot")]
+    public async Task Raw_groups_and_a_numbered_document_open_whole(string archive)
+    {
+        await CheckAsync(archive, static () => { });
+
+        // 0.1.0 must refuse the directory from now on, because it would replay the new changes wrongly.
+        byte[] bytes = await File.ReadAllBytesAsync(Path.Combine(_root, LogFormat.SuperblockFile));
+        Assert.True(Superblock.TryChoose(bytes, out Superblock superblock, out _, out _));
+        Assert.Equal(LogFormat.TimedDocuments, superblock.Features & LogFormat.TimedDocuments);
+    }
+
+    [FakeTimeTheory]
+    [MemberData(nameof(Archives), "typed sql-scripts documents recipes signed-raft hotstuff")]
+    public Task A_crashed_application_opens_with_the_same_state(string archive) =>
+        CheckAsync(archive, static () => { });
+
+    /// <summary>In a cluster, the other replicas keep their databases.</summary>
+    [FakeTimeTheory]
+    [MemberData(nameof(Archives), "typed sql-scripts hotstuff")]
+    public Task A_deleted_database_is_rebuilt_with_the_same_rows(string archive) =>
+        CheckAsync(archive, () => Delete("*-1.db*"));
+
+    [FakeTimeTheory]
+    [MemberData(nameof(Archives), "typed")]
+    public Task A_database_that_is_behind_the_log_catches_up(string archive) => CheckAsync(archive, () =>
+    {
+        Delete("*.db-*");
+        Assert.All(Files("*.db"), static database => File.Move($"{database}.old", database, overwrite: true));
+    });
+
+    [FakeTimeTheory]
+    [MemberData(nameof(Archives), "typed documents recipes")]
+    public Task A_backup_restores_to_the_same_state(string archive) => CheckAsync(archive, () =>
+    {
+        Directory.Delete(Path.Combine(_root, "replica-1"), recursive: true);
+        Array.ForEach(Directory.GetFiles(_root, "*.db*"), File.Delete);
+    });
+
+    private async Task CheckAsync(string archive, Action prepare)
+    {
+        string path = Path.Combine(AppContext.BaseDirectory, archive);
+        await using var tar = new GZipStream(File.OpenRead($"{path}.tar.gz"), CompressionMode.Decompress);
+        await TarFile.ExtractToDirectoryAsync(tar, _root, overwriteFiles: true);
+        prepare();
+
+        // The wall clock is set back so that the sample's sessions and keys have not expired.
+        string dotnet = Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet";
+        string program = typeof(ReleasedDataTests).Assembly.Location;
+        var start = new ProcessStartInfo(
+            "faketime", ["-m", "2026-01-01 01:00:00", dotnet, program, "check", archive.Split('-', 2)[1], _root])
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
+        start.Environment["TZ"] = "UTC";
+        start.Environment["FAKETIME_DONT_FAKE_MONOTONIC"] = "1";
+        start.Environment["FAKETIME_FORCE_MONOTONIC_FIX"] = "0";
+        using Process process = Process.Start(start)!;
+        Task<string> output = process.StandardOutput.ReadToEndAsync();
+        string log = await process.StandardError.ReadToEndAsync();
+        await process.WaitForExitAsync();
+        Assert.True(process.ExitCode == 0, log);
+        foreach ((string expected, string actual) in (await File.ReadAllLinesAsync($"{path}.txt"))
+            .Zip((await output).Split('\n')))
+        {
+            Assert.True(expected == actual, $"The release printed:\n{expected}\nThis build printed:\n{actual}");
+        }
+
+        Assert.Equal(await File.ReadAllTextAsync($"{path}.txt"), await output);
+    }
+
+    private void Delete(string pattern) => Array.ForEach(Files(pattern), File.Delete);
+
+    private string[] Files(string pattern)
+    {
+        string[] files = Directory.GetFiles(_root, pattern);
+        Assert.NotEmpty(files);
+        return files;
+    }
+}
+
+[AttributeUsage(AttributeTargets.Method)]
+internal sealed class FakeTimeTheoryAttribute : TheoryAttribute
+{
+    public FakeTimeTheoryAttribute() => Skip = Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator)
+        .Any(static directory => File.Exists(Path.Combine(directory, "faketime"))) ? null : "faketime is not installed";
+}

@@ -21,6 +21,7 @@ internal sealed class UpgradeRun
     private long _bytesDue;
     private long _session;
     private long _sequence = 1;
+    private bool _releaseLacksDeadlines;
 
     private UpgradeRun(Stage stage)
     {
@@ -47,6 +48,8 @@ internal sealed class UpgradeRun
     private async Task UpgradeAsync(Action<string> say)
     {
         await OpenSessionAsync();
+        RespReply info = await Cluster.CallAsync(Cluster.Replica(1), ["INFO"]);
+        _releaseLacksDeadlines = info.Text.Span.IndexOf("coreengine_version:0.1."u8) >= 0;
         foreach (NemesisReplica replica in Cluster.Replicas)
         {
             await replica.StopAsync();
@@ -81,11 +84,12 @@ internal sealed class UpgradeRun
         await Cluster.CaughtUpAsync(follower);
     }
 
-    /// <summary>A released replica would skip these entries, so they must be refused until none is left.</summary>
+    /// <summary>A replica of 0.1.0 would skip these entries, so they must be refused until none is left. With a later
+    /// release they must work throughout.</summary>
     private async Task CheckNewCommandsAsync(NemesisReplica upgraded)
     {
         string[] command = ["SET", "expiring", "1", "EX", "3600"];
-        if (upgraded == Cluster.Replicas[^1])
+        if (!_releaseLacksDeadlines || upgraded == Cluster.Replicas[^1])
         {
             await Cluster.CallAsync(upgraded, command);
             return;

@@ -15,12 +15,6 @@ namespace CoreEngine.Package.Tests;
 /// </summary>
 public sealed class Feed : IDisposable
 {
-    private static readonly string[] Projects =
-    [
-        "CoreEngine.Model", "CoreEngine.Protocol", "CoreEngine.IO", "CoreEngine", "CoreEngine.Simulation",
-        "CoreEngine.Crypto", "CoreEngine.Hosting", "CoreEngine.Recipes",
-    ];
-
     /// <summary>The packages that ours depend on. They are copied into the feed.</summary>
     /// <remarks>NSec is left out, so every consumer shows that it builds without it.</remarks>
     internal static readonly string[] Dependencies =
@@ -39,6 +33,9 @@ public sealed class Feed : IDisposable
 
     /// <summary>The folder with the tree's CoreEngine.sln.</summary>
     internal static string Root { get; } = FindRoot();
+
+    /// <summary>The product's version with a build number, as <c>./build.sh pack</c> gives it.</summary>
+    internal static string Version { get; } = $"{typeof(Feed).Assembly.GetName().Version!.ToString(3)}.31000000";
 
     /// <summary>The packages that this tree was built with.</summary>
     internal static string MachineCache { get; } = Environment.GetEnvironmentVariable("NUGET_PACKAGES") ?? Path.Combine(
@@ -113,33 +110,23 @@ public sealed class Feed : IDisposable
             Path.Combine(Packages, $"{name}.{version}.nupkg"));
     }
 
-    private Task PackAllAsync()
+    private async Task PackAllAsync()
     {
         Directory.CreateDirectory(Packages);
         Array.ForEach(Dependencies, CopyDependency);
-        return PackProjectsAsync(Projects);
-    }
-
-    internal async Task PackProjectsAsync(params string[] projects)
-    {
         string configuration = typeof(Feed).Assembly
             .GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
-        foreach (string project in projects)
+        ShellResult packed = await Shell.RunAsync(
+            "dotnet",
+            [
+                "msbuild", "tools/Pack.proj", "-nologo", $"-p:Configuration={configuration}",
+                $"-p:PackageVersion={Version}", $"-p:PackageOutputPath={Packages}",
+            ],
+            Root,
+            new Dictionary<string, string> { ["MSBUILDDISABLENODEREUSE"] = "1", ["DOTNET_CLI_UI_LANGUAGE"] = "en" });
+        if (packed.ExitCode != 0)
         {
-            string file = Path.Combine(Root, "src", project, $"{project}.csproj");
-            ShellResult packed = await Shell.RunAsync(
-                "dotnet",
-                ["pack", file, "--no-build", "-c", configuration, "-o", Packages, "--nologo"],
-                Root,
-                new Dictionary<string, string>
-                {
-                    ["MSBUILDDISABLENODEREUSE"] = "1",
-                    ["DOTNET_CLI_UI_LANGUAGE"] = "en",
-                });
-            if (packed.ExitCode != 0)
-            {
-                throw new InvalidOperationException($"packing {project} failed: {packed}");
-            }
+            throw new InvalidOperationException($"packing failed: {packed}");
         }
     }
 

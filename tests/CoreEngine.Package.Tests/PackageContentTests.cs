@@ -39,6 +39,10 @@ public class PackageContentTests(Feed feed)
             dependency => Assert.True(
                 Feed.Dependencies.Concat(extra.Split()).Contains(dependency.Attribute("id")!.Value)
                 || dependency.Attribute("id")!.Value.StartsWith("CoreEngine.", StringComparison.Ordinal)));
+        Assert.All(
+            metadata.Descendants().Where(static element => element.Name.LocalName == "dependency"
+                && element.Attribute("id")!.Value.StartsWith("CoreEngine", StringComparison.Ordinal)),
+            static ours => Assert.Equal($"[{Feed.Version}]", ours.Attribute("version")!.Value));
         XElement description = metadata.Elements().Single(static element => element.Name.LocalName == "description");
         Assert.Contains("CoreEngine", description.Value, StringComparison.Ordinal);
     }

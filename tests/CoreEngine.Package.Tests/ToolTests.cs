@@ -14,7 +14,7 @@ public class ToolTests(Feed feed)
     public async Task The_tool_installs_from_its_package_alone_and_runs_a_replica()
     {
         string home = feed.NewDirectory("tool");
-        await feed.PackProjectsAsync("CoreEngine.Cli");
+        await feed.PackAsync();
         ShellResult installed = await feed.DotnetAsync(home, "tool", "install", "CoreEngine.Cli", "--tool-path", "bin");
         Assert.True(installed.ExitCode == 0, $"{installed}");
         int port = FreePorts.Below(2);

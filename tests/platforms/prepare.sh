@@ -11,7 +11,7 @@ mkdir -p "$out/$platform"
 publish() {
     local package=("$root"/out/packages/CoreEngine.[0-9]*.nupkg) version
     version=$(basename "${package[0]}" .nupkg)
-    # A cache must not supply an earlier build of the same version.
+    # Earlier builds would otherwise pile up in the cache.
     rm -rf "$out"/nuget/coreengine* "$out/build"
     dotnet publish "$root/tests/platforms" --nologo -v q --self-contained -o "$out/$platform" -r "$@" \
         --artifacts-path "$out/build" --disable-build-servers -p:NuGetAudit=false -p:RestorePackagesPath="$out/nuget" \

@@ -1,0 +1,207 @@
+# shellcheck shell=bash
+# Builds, schedules and counts the tests. Sourced by build.sh.
+: "${root:?}" "${configuration:?}" "${framework:?}"
+
+# The projects that use no real clock, and so can run at the lowest priority. The longest come first.
+simulated_time=(CoreEngine.Simulation.Tests CoreEngine.Mutants.Tests CoreEngine.HotStuff.Tests CoreEngine.Protocol.Tests
+    CoreEngine.Tidy CoreEngine.Crypto.Tests CoreEngine.Model.Tests)
+
+# Gives the tests that start many replicas the tool that users get, which spends far less time in the JIT.
+use_precompiled_tool() {
+    local tests
+    for tests in "$@"; do
+        cp --remove-destination "$root"/out/cli/{CoreEngine*,System.CommandLine}.dll \
+            "$root/tests/$tests/bin/$configuration/$framework"
+    done
+}
+
+# Lines KEY=VALUE of the project's test.env: what that project's tests need and no other's.
+environment_of() {
+    if [ -f "$1/test.env" ]; then
+        grep -E '^[A-Za-z_][A-Za-z0-9_]*=' "$1/test.env"
+    fi
+}
+
+# The number behind a word of the runner's last line, such as "Passed!  - Failed: 0, Passed: 12, Skipped: 0"; 0 without one.
+count() {
+    local number
+    number=$(sed -n "s/^[A-Z][a-z]*! *- .*$1: *\([0-9][0-9]*\),.*\$/\1/p" "$2" | tail -n 1)
+    printf '%s\n' "${number:-0}"
+}
+
+# Arguments: a list of words, and a word.
+contains() { [[ " $1 " = *" $2 "* ]]; }
+
+# The names of the test projects, which are also their folders under tests/.
+test_projects() {
+    sed -n 's/^Project(.*"\(tests[^"]*\.csproj\)".*$/\1/p' "$root/CoreEngine.sln" | tr '\134' '/' | sort \
+        | (cd "$root" && xargs grep -L '<IsTest>false') | cut -d / -f 2
+}
+
+# The test project that a name such as Protocol, CoreEngine.Tidy or tests/CoreEngine.Tests stands for.
+find_test_project() {
+    local name project
+    name=$(basename -- "$1" .csproj)
+    for project in $(test_projects); do
+        case $project in
+            "$name" | "$name.Tests" | "CoreEngine.$name" | "CoreEngine.$name.Tests")
+                printf '%s\n' "$project"
+                return 0
+                ;;
+        esac
+    done
+    stop "unknown test project \"$1\"; one of: $(test_projects | xargs)"
+}
+
+# Runs one project; its output goes to the screen and to the log. Its exit code is the runner's.
+run_project() {
+    local name=$1 log=$2 settings totals built status TIMEFORMAT='  took %0R s, and %0U s + %0S s of CPU'
+    shift 2
+    built=$root/tests/$name/bin/$configuration/$framework
+    totals=$built/commit-run.txt
+    rm -f "$totals"
+    mapfile -t settings < <(environment_of "$root/tests/$name")
+    printf '%s\n' "== $name${settings[*]:+ (${settings[*]})}"
+    [ "$name" != "${unbuilt:-}" ] || compile "tests/$name" || return 1
+    set +e
+    # Test processes end before the JIT's profiling pays off.
+    time (cd "$root" && env DOTNET_TieredPGO=0 "${settings[@]}" dotnet test "$built/$name.dll" --nologo \
+        --logger "trx;LogFileName=$name.trx" \
+        --blame-hang-timeout 12m --blame-hang-dump-type none --results-directory "$root/out/test-results" "$@") 2>&1 \
+        | tee "$log" \
+        | grep -v -e '^Test run for' -e '^A total of' -e '^$' -e '^Additionally, path' -e 'Results File' \
+            -e '^WARNING: Overwriting' -e "^Data collector 'Blame'"
+    status=${PIPESTATUS[0]}
+    set -e
+    [ ! -f "$totals" ] || printf '  %s\n' "simulation: $(cat "$totals")"
+    return "$status"
+}
+
+# Runs the listed projects that no other lane has claimed. Each adds a line "passed failed skipped" to the file "sums".
+run_lane() {
+    local place=$1 projects=$2 project log broken failed
+    shift 2
+    for project in $projects; do
+        mkdir "$place/$project" 2>/dev/null || continue
+        log=$place/$project/log
+        : >"$log"
+        broken=0
+        run_project "$project" "$log" "$@" 2>&1 || broken=1
+        failed=$(count Failed "$log")
+        # A run that broke off without counting a failure is a failure all the same.
+        [ "$broken" = 0 ] || [ "$failed" != 0 ] || failed=1
+        printf '%s %s %s\n' "$(count Passed "$log")" "$failed" "$(count Skipped "$log")" >>"$place/sums"
+    done
+}
+
+# Arguments: the projects, then arguments for "dotnet test". Tests that use real time run one project after another.
+# The others run at the lowest priority in two lanes, so that no core idles while a real-time test waits or a project
+# uses one thread. Those lanes print at the end. The last line is the sum.
+run_tests() {
+    local projects=$1 place timed='' simulated='' project lane lanes=() passed failed skipped
+    shift
+    for project in "${simulated_time[@]}"; do
+        # A single project stays in the foreground.
+        if [ "$projects" != "$project" ] && contains "$projects" "$project"; then
+            simulated="$simulated $project"
+        fi
+    done
+    for project in $projects; do
+        contains "$simulated" "$project" || timed="$timed $project"
+    done
+    place=$(mktemp -d)
+    for lane in 1 2; do
+        (renice -n 19 -p "$BASHPID" >/dev/null 2>&1 || true
+            run_lane "$place" "$simulated" "$@") >"$place/lane-$lane" 2>&1 &
+        lanes+=($!)
+    done
+    run_lane "$place" "$timed" "$@"
+    for lane in "${lanes[@]}"; do
+        wait "$lane" || say "build.sh: the tests were aborted"
+    done
+    cat "$place"/lane-*
+    read -r passed failed skipped < <(awk '{ p += $1; f += $2; s += $3 } END { print p + 0, f + 0, s + 0 }' "$place/sums")
+    [ "$(wc -l <"$place/sums")" = "$(wc -w <<<"$projects")" ] || failed=$((failed + 1))
+    rm -rf "$place"
+    [ $((passed + failed)) != 0 ] || say "build.sh: no test ran"
+    printf '%s\n' "$passed passed, $failed failed$([ "$skipped" = 0 ] || printf ', %s skipped' "$skipped")"
+    [ "$failed" = 0 ] && [ "$passed" != 0 ]
+}
+
+# The solution's build leaves out the mutants, a second copy of the engine. Their lane builds them.
+run_all_tests() {
+    local unbuilt=CoreEngine.Mutants.Tests
+    run_tests "$(test_projects | xargs)" "$@"
+}
+
+# Builds a test project and its references, without analyzers.
+build_test_project() {
+    case $1 in
+        CoreEngine.Model.Tests | CoreEngine.Protocol.Tests | CoreEngine.HotStuff.Tests | CoreEngine.Tidy) ;;
+        *) want_test_tools ;;
+    esac
+    build_project "tests/$1"
+    if [ "$1" = CoreEngine.Cli.Tests ] || [ "$1" = CoreEngine.Nemesis ]; then
+        lay_out
+        use_precompiled_tool "$1"
+    fi
+}
+
+# The "test" command: [--project NAME]... and arguments for "dotnet test".
+test_command() {
+    local projects='' project arguments=()
+    while [ $# != 0 ]; do
+        if [ "$1" = --project ]; then
+            [ $# -gt 1 ] || stop "--project needs a name; one of: $(test_projects | xargs)"
+            project=$(find_test_project "$2")
+            contains "$projects" "$project" || projects="${projects:+$projects }$project"
+            shift
+        else
+            arguments+=("$1")
+        fi
+        shift
+    done
+    [[ " ${arguments[*]}" == *" --filter"* ]] || arguments+=(--filter 'Category!=Long')
+    if [ -z "$projects" ]; then
+        want_test_tools
+        build
+        use_precompiled_tool CoreEngine.Cli.Tests CoreEngine.Nemesis CoreEngine.ReleasedData.Tests
+        run_all_tests "${arguments[@]}"
+    else
+        for project in $projects; do
+            build_test_project "$project"
+        done
+        run_tests "$projects" "${arguments[@]}"
+    fi
+}
+
+test_postgres() {
+    local tests=CoreEngine.Recipes.Tests
+    need_postgres
+    build_project tests/CoreEngine.Postgres
+    build_project "tests/$tests"
+    dotnet test "$root/tests/$tests/bin/$configuration/$framework/$tests.dll" --nologo --filter Category=Postgres
+    "$root/tests/CoreEngine.Postgres/bin/$configuration/$framework/CoreEngine.Postgres" "$@"
+}
+
+# Runs in a network namespace that has only loopback, so the browser cannot reach other hosts.
+test_monitoring() {
+    local isolate=(unshare --net) tests=CoreEngine.Hosting.Tests
+    want "the dashboard is not tested in a browser" chromium:chromium ip:iproute2
+    want_prometheus
+    [ "$(id -u)" = 0 ] || isolate+=(--map-root-user)
+    "${isolate[@]}" sh -c 'ip link set lo up && exec "$@"' - \
+        dotnet test "$root/tests/$tests/bin/$configuration/$framework/$tests.dll" --nologo \
+        --filter "Category=Long&FullyQualifiedName~$tests.Monitoring"
+}
+
+# Builds a mutated copy of each project that a mutant with a test edits, then runs those tests against the copies.
+test_mutants() {
+    local project
+    (cd "$root/tests/CoreEngine.Mutants/Mutants" && grep -l '^test: ' ./*.mutant \
+        | xargs sed -n 's|^@@ src/\([^/]*\)/.*|\1|p') | sort -u | while read -r project; do
+        dotnet build "$root/src/$project" -c "$configuration" --nologo -v q --no-restore --no-dependencies \
+            -p:Mutate="$project" </dev/null || exit 1
+    done
+    "$root/tests/CoreEngine.Mutants.Weaver/bin/$configuration/$framework/CoreEngine.Mutants.Weaver" test "$root" "$@"
+}

@@ -28,9 +28,11 @@ record_tests() {
     done | LC_ALL=C sort >"$out/tests.txt"
 }
 
+# The mutants that the simulator detects, without their times.
 record_mutants() {
     need "$tree/tests/CoreEngine.Mutants/$built/CoreEngine.Mutants.dll"
-    (cd "$tree" && dotnet "tests/CoreEngine.Mutants/$built/CoreEngine.Mutants.dll") >"$out/mutants.txt"
+    (cd "$tree" && dotnet "tests/CoreEngine.Mutants/$built/CoreEngine.Mutants.dll") \
+        | sed -E 's/;? +([0-9.]+( s)?|seconds)$//' >"$out/mutants.txt"
 }
 
 # The line with the speed is left out, because it differs between runs.

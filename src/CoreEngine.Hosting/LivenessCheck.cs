@@ -24,11 +24,16 @@ internal sealed class LivenessCheck(IServiceProvider services) : IHealthCheck
             .. service.Documents.Select(static document => (document.Name, document.Fault)),
         ];
         string[] faults = [.. from part in all where part.Fault is not null select $"{part.Name}: {part.Fault}"];
+        string[] causes =
+        [
+            .. faults,
+            .. service.Groups.SelectMany(static group => group.Problems.Select(text => $"{group.Name}: {text}")),
+        ];
 
-        // A restart would also take away this replica's votes in the groups that still run.
-        HealthStatus status = faults.Length == 0 ? HealthStatus.Healthy
+        // A restart solves no problem, and would take away this replica's votes in the groups that still run.
+        HealthStatus status = causes.Length == 0 ? HealthStatus.Healthy
             : faults.Length < all.Length ? HealthStatus.Degraded
             : HealthStatus.Unhealthy;
-        return Task.FromResult(new HealthCheckResult(status, string.Join("; ", faults)));
+        return Task.FromResult(new HealthCheckResult(status, string.Join("; ", causes)));
     }
 }

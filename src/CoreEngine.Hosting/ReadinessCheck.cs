@@ -52,10 +52,11 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         }
 
         ProgressReport progress = group.ExplainProgress();
-        string? cause = progress.Failing == ProgressCondition.None ? refusal : progress.Statement;
-        return cause is null
+        string? stall = progress.Failing == ProgressCondition.None ? refusal : progress.Statement;
+        string causes = string.Join("; ", group.Problems.Prepend(stall).OfType<string>().Distinct());
+        return causes.Length == 0
             ? HealthCheckResult.Healthy()
-            : new(refusal is null ? HealthStatus.Degraded : HealthStatus.Unhealthy, $"{group.Name}: {cause}");
+            : new(refusal is null ? HealthStatus.Degraded : HealthStatus.Unhealthy, $"{group.Name}: {causes}");
     }
 
     private static HealthCheckResult Check(HostedDocument document) =>

@@ -202,7 +202,7 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "a durable snapshot",
             "whether a later one can be written",
             "bounded log",
-            "the snapshot could not be written (error {0}); free disk space or fix the state machine, then retry"),
+            "the state machine threw or the disk is full; the log and Group.Problems name the cause"),
         >= RefusalCode.NotSupportedByProtocol and <= RefusalCode.TooFewReachable => HotStuffRefusalText.Of(code),
         >= RefusalCode.NoKeys and <= RefusalCode.SnapshotsDiffer => CheckpointRefusalText.Of(code),
         >= RefusalCode.ForeignFeedPosition and <= RefusalCode.TooManyFeedConsumers => FeedRefusalText.Of(code),

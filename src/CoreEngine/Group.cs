@@ -58,6 +58,10 @@ public sealed partial class Group
     /// <summary>Why the group stopped; null while it runs.</summary>
     public EngineFault? Fault => _runtime.Fault;
 
+    /// <summary>What needs an operator's attention although the group has not stopped, such as failing snapshots, a
+    /// nearly full key table or a paused replica. Each text names its cause, and goes away with it.</summary>
+    public IReadOnlyList<string> Problems => [.. _runtime.Context.Problems.Values];
+
     /// <summary>Completes when the group stops on this replica: with the fault, or with null if it was closed or the
     /// engine was disposed. It never throws.</summary>
     public Task<EngineFault?> Stopped => _runtime.Events.Stopped;

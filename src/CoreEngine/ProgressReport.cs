@@ -17,7 +17,7 @@ public enum ProgressCondition : byte
     /// <summary>The disk is not completing writes.</summary>
     Medium = 3,
 
-    /// <summary>The state machine is stalled, or application code is blocking the shard's thread.</summary>
+    /// <summary>The state machine is stalled or paused, or application code is blocking the shard's thread.</summary>
     Apply = 4,
 
     /// <summary>A queue or the disk is full.</summary>

@@ -198,11 +198,10 @@ public sealed class DiskUseTests : IDisposable
         volume.Fill(except: LogFormat.PageBytes);
 
         Assert.Equal(RefusalCode.SnapshotFailed, (await group.SnapshotAsync()).Refusal.Code);
+        Assert.Contains("free space", Assert.Single(group.Problems), StringComparison.Ordinal);
         await UntilAsync(() => Directory.GetFiles(Data, "snap-*").Length == 0);
-        for (var watch = Stopwatch.StartNew(); !(await group.SnapshotAsync()).IsTaken;)
-        {
-            Assert.True(watch.Elapsed < Cluster.Patience);
-        }
+        await UntilAsync(() => group.Problems.Count == 0);
+        Assert.NotEmpty(Directory.GetFiles(Data, "snap-*"));
     }
 
     [Theory]

@@ -36,6 +36,7 @@ internal sealed record DashboardStatus(
             engine.Fault?.Reason,
             all.Length,
             all.Count(static row => row.Role == "Leader"),
+            all.Count(static row => row.Health == GroupHealth.Degraded),
             all.Count(static row => row.Health == GroupHealth.Stalled),
             all.Count(static row => row.Health == GroupHealth.Stopped));
         GroupPage page = PageOf(all, query["filter"].ToString(), int.TryParse(query["page"], out int at) ? at : 0);
@@ -83,7 +84,7 @@ internal sealed record DashboardStatus(
 }
 
 internal sealed record EngineSummary(
-    uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Stalled, int Stopped);
+    uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Degraded, int Stalled, int Stopped);
 
 internal sealed record GroupPage(int Page, int Skipped, int Matches, GroupRow[] Rows);
 

@@ -1,3 +1,5 @@
+using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.Model;
 
 namespace CoreEngine.Hosting.Dashboard;
@@ -7,6 +9,7 @@ internal enum GroupHealth
 {
     Stopped,
     Stalled,
+    Degraded,
     Healthy,
 }
 
@@ -15,9 +18,11 @@ internal sealed class GroupRow
 {
     private readonly GroupStatus _status;
     private readonly ProgressReport _progress;
+    private readonly IReadOnlyList<string> _problems;
 
     /// <summary>Not public, or the JSON generator would include every type that a group refers to.</summary>
-    internal GroupRow(Group source) => (Group, _status, _progress) = (source, source.Status, source.ExplainProgress());
+    internal GroupRow(Group source) =>
+        (Group, _status, _progress, _problems) = (source, source.Status, source.ExplainProgress(), source.Problems);
 
     internal Group Group { get; }
 
@@ -47,12 +52,13 @@ internal sealed class GroupRow
 
     public GroupHealth Health => _progress.Failing switch
     {
-        ProgressCondition.None => GroupHealth.Healthy,
+        ProgressCondition.None => _problems.Count == 0 ? GroupHealth.Healthy : GroupHealth.Degraded,
         ProgressCondition.Stopped => GroupHealth.Stopped,
         _ => GroupHealth.Stalled,
     };
 
-    public string Problem => Group.Fault?.Reason ?? _progress.Statement;
+    public string Problem => Group.Fault?.Reason
+        ?? string.Join("; ", _problems.Prepend(_progress.Statement).Where(static text => text is not "").Distinct());
 
     public long ProblemSeconds => (long)_progress.For.TotalSeconds;
 }

@@ -1,7 +1,7 @@
 // Text from the server reaches the page only through textContent.
 const POLL_MS = 1000;
 const TIMEOUT_MS = 4000;
-const TONES = { Healthy: "good", Stalled: "warn", Stopped: "bad" };
+const TONES = { Healthy: "good", Degraded: "warn", Stalled: "warn", Stopped: "bad" };
 
 const $ = id => document.getElementById(id);
 const main = document.querySelector("main");
@@ -33,7 +33,7 @@ function fillTable(table, tags, items, fillRow) {
 }
 
 function showEngine(engine) {
-    const problems = engine.stalled + engine.stopped;
+    const problems = engine.degraded + engine.stalled + engine.stopped;
     document.title = `${problems ? `(${problems}) ` : ""}Replica ${engine.replica} · CoreEngine`;
     set($("replica"), `replica ${engine.replica}`);
     set($("cluster"), `Cluster ${engine.cluster}`);
@@ -80,7 +80,8 @@ function showDetail({ engine, selected: group, members }) {
     set($("name"), group.name);
     set($("health"), group.health, `badge ${tone}`);
     set($("facts"), [group.protocol, `ID ${group.id}`, ...facts, `${exact(group.pending)} pending`].join(" · "));
-    const since = group.health === "Healthy" ? "" : `${group.health} for ${duration(group.problemSeconds)}: `;
+    const isRunning = ["Healthy", "Degraded"].includes(group.health);
+    const since = isRunning ? "" : `${group.health} for ${duration(group.problemSeconds)}: `;
     set($("problem"), since + (group.problem ?? ""), `notice ${tone}`);
     for (const [name, index] of Object.entries(group.frontiers)) set($(`frontier-${name}`), exact(index));
     $("membership").hidden = members.length === 0;

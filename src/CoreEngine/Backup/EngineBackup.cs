@@ -5,6 +5,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
+using CoreEngine.IO;
 using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -93,7 +94,16 @@ internal static class EngineBackup
     {
         if (refusal.Code != RefusalCode.None)
         {
-            throw new BackupException($"Cannot back up {group.Context.Identity}: {refusal}") { Refusal = refusal };
+            string? cause = refusal.Code switch
+            {
+                RefusalCode.SnapshotFailed => group.Context.Problems.GetValueOrDefault(LogEvent.SnapshotFailed),
+                RefusalCode.ReplicaPaused => group.Context.Problems.GetValueOrDefault(LogEvent.ReplicaPaused),
+                _ => null,
+            };
+            throw new BackupException($"Cannot back up {group.Context.Identity}: {cause ?? refusal.ToString()}")
+            {
+                Refusal = refusal,
+            };
         }
     }
 

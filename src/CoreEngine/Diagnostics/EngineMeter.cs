@@ -138,6 +138,8 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             () => Array.FindAll(_groups, static group => group.Fault is { IsOrderly: false }).Length);
         Gauge("coreengine.groups.stalled", "{group}", "Running groups that cannot make progress.",
             () => Array.FindAll(_groups, IsStalled).Length);
+        Gauge("coreengine.groups.degraded", "{group}", "Running groups that report a problem; the log says which.",
+            () => Array.FindAll(_groups, static group => group is { Fault: null, Context.Problems.Count: > 0 }).Length);
         Gauge("coreengine.leaders", "{group}", "Groups led here.", () => Sum(static (_, s) => IsLeader(s) ? 1 : 0));
         _ = _meter.CreateObservableGauge(
             "coreengine.mode", Modes, "{group}", "Groups by mode: how much they may promise now.");

@@ -1,6 +1,7 @@
 using System;
 using System.Linq;
 using CoreEngine.Context;
+using CoreEngine.IO;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -52,6 +53,11 @@ internal static class StallExplainer
         {
             string text = inline is null ? BlockedShard.ContinuationText : BlockedShard.Describe(inline);
             return Report(failing, nowNs - since, text);
+        }
+
+        if (group.Context.Problems.TryGetValue(LogEvent.ReplicaPaused, out string? pause))
+        {
+            return Report(ProgressCondition.Apply, failing == ProgressCondition.Apply ? nowNs - since : 0, pause);
         }
 
         ulong missing = notes.Core.MissingInitialMembers;

@@ -363,6 +363,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             if (manifest.Index == Signed?.Agreement?.DownloadIndex)
             {
                 _retry = default;
+                group.ClearProblem(LogEvent.SnapshotFailed);
                 Trim(file);
             }
 
@@ -469,6 +470,11 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     private void End(in SnapshotResult result)
     {
+        if (result.IsTaken || _hasNone)
+        {
+            group.ClearProblem(LogEvent.SnapshotFailed);
+        }
+
         _requests.Reply(result);
         _isAsked = _requests.HasWaiters;
     }

@@ -122,7 +122,7 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
     private Refusal Report(RefusalCode code, ulong index)
     {
         var refusal = new Refusal(code, index);
-        group.Report(LogEvent.SnapshotFailed, $"no snapshot, so the log is kept: {refusal}");
+        group.SetProblem(LogEvent.SnapshotFailed, $"no snapshot, so the log is kept: {refusal}");
         return refusal;
     }
 }

@@ -2,8 +2,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>Retries a snapshot that application code failed, with exponential backoff. An idle group would otherwise
-/// never try again, even if the snapshot was to replace a corrupt one.</summary>
+/// <summary>Retries a failed snapshot, with exponential backoff. An idle group would otherwise never try again, and
+/// would keep reporting the failure, or keep a corrupt snapshot.</summary>
 internal struct SnapshotRetry
 {
     private const long DelayNsMin = 1_000_000_000;
@@ -18,10 +18,10 @@ internal struct SnapshotRetry
     /// <summary>Records how an attempt ended.</summary>
     internal void Record(in Refusal refusal, long nowNs)
     {
-        bool hasThrown = refusal is { Code: RefusalCode.SnapshotFailed, First: 0 }
-            or { Code: RefusalCode.NoCheckpointQuorum or RefusalCode.SnapshotsDiffer };
-        _delayNs = hasThrown ? long.Clamp(2 * _delayNs, DelayNsMin, DelayNsMax) : 0;
-        _atNs = hasThrown ? nowNs + _delayNs : 0;
+        bool hasFailed = refusal.Code
+            is RefusalCode.SnapshotFailed or RefusalCode.NoCheckpointQuorum or RefusalCode.SnapshotsDiffer;
+        _delayNs = hasFailed ? long.Clamp(2 * _delayNs, DelayNsMin, DelayNsMax) : 0;
+        _atNs = hasFailed ? nowNs + _delayNs : 0;
     }
 
     internal bool TakeIfDue(long nowNs)

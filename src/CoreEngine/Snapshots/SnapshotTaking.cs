@@ -299,7 +299,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         Refusal = new Refusal(_error is null ? RefusalCode.NoSnapshots : RefusalCode.SnapshotFailed);
         if (Refusal.Code == RefusalCode.SnapshotFailed)
         {
-            _group.Report(LogEvent.SnapshotFailed, $"no snapshot at {_index}: {_error!.Message}; the log is kept");
+            ReportFailure($"the state machine threw {_error!.GetType().Name}: {_error.Message}");
         }
 
         Cancel();
@@ -318,6 +318,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
         _producer.Cancel();
         Refusal = new Refusal(RefusalCode.SnapshotFailed, (ulong)_sink.Errno);
+        ReportFailure($"its file could not be written ({Errno.Text(_sink.Errno)}); check the disk's free space");
         if (!Errno.IsOutOfSpace(_sink.Errno))
         {
             // A medium that fails a write or a sync of one file is not trusted with another.
@@ -329,6 +330,9 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
         return true;
     }
+
+    private void ReportFailure(string cause) =>
+        _group.SetProblem(LogEvent.SnapshotFailed, $"no snapshot at {_index}, so the log is kept: {cause}");
 
     private void Start()
     {

@@ -104,6 +104,7 @@ public sealed class CertifiedSnapshotTests
 
         Assert.Equal(RefusalCode.SnapshotsDiffer, result.Refusal.Code);
         Assert.Contains("sort dictionaries", result.Refusal.Statement, StringComparison.Ordinal);
+        Assert.StartsWith("no snapshot", Assert.Single(cluster[1].Problems), StringComparison.Ordinal);
         for (uint replica = 1; replica <= 4; replica++)
         {
             await cluster.CommitAsync(cluster[replica], 10 + replica);
@@ -112,6 +113,7 @@ public sealed class CertifiedSnapshotTests
 
         Array.ForEach(_machines, machine => machine.Layout = 0);
         await cluster.UntilAsync(() => cluster[1].Frontiers.Trimmed + cluster[2].Frontiers.Trimmed > 0);
+        await cluster.UntilAsync(() => cluster[1].Problems.Count == 0);
     }
 
     /// <summary>Replaces a chunk of the state machine with well-formed zeros.</summary>

@@ -59,6 +59,7 @@ public class HostedConsumerTests(Feed feed)
         Assert.Equal("200 5", await web.SendAsync(1, "PUT /changes/a", Tea));
         Assert.Equal("200 5", await web.SendAsync(2, "PUT /changes/a", Tea));
         Assert.Matches("^409 .*not enough", await web.SendAsync(3, "PUT /changes/b", """{"item":"tea","amount":-6}"""));
+        Assert.Matches("^422 ", await web.SendAsync(3, "PUT /changes/a", """{"item":"tea","amount":7}"""));
         Assert.Equal("200 5", await web.SendAsync(3, "GET /stock/tea"));
     }
 

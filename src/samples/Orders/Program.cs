@@ -22,6 +22,7 @@ app.MapPut("/orders/{id}", async (string id, Place order, CancellationToken abor
         { Status: CommandStatus.ReplyLost } => Results.Accepted("/orders"),
         { Receipt.Refusal.Code: RefusalCode.RepeatDiffers } => Results.Problem(result.Error, statusCode: 409),
         { Receipt.Refusal.Code: RefusalCode.EntryTooLarge } => Results.Problem(result.Error, statusCode: 413),
+        { Receipt.Refusal.Code: RefusalCode.NotSerializable } => Results.Problem(result.Error, statusCode: 422),
         _ => Results.Problem(result.Error, statusCode: 503),
     };
 });

@@ -3,6 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using CoreEngine.Hosting.Configuration;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
@@ -42,7 +43,8 @@ public static class CoreEngineExtensions
                 new SettingsBinder(provider.GetService<IHostEnvironment>()?.ContentRootPath),
                 section,
                 configure,
-                builder))
+                builder,
+                provider.GetService<TestReplica>()))
             .AddSingleton(static provider => provider.GetRequiredService<HostSettings>().Engine)
             .AddSingleton(static provider => EngineService.OpenEngine(
                 provider.GetRequiredService<HostSettings>(), provider.GetRequiredService<ILoggerFactory>()))
@@ -52,6 +54,26 @@ public static class CoreEngineExtensions
             .Add(new("coreengine-live", static provider => new LivenessCheck(provider), null, ["live"]))
             .Add(new("coreengine-ready", static provider => new ReadinessCheck(provider), null, ["ready"]));
         return builder;
+    }
+
+    /// <summary>For tests: runs the engine as a single Raft replica in memory, in place of the configured deployment.
+    /// It opens no port, and <see cref="EngineOptions.Directory"/> is a new temporary directory that is deleted with
+    /// the host. Call it before or after <see cref="AddCoreEngine"/>.</summary>
+    /// <param name="services">The host's services.</param>
+    /// <param name="restoreFrom">A backup file to start from, or null to start empty.</param>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads extend different types")]
+    public static IServiceCollection UseInMemoryCoreEngine(
+        this IServiceCollection services, string? restoreFrom = null) =>
+        services.AddSingleton(_ => new TestReplica(restoreFrom));
+
+    /// <inheritdoc cref="UseInMemoryCoreEngine(IServiceCollection, string?)" path="/summary"/>
+    /// <param name="builder">The builder of a <c>WebApplicationFactory</c>.</param>
+    /// <param name="restoreFrom">A backup file to start from, or null to start empty.</param>
+    [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads extend different types")]
+    public static IWebHostBuilder UseInMemoryCoreEngine(this IWebHostBuilder builder, string? restoreFrom = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        return builder.ConfigureServices(services => services.UseInMemoryCoreEngine(restoreFrom));
     }
 
     /// <summary>Serves <c>/live</c> and <c>/ready</c> under a prefix. Each runs all health checks with that tag,

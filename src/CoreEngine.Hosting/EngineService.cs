@@ -74,7 +74,11 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     internal static Engine OpenEngine(HostSettings settings, ILoggerFactory loggers) => Task.Run(async () =>
     {
         EngineOptions options = settings.Engine with { LoggerFactory = settings.Engine.LoggerFactory ?? loggers };
-        if (!IsFormatted(options.Directory))
+        if (settings.Test is { } test)
+        {
+            await test.RestoreAsync(options).ConfigureAwait(false);
+        }
+        else if (!IsFormatted(options.Directory))
         {
             await InitializeAsync(settings, loggers.CreateLogger(HostingLog.Category)).ConfigureAwait(false);
         }

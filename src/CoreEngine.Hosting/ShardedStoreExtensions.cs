@@ -2,6 +2,7 @@ using System;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Hosting.Configuration;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
 using Microsoft.Extensions.DependencyInjection;
@@ -38,6 +39,12 @@ public static class ShardedStoreExtensions
     {
         Engine engine = services.GetRequiredService<Engine>();
         options = options with { Logger = options.Logger ?? services.GetRequiredService<ILogger<ShardedStore>>() };
+        if (services.GetService<TestReplica>() is not null)
+        {
+            InitialRange[] ranges = [.. options.InitialRanges.Select(static range => range with { Replicas = null })];
+            options = options with { InitialRanges = ranges, ReplicasPerGroup = null, MapReplicas = null };
+        }
+
         return Task.Run(() => ShardedStore.OpenAsync(engine, name, options)).GetAwaiter().GetResult();
     }
 

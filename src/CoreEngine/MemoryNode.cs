@@ -17,4 +17,19 @@ internal sealed class MemoryNode(ClusterId cluster, MemoryNetwork network)
     internal MemoryNetwork Network => network;
 
     internal MemoryRing OpenRing(int shard) => new(_directories.GetOrAdd(shard, static _ => []));
+
+    internal static MemoryNode Alone(ClusterId cluster) => new(cluster, new MemoryNetwork());
+
+    /// <summary>Copies the files of a data directory into memory, before the engine opens.</summary>
+    internal void Load(string directory, int shards)
+    {
+        for (int shard = 0; shard < shards; shard++)
+        {
+            Dictionary<string, MemoryStream> files = _directories[shard] = [];
+            foreach (string path in Directory.GetFiles(ShardStorage.DirectoryOf(directory, shard)))
+            {
+                (files[Path.GetFileName(path)] = new MemoryStream()).Write(File.ReadAllBytes(path));
+            }
+        }
+    }
 }

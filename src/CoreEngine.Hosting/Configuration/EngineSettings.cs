@@ -40,6 +40,16 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
         return options;
     }
 
+    /// <summary>Keeps the tuning, and still reports mistakes in it.</summary>
+    internal EngineOptions Read(TestReplica test, Func<EngineOptions, EngineOptions>? configure, string[] otherKeys)
+    {
+        var options = new EngineOptions { Replica = 1, Directory = "", Listen = NoListen };
+        options = binder.Bind(section, options, [nameof(options.Peers), .. otherKeys]);
+        options = test.Adapt(configure?.Invoke(options) ?? options);
+        binder.Validate(section, () => OptionsCheck.Verify(DurationLimits.Apply(options)));
+        return options;
+    }
+
     private void RequireReachable(EngineOptions options)
     {
         IPEndPoint? remote = options.Peers.Select(static peer => peer.EndPoint).Prepend(options.Listen)

@@ -19,11 +19,12 @@ internal sealed class HostSettings
     private readonly Dictionary<uint, string> _names = [];
     private int _hotStuffGroups;
 
-    private HostSettings(SettingsBinder binder, IConfigurationSection section, EngineOptions engine)
+    private HostSettings(SettingsBinder binder, IConfigurationSection section, EngineOptions engine, TestReplica? test)
     {
         _binder = binder;
         _section = section;
         Engine = engine;
+        Test = test;
         FormatIfEmpty = binder.Get<bool>(section.GetSection(nameof(FormatIfEmpty)));
         RestoreFrom = ReadPath(section.GetSection(nameof(RestoreFrom)));
     }
@@ -38,6 +39,9 @@ internal sealed class HostSettings
 
     internal EngineOptions Engine { get; }
 
+    /// <summary>Null unless a test has replaced the deployment.</summary>
+    internal TestReplica? Test { get; }
+
     internal bool FormatIfEmpty { get; }
 
     internal string? RestoreFrom { get; }
@@ -50,11 +54,13 @@ internal sealed class HostSettings
         SettingsBinder binder,
         IConfigurationSection section,
         Func<EngineOptions, EngineOptions>? configure,
-        CoreEngineBuilder builder)
+        CoreEngineBuilder builder,
+        TestReplica? test)
     {
-        EngineOptions engine = new EngineSettings(binder, section)
-            .Read(configure, nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(Groups), nameof(Documents));
-        var settings = new HostSettings(binder, section, engine);
+        string[] ownKeys = [nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(Groups), nameof(Documents)];
+        var reader = new EngineSettings(binder, section);
+        EngineOptions engine = test is null ? reader.Read(configure, ownKeys) : reader.Read(test, configure, ownKeys);
+        var settings = new HostSettings(binder, section, engine, test);
         binder.RequireKnownKeys(section.GetSection(nameof(Groups)), builder.Groups.Keys);
         binder.RequireKnownKeys(section.GetSection(nameof(Documents)), builder.Documents.Keys);
         foreach ((string name, var configureGroup) in builder.Groups)
@@ -83,7 +89,15 @@ internal sealed class HostSettings
         GroupOptions options = ReadProtocol(section, isHotStuff) with { Group = IdOf(name) };
         options = _binder.Bind(section, options, "Protocol", "Keys", "HotStuff");
         options = configure?.Invoke(options) ?? options;
-        _hotStuffGroups += isHotStuff || options.Byzantine is not null ? 1 : 0;
+        if (Test is not null)
+        {
+            options = TestReplica.Adapt(options, isHotStuff || SettingsBinder.IsSet(section.GetSection("Keys")));
+        }
+        else if (isHotStuff || options.Byzantine is not null)
+        {
+            _hotStuffGroups++;
+        }
+
         Claim(options.Group, name, section.GetSection(nameof(options.Group)));
         _binder.Require(
             options.Shard is not { } shard || (shard >= 0 && shard < Engine.Shards),
@@ -110,6 +124,11 @@ internal sealed class HostSettings
         IConfigurationSection tuning = section.GetSection("HotStuff");
         _binder.Require(isHotStuff || !SettingsBinder.IsSet(tuning), section, "HotStuff", "needs Protocol: HotStuff");
         HotStuffOptions hotStuff = _binder.Bind(tuning, new HotStuffOptions());
+        if (Test is not null)
+        {
+            return GroupOptions.Raft();
+        }
+
         string? directory = ReadPath(section.GetSection("Keys"));
         _binder.Require(
             directory is not null || !isHotStuff, section, "Keys", "is required: a directory from 'coreengine keys'");

@@ -113,6 +113,8 @@ internal sealed class SettingsBinder(string? contentRoot)
             Bind(setting, new TransportSecurity { CertificateFile = "", KeyFile = "", TrustFile = "" }),
         _ when type == typeof(IReadOnlyList<int>) => Children(setting).Select(Get<int>).ToArray(),
         _ when type == typeof(IReadOnlyList<uint>) => Children(setting).Select(Get<uint>).ToArray(),
+        _ when type == typeof(IReadOnlyList<string>) =>
+            Children(setting).Select(Get<string>).OfType<string>().ToArray(),
         _ => Parse(setting, Nullable.GetUnderlyingType(type) ?? type),
     };
 

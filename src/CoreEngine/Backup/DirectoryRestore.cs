@@ -50,8 +50,11 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
         try
         {
             LogIdentity identity = ShardStorage.NewIdentity(options.Cluster ?? info.Cluster, options.Replica);
-            using var snapshots =
-                new RestoredSnapshots(options.Directory, Convert.ToUInt64(info.Id[..16], 16), identity.Incarnation);
+            ulong id = Convert.ToUInt64(info.Id[..16], 16);
+            using var snapshots = new RestoredSnapshots(options.Directory, id, identity.Incarnation)
+            {
+                IsForTest = options.Memory is not null,
+            };
             reader = new BackupReader(backup, snapshots, cancellationToken);
             if ((await reader.ReadAsync().ConfigureAwait(false)).Id != info.Id)
             {

@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Membership;
@@ -17,6 +18,9 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
     private FileStream? _file;
     private string _home = string.Empty;
 
+    /// <summary>Turns HotStuff groups into signed Raft groups, which a test can run on one replica.</summary>
+    internal bool IsForTest { get; init; }
+
     public void Dispose() => _file?.Dispose();
 
     internal void Begin(ItemHeader item)
@@ -28,8 +32,9 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
         {
             Position = SnapshotFormat.FirstChunk,
         };
+        ulong contract = IsForTest && item.Kind == ItemKind.HotStuff ? Contract.Raft.Fingerprint() : item.Contract;
         var commit = new CommitCertificate(
-            item.Contract, item.Id, Configuration.FirstEpoch, item.Term, item.Index, Voters: 1, item.Stamp);
+            contract, item.Id, Configuration.FirstEpoch, item.Term, item.Index, Voters: 1, item.Stamp);
         _manifest = new SnapshotManifest(item.Index, item.Term, item.Stamp, commit, item.Digest, 0, 0, 0, 0, 0, 0);
         ReadOnlySpan<byte> point = new RestorePoint(backup, incarnation, item.Name, item.IsDocument).ToSection();
         Add(SnapshotSection.Configuration, SnapshotCodec.None, point.Length, point);

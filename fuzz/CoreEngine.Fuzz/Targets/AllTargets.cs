@@ -12,6 +12,7 @@ internal static class AllTargets
         .. LogTargets.List,
         .. SnapshotTargets.List,
         .. CheckpointTargets.List,
+        .. ReleaseTargets.List,
         .. ProtocolTargets.List,
         .. DocumentTargets.List,
         .. ClientTargets.List,

@@ -26,6 +26,9 @@ internal enum SessionControl : byte
 
     /// <summary>The payload is for the checkpoint ledger. It names session 0, so the table ignores it.</summary>
     Checkpoint = 6,
+
+    /// <summary>The payload is for the release ledger, and is ignored by the table in the same way.</summary>
+    Release = 7,
 }
 
 /// <summary>By what a repeated entry is recognised, or what is asked of the table: 16 or 24 bytes, by flags.</summary>

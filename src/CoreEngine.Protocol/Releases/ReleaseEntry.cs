@@ -1,0 +1,120 @@
+using System;
+using System.Buffers.Binary;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Protocol.Releases;
+
+/// <summary>What a log entry asks of the <see cref="ReleaseLedger"/>.</summary>
+internal enum ReleaseAction : byte
+{
+    /// <summary>A replica has started. Body: its <see cref="Release"/>.</summary>
+    Announce,
+
+    /// <summary>Enters strict mode. Value: 1 if the group already has data.</summary>
+    Activate,
+
+    /// <summary>Raises the application version to the value. Basis: the index of the last such entry.</summary>
+    Raise,
+
+    /// <summary>Every replica hashes its state here. Basis: the index of the last such entry.</summary>
+    Compare,
+
+    /// <summary>Body: a <see cref="StateReport"/>. Basis: the comparison's index. Value: the member count.</summary>
+    Report,
+
+    /// <summary>A paused replica needs a snapshot that includes the basis.</summary>
+    Rebuild,
+}
+
+/// <summary>The payload of session control 7. Builds that do not know it ignore it.</summary>
+internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Basis = 0, int Value = 0)
+{
+    internal static readonly EntryIdentity Identity = EntryIdentity.OfControl(SessionControl.Release, 0, 0);
+
+    internal Release? Release { get; init; }
+
+    internal StateReport? Report { get; init; }
+
+    /// <summary>Whether a record is such an entry, valid or not.</summary>
+    internal static bool IsIn(ReadOnlySpan<byte> record, out Entry entry)
+    {
+        RecordHeader header = RecordHeader.Read(record);
+        entry = default;
+        return ((EntryFlags)header.Flags & EntryFlags.Key) == EntryFlags.SessionControl
+            && EntryCodec.TryRead(header, record, out entry) && entry.Identity == Identity;
+    }
+
+    /// <returns>Null if the payload is malformed.</returns>
+    internal static ReleaseEntry? Read(ReadOnlySpan<byte> payload)
+    {
+        var reader = new FieldReader(payload);
+        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.Rebuild);
+        var entry = new ReleaseEntry(
+            action, (uint)reader.Number(uint.MaxValue), reader.Number(), (int)reader.Number(int.MaxValue))
+        {
+            Release = action == ReleaseAction.Announce ? Release.Read(ref reader) : null,
+            Report = action == ReleaseAction.Report ? StateReport.Read(ref reader) : null,
+        };
+        return reader.IsComplete ? entry : null;
+    }
+
+    internal ReadOnlySpan<byte> ToBytes()
+    {
+        var target = new ByteBuffer();
+        target.Varint((ulong)Action);
+        target.Varint(Replica);
+        target.Varint(Basis);
+        target.Varint((ulong)Value);
+        Release?.Write(target);
+        Report?.Write(target);
+        return target.Written;
+    }
+}
+
+/// <summary>The release of the application that a replica runs.</summary>
+/// <param name="BootId">Lets the replica recognize the announcement of its current start.</param>
+/// <param name="Version">The highest application version that the group may enter.</param>
+/// <param name="Build">Differs if the state machine's code may differ.</param>
+/// <param name="Shape">The members and kinds of command that it reads. Empty if unknown.</param>
+internal sealed record Release(uint BootId, int Version, ulong Build, byte[] Shape)
+{
+    internal const int ShapeBytesMax = 128 * 1024;
+
+    internal static Release Read(ref FieldReader reader) => new(
+        (uint)reader.Number(uint.MaxValue),
+        (int)reader.Number(int.MaxValue),
+        BinaryPrimitives.ReadUInt64LittleEndian(reader.Fixed(sizeof(ulong))),
+        reader.Bytes(ShapeBytesMax).ToArray());
+
+    internal void Write(ByteBuffer target)
+    {
+        target.Varint(BootId);
+        target.Varint((ulong)Version);
+        BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), Build);
+        target.Bytes(Shape);
+    }
+}
+
+/// <summary>A replica's state at a comparison.</summary>
+/// <param name="Digest">The state machine's own digest and that of the session table.</param>
+/// <param name="Format">Only hashes of one format are comparable. 0 means that there is no hash.</param>
+/// <param name="Hash">The hash of the whole state.</param>
+/// <param name="IsConclusive">False if equal states may have different hashes.</param>
+internal sealed record StateReport(ulong Digest, int Format, ulong Hash, bool IsConclusive)
+{
+    internal static StateReport Read(ref FieldReader reader) =>
+        new(reader.Number(), (int)reader.Number(int.MaxValue), reader.Number(), reader.Flag());
+
+    internal bool DiffersFrom(StateReport other) =>
+        Digest != other.Digest || (Format == other.Format && Hash != other.Hash);
+
+    internal void Write(ByteBuffer target)
+    {
+        target.Varint(Digest);
+        target.Varint((ulong)Format);
+        target.Varint(Hash);
+        target.Varint(IsConclusive ? 1UL : 0);
+    }
+}

@@ -1,0 +1,195 @@
+using System;
+using System.Collections.Generic;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Protocol.Releases;
+
+/// <summary>What the ledger knows of one replica.</summary>
+/// <param name="Index">The index of its latest announcement.</param>
+/// <param name="ChangedAt">The index at which it last announced another build; 0 if it never has.</param>
+/// <param name="Report">Its state at the latest comparison, once it has reported.</param>
+internal sealed record LedgerMember(uint Replica, Release Release, ulong Index, ulong ChangedAt, StateReport? Report);
+
+/// <summary>The releases that a group's members run, its application version and the latest comparison of states.
+/// </summary>
+/// <remarks>In strict mode it is a function of the committed log, and part of each snapshot. Before that, snapshots
+/// must equal those of 0.2.0, so announcements are kept in memory only and are discarded on activation.</remarks>
+internal sealed class ReleaseLedger
+{
+    private const ulong FormatVersion = 1;
+
+    /// <summary>Former members are dropped beyond this, those that announced first being the first to go.</summary>
+    private const int MembersMax = Limits.ReplicasMax;
+
+    private readonly List<LedgerMember> _members = [];
+
+    /// <summary>No member runs 0.2.0, so every later command is applied whole or not at all.</summary>
+    internal bool IsStrict { get; private set; }
+
+    /// <summary>The state is older than strict mode, and no comparison has shown it to be equal everywhere.</summary>
+    internal bool IsUnverified { get; private set; }
+
+    /// <summary>The application version. It never falls.</summary>
+    internal int Version { get; private set; }
+
+    /// <summary>The index of the last entry that raised the version, or that an operator skipped.</summary>
+    internal ulong RaisedAt { get; private set; }
+
+    /// <summary>The index of the latest comparison; 0 before the first.</summary>
+    internal ulong ComparedAt { get; private set; }
+
+    /// <summary>The highest <see cref="LedgerMember.ChangedAt"/> so far.</summary>
+    internal ulong ChangedAt { get; private set; }
+
+    /// <summary>The first command shape that was announced in strict mode.</summary>
+    internal byte[] Baseline { get; private set; } = [];
+
+    /// <summary>In the order of their announcements.</summary>
+    internal IReadOnlyList<LedgerMember> Members => _members;
+
+    /// <returns>Null if the section is malformed. An empty one gives a ledger that is not strict.</returns>
+    internal static ReleaseLedger? Read(ReadOnlySpan<byte> section)
+    {
+        if (section.IsEmpty)
+        {
+            return new();
+        }
+
+        var reader = new FieldReader(section);
+        bool isKnown = reader.Number() == FormatVersion;
+        var ledger = new ReleaseLedger
+        {
+            IsStrict = true,
+            IsUnverified = reader.Flag(),
+            Version = (int)reader.Number(int.MaxValue),
+            RaisedAt = reader.Number(),
+            ComparedAt = reader.Number(),
+            ChangedAt = reader.Number(),
+            Baseline = reader.Bytes(Release.ShapeBytesMax).ToArray(),
+        };
+        for (ulong left = reader.Number(MembersMax); left > 0 && reader.IsValid; left--)
+        {
+            ledger._members.Add(new(
+                (uint)reader.Number(uint.MaxValue),
+                Release.Read(ref reader),
+                reader.Number(),
+                reader.Number(),
+                reader.Flag() ? StateReport.Read(ref reader) : null));
+        }
+
+        return isKnown && reader.IsComplete ? ledger : null;
+    }
+
+    internal LedgerMember? Find(uint replica) => PositionOf(replica) is >= 0 and int at ? _members[at] : null;
+
+    /// <summary>Whether an entry has an effect. Several members may propose the same thing at once.</summary>
+    internal bool Accepts(ReleaseEntry entry) => entry.Action switch
+    {
+        ReleaseAction.Activate => !IsStrict,
+        ReleaseAction.Raise => IsStrict && entry.Basis == RaisedAt && entry.Value > Version,
+        ReleaseAction.Compare => IsStrict && entry.Basis == ComparedAt,
+        ReleaseAction.Report => entry.Basis == ComparedAt && ComparedAt != 0 && Find(entry.Replica) is { Report: null },
+        _ => true,
+    };
+
+    /// <summary>Executes an entry that <see cref="Accepts"/> allows.</summary>
+    internal void Execute(ReleaseEntry entry, ulong index)
+    {
+        Invariant.Holds(Accepts(entry));
+        switch (entry.Action)
+        {
+            case ReleaseAction.Announce:
+                Announce(entry.Replica, entry.Release!, index);
+                break;
+            case ReleaseAction.Activate:
+                (IsStrict, IsUnverified) = (true, entry.Value != 0);
+                ChangedAt = IsUnverified ? index : 0;
+                _members.Clear();
+                break;
+            case ReleaseAction.Raise:
+                (Version, RaisedAt) = (entry.Value, index);
+                break;
+            case ReleaseAction.Compare:
+                ComparedAt = index;
+                for (int i = 0; i < _members.Count; i++)
+                {
+                    _members[i] = _members[i] with { Report = null };
+                }
+
+                break;
+            case ReleaseAction.Report:
+                _members[PositionOf(entry.Replica)] = Find(entry.Replica)! with { Report = entry.Report };
+                IsUnverified &= !IsUnanimous(entry.Report!, entry.Value);
+                break;
+        }
+    }
+
+    /// <summary>Leaves the version as it is, and outdates the other entries that would raise it.</summary>
+    internal void SkipRaise(ulong index) => RaisedAt = index;
+
+    /// <summary>Returns the snapshot section, which is identical on all replicas and empty before strict mode.
+    /// </summary>
+    internal ReadOnlyMemory<byte> Capture()
+    {
+        if (!IsStrict)
+        {
+            return default;
+        }
+
+        var target = new ByteBuffer();
+        ReadOnlySpan<ulong> fields =
+            [FormatVersion, IsUnverified ? 1UL : 0, (ulong)Version, RaisedAt, ComparedAt, ChangedAt];
+        foreach (ulong field in fields)
+        {
+            target.Varint(field);
+        }
+
+        target.Bytes(Baseline);
+        target.Varint((ulong)_members.Count);
+        foreach (LedgerMember member in _members)
+        {
+            target.Varint(member.Replica);
+            member.Release.Write(target);
+            target.Varint(member.Index);
+            target.Varint(member.ChangedAt);
+            target.Varint(member.Report is null ? 0 : 1UL);
+            member.Report?.Write(target);
+        }
+
+        return target.Memory;
+    }
+
+    private void Announce(uint replica, Release release, ulong index)
+    {
+        LedgerMember? before = Find(replica);
+        ulong changedAt = before is null ? 0 : before.Release.Build == release.Build ? before.ChangedAt : index;
+        if (before is not null || _members.Count == MembersMax)
+        {
+            _members.RemoveAt(before is null ? 0 : PositionOf(replica));
+        }
+
+        _members.Add(new(replica, release, index, changedAt, before?.Report));
+        ChangedAt = ulong.Max(ChangedAt, changedAt);
+        Baseline = IsStrict && Baseline.Length == 0 ? release.Shape : Baseline;
+    }
+
+    private bool IsUnanimous(StateReport report, int members)
+    {
+        int equal = 0;
+        foreach (LedgerMember member in _members)
+        {
+            if (member.Report?.DiffersFrom(report) == true)
+            {
+                return false;
+            }
+
+            equal += member.Report is null ? 0 : 1;
+        }
+
+        return equal >= members;
+    }
+
+    private int PositionOf(uint replica) => _members.FindIndex(member => member.Replica == replica);
+}

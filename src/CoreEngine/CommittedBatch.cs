@@ -145,6 +145,9 @@ internal sealed class BatchProgress
 
     internal ulong Index { get; set; }
 
+    /// <summary>Set if the batch is one entry that raises the application version.</summary>
+    internal Typed.VersionRise? Rise { get; set; }
+
     /// <summary>What was compressed, as it was proposed.</summary>
     internal DecompressedCommands Restored
     {

@@ -132,8 +132,8 @@ public sealed class Engine : IAsyncDisposable
             HotStuff.HotStuffFactory.Validate(_host.Options, options, byzantine);
         }
 
-        (machine as ILoggingMachine)?.LogTo(
-            text => _host.Options.Report(new(LogEvent.CommandFailed, $"group {options.Group} '{name}': {text}", name)));
+        options = options with { SkipCommands = [.. options.SkipCommands] };
+        OptionsCheck.Verify(machine, options);
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }
 

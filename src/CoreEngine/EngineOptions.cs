@@ -299,8 +299,22 @@ public sealed record GroupOptions
     /// 4,096.
     /// </summary>
     /// <remarks>With 0, a snapshot is restored even if the digest afterwards differs from the one stored with it. Use
-    /// this after changing the digest function.</remarks>
+    /// this after changing the digest function. Typed groups compare their whole state, at most once a second, and
+    /// less often the larger it is.</remarks>
     public int DigestEvery { get; init; } = 4096;
+
+    /// <summary>Keeps a typed group's application version at or below this value, so that a release can still be rolled
+    /// back. One member's setting is enough. The default, null, lets it rise once all members support it.</summary>
+    public int? MaxApplicationVersion { get; init; }
+
+    /// <summary>Whether this replica of a typed group replaces its state with a peer's snapshot if it has diverged or
+    /// paused. Set it for one start. The default is false.</summary>
+    /// <remarks>If no majority decides which state is right, a Raft replica takes the leader's.</remarks>
+    public bool Rebuild { get; init; }
+
+    /// <summary>The commands that a typed state machine rejects without running them. Each is named by the token in
+    /// the fault that it caused. Set it on all replicas, until each has taken a snapshot.</summary>
+    public IReadOnlyList<string> SkipCommands { get; init; } = [];
 
     /// <summary>Whether the proposing thread compresses commands of 4 KiB or more with LZ4, if that saves an eighth and
     /// all members support it. The state machine receives the original bytes. The default is true.</summary>

@@ -163,11 +163,7 @@ public sealed partial class Group
         Memory<byte> reply = default,
         CancellationToken cancellationToken = default)
     {
-        if (key.RetentionSeconds == 0)
-        {
-            throw new ArgumentException("the key has no retention; create it with IdempotencyKey.Of", nameof(key));
-        }
-
+        key.ThrowIfDefault();
         cancellationToken.ThrowIfCancellationRequested();
         bool sweeps = FeatureLevel >= FeatureLevels.KeyExpiry;
         var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries, sweeps)

@@ -67,4 +67,12 @@ public readonly record struct IdempotencyKey
             retention,
             entries);
     }
+
+    internal void ThrowIfDefault(string parameter = "key")
+    {
+        if (RetentionSeconds == 0)
+        {
+            throw new ArgumentException("the key has no retention; create it with IdempotencyKey.Of", parameter);
+        }
+    }
 }

@@ -9,6 +9,7 @@ using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Protocol.Sessions;
+using CoreEngine.Typed;
 
 namespace CoreEngine;
 
@@ -184,6 +185,11 @@ internal static class OptionsCheck
             nameof(options.MaxIdempotencyKeys),
             $"must be from {Limits.IdempotencyKeysMax} to {KeyCapacity.Of(KeyCapacity.ScaleMax)}");
         Require(options.DigestEvery >= 0, nameof(options.DigestEvery), "must not be negative; 0 disables the check");
+        Require(options.MaxApplicationVersion is not < 0, nameof(options.MaxApplicationVersion), "must be 0 or more");
+        Require(
+            options.SkipCommands?.All(static token => SkipToken.IndexOf(token) != 0) == true,
+            nameof(options.SkipCommands),
+            "must hold tokens such as 4711-9f3a21c0, copied from the group's fault");
         if (options.Lease is { } lease)
         {
             Require(
@@ -301,6 +307,15 @@ internal static class OptionsCheck
                 _collector ?? throw new ArgumentException($"{setting} {complaint}", setting);
             report(setting, complaint);
         }
+    }
+
+    internal static void Verify(IStateMachine machine, GroupOptions options)
+    {
+        const string NeedsTyped = "needs a typed state machine";
+        var typed = machine as IReleasedMachine;
+        Require(typed is not null || !options.Rebuild, nameof(options.Rebuild), NeedsTyped);
+        Require(typed is not null || options.SkipCommands.Count == 0, nameof(options.SkipCommands), NeedsTyped);
+        Require(typed?.Version is not < 0, nameof(machine), "has a negative ApplicationVersion");
     }
 
     private static void VerifyMembers(GroupOptions options)

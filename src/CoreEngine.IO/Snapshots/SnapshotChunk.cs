@@ -71,7 +71,7 @@ internal readonly record struct SnapshotChunk(
             BinaryPrimitives.ReadUInt32LittleEndian(source[ChecksumOffset..]));
         return chunk.Stored is > 0 and <= SnapshotFormat.ChunkBytesMax
             && chunk.Raw is > 0 and <= SnapshotFormat.ChunkBytesMax
-            && chunk.Section is >= SnapshotSection.Configuration and <= SnapshotSection.Certificate
+            && chunk.Section is >= SnapshotSection.Configuration and <= SnapshotSection.Releases
             && IsSound(chunk.Codec, chunk.Stored, chunk.Raw);
     }
 

@@ -20,6 +20,9 @@ internal enum SnapshotSection : byte
 
     /// <summary>A quorum's signatures over all earlier chunks. HotStuff only.</summary>
     Certificate = 5,
+
+    /// <summary>The release ledger of a typed group in strict mode.</summary>
+    Releases = 6,
 }
 
 /// <summary>Sizes and names of snapshot files: a page with the manifest, then chunks, one behind the other.</summary>

@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
@@ -9,6 +8,7 @@ using CoreEngine.Proposals;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Reads;
 using CoreEngine.Storage;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Apply;
 
@@ -36,7 +36,7 @@ internal sealed class Applier(
     private const int Done = 2;
 
     private readonly BatchProgress _progress = new();
-    private readonly List<ReadyRead> _queries = [];
+    private readonly QueryBatch _queries = new(group, reads);
     private readonly IOffloadingMachine? _offloading = group.Machine as IOffloadingMachine;
     private ApplyMemory? _memory;
     private int _copyLength;
@@ -58,9 +58,6 @@ internal sealed class Applier(
     /// <summary>When the state machine was last seen free. Monotonic nanoseconds.</summary>
     private long? _freeAtNs;
 
-    /// <summary>The position in <see cref="_queries"/> of the one that is running; -1 for none.</summary>
-    private int _runningQuery = -1;
-
     /// <summary>Set once, when the group is assembled.</summary>
     internal ISnapshotGate Snapshots { get; set; } = null!;
 
@@ -69,6 +66,9 @@ internal sealed class Applier(
 
     /// <summary>Set once, if the group has keys.</summary>
     internal IHistoryRecorder? History { get; set; }
+
+    /// <summary>Set once, if the state machine is typed.</summary>
+    internal IReleaseStage? Releases { get; set; }
 
     /// <summary>Client sessions: between the log and the machine.</summary>
     internal SessionStage Sessions { get; } = new();
@@ -102,6 +102,13 @@ internal sealed class Applier(
             return true;
         }
 
+        if (group.Pause is { } pause)
+        {
+            (IsStalled, StallDeadline) = (true, long.MaxValue);
+            reads.DrainRefused(pause.Refusal, shard.Completions);
+            return Volatile.Read(ref _state) == Done && FinishJob();
+        }
+
         RefuseReadsIfStalled();
         if (Snapshots.HoldsApply)
         {
@@ -115,8 +122,10 @@ internal sealed class Applier(
     internal bool IsRunning => Volatile.Read(ref _state) == Running;
 
     /// <summary>Committed entries wait, and no worker is in the machine.</summary>
-    internal bool HasMore =>
-        (Next <= Last || Store is { HasWork: true }) && Volatile.Read(ref _state) != Running && !Snapshots.HoldsApply;
+    internal bool HasMore => (group.Pause is null ? Next <= Last || Store is { HasWork: true } : !IsStalled)
+        && Volatile.Read(ref _state) != Running && !Snapshots.HoldsApply;
+
+    private bool IsHalted => group.Fault is not null || group.Pause is not null;
 
     private ulong Next => group.Frontiers.Applied + 1;
 
@@ -133,11 +142,11 @@ internal sealed class Applier(
         if (Volatile.Read(ref _state) == Done)
         {
             _state = Idle;
-            ResumeQueries();
+            _queries.Resume();
             ReturnMemory();
         }
 
-        AbandonQueries(new Refusal(code), spared: -1);
+        _queries.Abandon(new Refusal(code), sparesRunning: false);
     }
 
     /// <summary>The shard's thread: nobody is inside the machine, nor inside the session table.</summary>
@@ -147,7 +156,7 @@ internal sealed class Applier(
     internal void Interrupt() => _progress.Interrupt();
 
     internal Refusal BusyRefusal() =>
-        new(RefusalCode.StateMachineBusy, (ulong)(shard.Now - _freeAtNs!.Value) / 1_000_000);
+        group.Pause?.Refusal ?? new(RefusalCode.StateMachineBusy, (ulong)(shard.Now - _freeAtNs!.Value) / 1_000_000);
 
     /// <summary>The worker's part.</summary>
     public void Execute()
@@ -162,7 +171,7 @@ internal sealed class Applier(
 
         try
         {
-            RunQueries();
+            _queries.Run();
             Apply(group.Fault is null ? _memory!.Copy.AsSpan(0, _copyLength) : default);
         }
         catch (Exception error)
@@ -190,7 +199,7 @@ internal sealed class Applier(
     {
         try
         {
-            RunQueries();
+            _queries.Run();
             ReadOnlyMemory<byte> records = _memory!.Copy.AsMemory(0, _copyLength);
             await store.ApplyAsync(records, Sessions, _progress, _memory).ConfigureAwait(false);
             Executed(records.Span);
@@ -247,23 +256,12 @@ internal sealed class Applier(
             group.Report(LogEvent.ApplicationBlocked, $"{BusyRefusal()}");
 
             // A slow query keeps its own caller waiting, and nobody else.
-            AbandonQueries(BusyRefusal(), Volatile.Read(ref _runningQuery));
+            _queries.Abandon(BusyRefusal(), sparesRunning: true);
         }
 
         if (IsStalled)
         {
             reads.DrainRefused(BusyRefusal(), shard.Completions);
-        }
-    }
-
-    private void AbandonQueries(in Refusal refusal, int spared)
-    {
-        for (int i = 0; i < _queries.Count; i++)
-        {
-            if (i != spared && _queries[i].Request.TryAbandon(refusal))
-            {
-                shard.Completions.Add(_queries[i].Request);
-            }
         }
     }
 
@@ -277,10 +275,10 @@ internal sealed class Applier(
         group.InlineSince = shard.Now;
         _memory = memory.Rent();
         bool any = ApplyInline();
-        if (group.Fault is null && reads.TryTakeReady(_queries))
+        if (!IsHalted && reads.TryTakeReady(_queries.Items))
         {
-            RunQueries();
-            ResumeQueries();
+            _queries.Run();
+            _queries.Resume();
             any = true;
         }
 
@@ -292,7 +290,7 @@ internal sealed class Applier(
     private bool ApplyInline()
     {
         bool any = false;
-        for (int i = 0; i < BatchesPerTurnMax && group.Fault is null && _offloading?.NeedsWorker != true; i++)
+        for (int i = 0; i < BatchesPerTurnMax && !IsHalted && _offloading?.NeedsWorker != true; i++)
         {
             ReadOnlySpan<byte> records = NextPiece();
             if (records.IsEmpty)
@@ -327,7 +325,7 @@ internal sealed class Applier(
         }
 
         bool any = state == Done && FinishJob();
-        if (group.Fault is not null)
+        if (IsHalted)
         {
             return any;
         }
@@ -339,9 +337,15 @@ internal sealed class Applier(
             return true;
         }
 
-        bool queries = !(IsResuming && HasMore) && reads.TryTakeReady(_queries);
-        Store?.Prepare(_queries);
         ReadOnlySpan<byte> records = NextPiece();
+        if (IsHalted)
+        {
+            return true;
+        }
+
+        // Queries run before the batch, so they must not see the version that it raises.
+        bool queries = !(IsResuming && HasMore) && _progress.Rise is null && reads.TryTakeReady(_queries.Items);
+        Store?.Prepare(_queries.Items);
         if (records.IsEmpty && !queries && Store is not { HasWork: true })
         {
             return any;
@@ -363,10 +367,11 @@ internal sealed class Applier(
         _state = Idle;
         _offloading?.WorkerReturned();
         MarkFree();
-        ResumeQueries();
+        _queries.Resume();
         if (_error is not null)
         {
             Fail(_error);
+            _error = null;
         }
         else if (_copyLength > 0)
         {
@@ -385,6 +390,7 @@ internal sealed class Applier(
         _count = 0;
         _plain = 0;
         _copyLength = 0;
+        _progress.Rise = null;
         ulong next = Next;
         ulong last = Last;
         if (next > last || Store is { IsOpen: false })
@@ -413,8 +419,16 @@ internal sealed class Applier(
         return default;
     }
 
-    private ReadOnlySpan<byte> Record(ReadOnlySpan<byte> records) =>
-        History is null ? records : History.Take(records, out _count);
+    private ReadOnlySpan<byte> Record(ReadOnlySpan<byte> records)
+    {
+        if (Releases is not null)
+        {
+            records = Releases.Take(records, _plain > 0, ref _count);
+            _progress.Rise = Releases.Rise;
+        }
+
+        return History is null || records.IsEmpty ? records : History.Take(records, out _count);
+    }
 
     private void Apply(ReadOnlySpan<byte> records)
     {
@@ -426,6 +440,11 @@ internal sealed class Applier(
         _memory!.Replies.Clear();
         _progress.Index = _first;
         _progress.Restored = _memory!.Restored;
+        if (_progress.Rise is { } rise)
+        {
+            ((IReleasedMachine)group.Machine).Raise(rise);
+        }
+
         Sessions.Apply(group.Machine, records, _progress, _memory!.Replies, _repliesWanted, _plain);
         Executed(records);
     }
@@ -436,6 +455,7 @@ internal sealed class Applier(
         {
             Observer.Executed(records, last);
             History?.Executed(last);
+            Releases?.Executed();
         }
     }
 
@@ -443,35 +463,6 @@ internal sealed class Applier(
     {
         memory.Return(_memory!);
         _memory = null;
-    }
-
-    private void RunQueries()
-    {
-        foreach (ReadyRead read in _queries)
-        {
-            Volatile.Write(ref _runningQuery, _runningQuery + 1);
-            if (read.Point.IsGranted && read.Request.Level.Level == ReadLevel.AsOf)
-            {
-                VersionedReads.Run(group, read);
-            }
-            else
-            {
-                read.Request.Run(group.Machine, read.Point);
-            }
-        }
-
-        Volatile.Write(ref _runningQuery, -1);
-    }
-
-    private void ResumeQueries()
-    {
-        foreach (ReadyRead read in _queries)
-        {
-            reads.CheckAgain(read);
-            shard.Completions.Add(read.Request);
-        }
-
-        _queries.Clear();
     }
 
     private void Finish(ReadOnlySpan<byte> records)
@@ -486,7 +477,16 @@ internal sealed class Applier(
         History?.Applied();
     }
 
-    private void Fail(Exception error) => group.Control.Fail(Store?.Fault ?? new EngineFault(
-        $"the state machine of group '{group.Name}' threw at index {_progress.Index}: {error.Message}; "
-        + "the group has stopped here to prevent divergence; fix Apply and restart", error));
+    private void Fail(Exception error)
+    {
+        if (Store?.Fault is null && Releases?.TryHandle(error, _first + (ulong)_count - 1) == true)
+        {
+            return;
+        }
+
+        string where = Store is null ? "at" : "in the batch that starts at";
+        group.Control.Fail(Store?.Fault ?? new EngineFault(
+            $"the state machine of group '{group.Name}' threw {where} index {_progress.Index}: {error.Message}; "
+            + "the group has stopped here to prevent divergence; fix the cause and restart", error));
+    }
 }

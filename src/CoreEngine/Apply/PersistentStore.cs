@@ -8,6 +8,7 @@ using System.Threading.Tasks;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Reads;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Apply;
 
@@ -91,7 +92,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
             CommittedBatch run = sessions.BeginRun(log.Span, progress, out int length, out _);
             ValueTask work = run.First <= _stored
                 ? ReplayAsync(log[..length], replies)
-                : CommitAsync(CreateBatch(run, log[..length], sessions, replies));
+                : CommitAsync(CreateBatch(run, log[..length], sessions, replies, progress.Rise));
             progress.Index = run.First;
             await work.ConfigureAwait(false);
             sessions.EndRun(replies);
@@ -196,7 +197,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     }
 
     private PersistentBatch CreateBatch(
-        in CommittedBatch run, ReadOnlyMemory<byte> log, SessionStage sessions, ReplyBuffer replies)
+        in CommittedBatch run, ReadOnlyMemory<byte> log, SessionStage sessions, ReplyBuffer replies, VersionRise? rise)
     {
         Invariant.Holds(run.First == _stored + 1);
         var commands = new List<PersistentCommand>(run.Count);
@@ -207,7 +208,10 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
 
         (ulong first, ulong last) = (run.First, _stored + (ulong)run.Count);
         return new PersistentBatch(commands, last, _keepFrom, replies, () => ProgressRecord.Encode(
-            _owner, first, last, isRestoring: false, ProgressRecord.EncodeEntries(log.Span, sessions, replies)));
+            _owner, first, last, isRestoring: false, ProgressRecord.EncodeEntries(log.Span, sessions, replies)))
+        {
+            Rise = rise,
+        };
     }
 
     private ValueTask MarkAsync(ulong index, bool isRestoring)

@@ -38,7 +38,7 @@ internal static class BackupFormat
 
     /// <summary>Members and signatures belong to the old cluster and are left out.</summary>
     internal static bool Includes(SnapshotSection section) =>
-        section is SnapshotSection.Sessions or SnapshotSection.Machine;
+        section is SnapshotSection.Sessions or SnapshotSection.Releases or SnapshotSection.Machine;
 
     internal static void Complete(BackupSummary info, byte[] checksum, IEnumerable<ItemHeader> items)
     {

@@ -55,8 +55,8 @@ internal sealed class CheckpointVoter(
 
     public void Executed(ulong last)
     {
-        // Raft compares digests through its own messages.
-        if (last == ledger.RoundIndex && ledger.IsByzantine && group.Options.DigestEvery != 0)
+        // Raft compares digests through its own messages, and a group in strict mode through its own entries.
+        if (last == ledger.RoundIndex && ledger.IsByzantine && group.Options.DigestEvery != 0 && !sessions.IsStrict)
         {
             _executedDigest = (last, unchecked(group.Machine.StateDigest * 0x9E3779B97F4A7C15) ^ sessions.Digest);
         }

@@ -54,7 +54,12 @@ internal sealed class SnapshotFetcher(
         snapshots.Signed!.Agreement!.DownloadIndex is > 0 and ulong index
         && index == ledger.SnapshotIndex && index > NewestIndex;
 
-    private bool IsNeeded => !snapshots.IsInstalling && (driver.NeedsSnapshot || NeedsCopy);
+    private bool IsNeeded =>
+        !snapshots.IsInstalling && (driver.NeedsSnapshot || NeedsCopy || group.IsRebuilding);
+
+    /// <summary>A snapshot up to this index is of no use.</summary>
+    private ulong HeldIndex =>
+        group.Pause is { } pause ? pause.SnapshotIndexMin - 1 : NeedsCopy ? NewestIndex : group.Frontiers.Applied;
 
     public bool TryFastForward(in TrimCertificate proof) => proof.SnapshotIndex <= group.Frontiers.Committed;
 
@@ -147,7 +152,7 @@ internal sealed class SnapshotFetcher(
         _isQuerying = false;
         _timeoutAtNs = _shard.Now + (_shard.LeaderlessPatienceNs / 4);
         var certificate = CheckpointCertificate.Read(body);
-        if (body.IsEmpty || certificate?.Checkpoint.Index <= (NeedsCopy ? NewestIndex : group.Frontiers.Applied))
+        if (body.IsEmpty || certificate?.Checkpoint.Index <= HeldIndex)
         {
             return ReceiveResult.Stale;
         }

@@ -83,6 +83,12 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     internal ImmutableSortedDictionary<LogEvent, string> Problems { get; private set; } =
         ImmutableSortedDictionary<LogEvent, string>.Empty;
 
+    /// <summary>Any thread. Set while the replica applies and serves nothing, but still replicates and votes.</summary>
+    internal ApplyPause? Pause { get; set; }
+
+    /// <summary>The replica has paused, and waits for a peer's snapshot.</summary>
+    internal bool IsRebuilding => Pause is not null && Options.Rebuild;
+
     /// <summary>Any thread. Null for the control group, whose calls are the engine's own.</summary>
     internal CallMonitor? Monitor => Number == 0 ? null : shard.Monitor;
 

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Releases;
 
 namespace CoreEngine.HotStuff;
 
@@ -49,12 +50,14 @@ internal ref struct CommandBatch
     }
 
     /// <summary>Whether every replica can apply the batch. Compressed and protocol entries are not allowed.</summary>
-    internal static bool IsValid(ReadOnlySpan<byte> body, Func<ReadOnlySpan<byte>, bool>? validator)
+    internal static bool IsValid(
+        ReadOnlySpan<byte> body, Func<ReadOnlySpan<byte>, bool>? validator, GroupReleases? releases = null)
     {
         bool isValid = TryOpen(body, out CommandBatch batch);
         while (isValid && batch.TryRead(out EntryFlags kind, out ReadOnlySpan<byte> payload))
         {
-            isValid = validator is null || IsAccepted(validator, kind, payload);
+            isValid = (validator is null || IsAccepted(validator, kind, payload))
+                && releases?.MayVoteFor(kind, payload) != false;
         }
 
         return isValid && batch.Commands.IsEmpty;

@@ -48,7 +48,7 @@ internal sealed class Consensus : IHotStuffHost
     public ulong SaveSafety(ReadOnlySpan<byte> record) => _votes.SaveSafety(_writes, Ring.Epoch, record);
 
     public bool IsValidBatch(ReadOnlySpan<byte> body) =>
-        CommandBatch.IsValid(body, _group.Options.Byzantine!.ValidateCommand);
+        CommandBatch.IsValid(body, _group.Options.Byzantine!.ValidateCommand, _group.Releases);
 
     public bool Commit(in CommittedBlock block) => _ledger.Append(block, _batches);
 

@@ -292,6 +292,7 @@ internal sealed class EngineLoop
         group.Driver.Stop(new Refusal(code));
         group.Checkpoints?.Stop(new Refusal(code));
         group.Feed?.Stop(new Refusal(code));
+        group.Releases?.Stop(new Refusal(code));
         Completions.Flush(Now);
     }
 

@@ -8,6 +8,7 @@ using CoreEngine.Proposals;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Reads;
 using CoreEngine.Telemetry;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Loop;
 
@@ -20,6 +21,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly Refusal _subQuorumRefusal = group.Driver.SubQuorumRefusal;
     private readonly int _commandBytesMax = group.Driver.CommandBytesMax;
     private readonly CallMonitor? _monitor = group.Context.Monitor;
+    private readonly CommandGate? _gate = group.Releases?.Gate;
     private bool _isHurried;
 
     internal CommandCompressor Compressor { get; } = new(group.Options is { CompressCommands: true, Byzantine: null });
@@ -45,7 +47,8 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         CancellationToken cancellationToken)
     {
         isQueued = false;
-        if (_context.IsStopped(out Refusal refusal) || IsTooLarge(command.Length, out refusal))
+        if (_context.IsStopped(out Refusal refusal) || IsTooLarge(command.Length, out refusal)
+            || (_gate is not null && !TryScreen(ref command, terms.Identity.Kind, out refusal)))
         {
             return Refused(refusal);
         }
@@ -112,7 +115,8 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     {
         ticket = default;
         if (_context.IsStopped(out refusal) || IsTooLarge(command.Length, out refusal)
-            || IsUnsupported(_context.Options.Durability, out refusal))
+            || IsUnsupported(_context.Options.Durability, out refusal)
+            || (_gate is not null && !TryScreen(ref command, EntryFlags.None, out refusal)))
         {
             return RefuseTicket(refusal);
         }
@@ -230,6 +234,18 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         int limit = int.Min(_commandBytesMax, _queue.PayloadBytesMax - EntryIdentity.BytesMax);
         refusal = length > limit ? new Refusal(RefusalCode.EntryTooLarge, (ulong)length, (ulong)limit) : default;
         return length > limit;
+    }
+
+    /// <summary>A typed group's replicas pause at a command that they cannot read, so none may reach its log.</summary>
+    private bool TryScreen(scoped ref ReadOnlySpan<byte> command, EntryFlags kind, out Refusal refusal)
+    {
+        refusal = _context.Pause?.Refusal ?? default;
+        if (refusal.Code == RefusalCode.None && kind != EntryFlags.SessionControl)
+        {
+            command = _gate!.Screen(command, out refusal);
+        }
+
+        return refusal.Code == RefusalCode.None && !IsTooLarge(command.Length, out refusal);
     }
 
     private bool IsWitness(out Refusal refusal)

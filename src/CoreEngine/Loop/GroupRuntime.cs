@@ -15,8 +15,10 @@ using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Reads;
+using CoreEngine.Releases;
 using CoreEngine.Snapshots;
 using CoreEngine.Storage;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Loop;
 
@@ -43,6 +45,7 @@ internal sealed class GroupRuntime : IGroupControl
         Applier = new Applier(shard, Context, Proposals, Reads, Log.ApplyWindow, loop.ApplyMemory);
         Snapshots = new GroupSnapshots(shard, Context, Applier);
         Driver = createDriver(this);
+        Releases = Machine is IReleasedMachine typed ? new(Context, typed, Applier, Snapshots, Driver) : null;
         Inbox = new GroupInbox(loop, this);
         Applier.Snapshots = Snapshots;
         Applier.Observer = Driver;
@@ -68,6 +71,9 @@ internal sealed class GroupRuntime : IGroupControl
 
     /// <summary>Null unless the group has keys.</summary>
     internal GroupCheckpoints? Checkpoints { get; }
+
+    /// <summary>Null unless the state machine is typed.</summary>
+    internal GroupReleases? Releases { get; }
 
     internal IGroupDriver Driver { get; }
 
@@ -150,7 +156,8 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>When the group wants a turn at the latest. Monotonic nanoseconds.</summary>
     internal long Deadline => long.Min(
         long.Min(long.Min(Core.Deadline, Driver.Deadline), Feed?.Deadline ?? long.MaxValue),
-        long.Min(Snapshots.Deadline, Checkpoints?.Deadline ?? long.MaxValue));
+        long.Min(
+            Snapshots.Deadline, long.Min(Checkpoints?.Deadline ?? long.MaxValue, Releases?.Deadline ?? long.MaxValue)));
 
     /// <summary>Any thread.</summary>
     internal GroupFeed OpenFeed() =>

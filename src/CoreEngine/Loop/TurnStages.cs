@@ -183,6 +183,7 @@ internal sealed class TurnStages(EngineLoop loop)
         }
 
         bool any = group.Driver.Step();
+        any |= group.Releases?.Step(mayAppend: !(loop.IsLogFull && group.IsLeader)) == true;
         any |= !group.Applier.IsStalled && group.Reads.Drain();
         group.Reads.AskHeld();
         any |= group.Driver.ServeRequests();

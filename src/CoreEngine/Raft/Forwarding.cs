@@ -6,6 +6,8 @@ using CoreEngine.Model;
 using CoreEngine.Proposals;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Raft;
+using CoreEngine.Protocol.Releases;
+using CoreEngine.Protocol.Wire;
 using CoreEngine.Storage;
 
 namespace CoreEngine.Raft;
@@ -39,7 +41,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     internal int Send(Span<byte> batch, uint leader)
     {
         bool isReady = leader != 0 && leader != loop.Replica && !Returns.IsGivingWay(leader);
-        if (!isReady || !group.Options.Forward)
+        if (!isReady || !(group.Options.Forward || IsAboutReleases(batch)))
         {
             return 0;
         }
@@ -105,6 +107,10 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             Refuse(header, body, result);
         }
     }
+
+    private static bool IsAboutReleases(ReadOnlySpan<byte> batch) =>
+        new ProposalReader(batch).TryRead(out Proposal first)
+        && EntryIdentity.Read(first.Kind, first.Payload) == ReleaseEntry.Identity;
 
     /// <returns>False for a duplicate, an overtaken frame, or a frame from a non-member.</returns>
     private bool IsNew(in FrameHeader header)

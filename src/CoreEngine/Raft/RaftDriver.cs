@@ -160,6 +160,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public int Submit(Span<byte> batch, out Refusal refusal) => Submitter.Submit(batch, out refusal);
 
+    public void RequestLevel(int level) => core.RequestLevel(level);
+
     public bool TryStage(in PersistItem item) => RaftRecords.TryStage(loop, group, item);
 
     public void EndTurn() => _transfers?.Answer(group.Outputs);
@@ -270,7 +272,11 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             type, header.Group, header.From, header.To, header.Term, header.Sequence, header.Correlation, header.Flags);
         ReceiveResult result = core.Receive(new Message(message, body), group.Outputs);
         loop.Counters.Count(result);
-        if (result == ReceiveResult.Accepted && type == MessageType.InstallSnapshot)
+
+        // The core needs no snapshot of entries that it holds, but a state that is being rebuilt does.
+        bool isWanted = result == ReceiveResult.Accepted
+            || (result == ReceiveResult.Stale && group.Context.IsRebuilding && header.Term == core.Status.Term);
+        if (isWanted && type == MessageType.InstallSnapshot)
         {
             _snapshots.OnPiece(header, body);
         }

@@ -110,7 +110,7 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
     public bool Step()
     {
         bool any = StepReceiving();
-        ulong wanted = core.SnapshotPeers;
+        ulong wanted = core.SnapshotPeers | Rebuilding();
         if (wanted == 0 && _sending.Count == 0)
         {
             return any;
@@ -161,6 +161,24 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
     }
 
     public bool TryFastForward(in TrimCertificate proof) => core.TryFastForward(proof, group.Outputs);
+
+    /// <summary>The members that rebuild their state and can use the newest snapshot, by member index.</summary>
+    private ulong Rebuilding()
+    {
+        if (group.Releases?.Rebuilds is not { Count: > 0 } requests || !group.IsLeader)
+        {
+            return 0;
+        }
+
+        ulong members = 0;
+        ulong newest = loop.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
+        foreach ((uint replica, ulong index) in requests)
+        {
+            members |= index <= newest && core.PlaceOf(replica) is >= 0 and int member ? 1UL << member : 0;
+        }
+
+        return members;
+    }
 
     private bool StepReceiving()
     {

@@ -21,14 +21,17 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
     private readonly ulong _every = (ulong)group.Options.DigestEvery;
     private DigestBoard? _board;
 
+    /// <summary>A group in strict mode compares its state through the log instead.</summary>
+    private bool IsOn => _every != 0 && !group.Sessions.IsStrict;
+
     /// <summary>A state after this entry is compared.</summary>
-    internal bool IsPoint(ulong index) => _every != 0 && index % _every == 0 && index >= group.Applier.ResumeIndex;
+    internal bool IsPoint(ulong index) => IsOn && index % _every == 0 && index >= group.Applier.ResumeIndex;
 
     /// <summary>The last entry of a batch that begins at <paramref name="first"/> and could go to
     /// <paramref name="last"/>: it ends where a digest is taken.</summary>
     internal ulong EndOf(ulong first, ulong last)
     {
-        if (_every == 0)
+        if (!IsOn)
         {
             return last;
         }
@@ -80,7 +83,7 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
             return ReceiveResult.Stranger;
         }
 
-        if (_every == 0 || BoardOf().Open(told.Index) is not { } point)
+        if (!IsOn || BoardOf().Open(told.Index) is not { } point)
         {
             return ReceiveResult.Stale;
         }

@@ -17,6 +17,7 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
     private readonly ArrayBufferWriter<byte> _sessions = new();
     private readonly ArrayBufferWriter<byte> _checkpoints = new();
     private readonly ArrayBufferWriter<byte> _certificate = new();
+    private readonly ArrayBufferWriter<byte> _releases = new();
     private uint _ordinal;
     private ulong _content;
     private long _machineBytes;
@@ -30,6 +31,8 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
     internal ReadOnlyMemory<byte> Checkpoints => _checkpoints.WrittenMemory;
 
     internal ReadOnlyMemory<byte> Certificate => _certificate.WrittenMemory;
+
+    internal ReadOnlyMemory<byte> Releases => _releases.WrittenMemory;
 
     /// <summary>All chunks were decoded, and together they are what the manifest says.</summary>
     internal bool IsAtEnd => _ordinal == manifest.Chunks;
@@ -92,6 +95,9 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
             case SnapshotSection.Certificate:
                 _certificate.Write(raw);
                 return _certificate.WrittenCount <= SnapshotFormat.SmallSectionBytesMax;
+            case SnapshotSection.Releases:
+                _releases.Write(raw);
+                return _releases.WrittenCount <= SnapshotFormat.SmallSectionBytesMax;
             default:
                 machine.Write(raw);
                 _machineBytes += raw.Length;

@@ -70,7 +70,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Those of them that came from elsewhere.</summary>
     internal long Installed { get; private set; }
 
-    private bool CanCapture => applier.IsIdle
+    private bool CanCapture => applier.IsIdle && group.Pause is null
         && group.Frontiers.Applied <= group.Frontiers.Durable
         && group.CommitProof.Index >= group.Frontiers.Applied;
 
@@ -80,7 +80,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         {
             long age = group.Options.Snapshots.Age.Ticks * 100;
             bool isAging = age > 0 && !IsDue && _sinceNs != 0 && !_hasNone && _taking is null && _restoring is null;
-            return isAging ? _sinceNs + age : long.MaxValue;
+            return isAging && group.Pause is null ? _sinceNs + age : long.MaxValue;
         }
     }
 
@@ -146,7 +146,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         ReplaceLost();
         TrimRule.TrimExpired(shard, group, Transfer, Retention);
-        IsDue = IsWanted();
+        IsDue = group.Pause is null && IsWanted();
         any |= Signed?.Agreement is { } agreement && BeginIfAgreed(agreement);
         TrimReclaimed();
         return (IsDue && CanCapture && TryBegin()) || any;
@@ -358,7 +358,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _arrived = null;
         SnapshotManifest manifest = file.Manifest;
         ulong applied = group.Frontiers.Applied;
-        if (manifest.Index <= applied)
+        if (manifest.Index <= applied || manifest.Index < group.Pause?.SnapshotIndexMin)
         {
             if (manifest.Index == Signed?.Agreement?.DownloadIndex)
             {
@@ -372,7 +372,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         // What cannot be read is never applied from the log: then the machine is restored all the same.
         bool isHeld = Transfer.TryFastForward(manifest.Certificate);
-        if (isHeld && !group.Suffix.Holes.Touches(applied + 1, manifest.Index))
+        if (isHeld && group.Pause is null && !group.Suffix.Holes.Touches(applied + 1, manifest.Index))
         {
             return true;
         }
@@ -405,6 +405,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         applier.Sessions.Restore(ended.Sessions);
         bool isSound = ended.AreSessionsValid;
         isSound &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
+        isSound &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index) ?? true;
         isSound &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
         if (!isSound)
         {

@@ -2,6 +2,7 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Snapshots;
 
@@ -98,7 +99,14 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
 
     private Refusal Diverge(ulong index)
     {
-        if (group.Options.DigestEvery == 0)
+        if (group.Machine is IReleasedMachine { Rules.IsStrict: true })
+        {
+            // Two releases may write one state differently. The comparison of states finds a real difference.
+            DownloadIndex = index;
+            group.Report(
+                LogEvent.ReleaseChanged, $"a quorum wrote the snapshot at index {index} differently; downloading it");
+        }
+        else if (group.Options.DigestEvery == 0)
         {
             DownloadIndex = index;
             group.Report(

@@ -83,6 +83,8 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
     internal ReadOnlyMemory<byte> Checkpoints => _decoder.Checkpoints;
 
+    internal ReadOnlyMemory<byte> Releases => _decoder.Releases;
+
     /// <summary>Goes on. Returns true when something was done.</summary>
     internal bool Step()
     {

@@ -39,6 +39,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private readonly ReadOnlyMemory<byte> _configuration;
     private readonly SessionStage _stage;
     private readonly ReadOnlyMemory<byte> _checkpoints;
+    private readonly ReadOnlyMemory<byte> _releases;
     private readonly SnapshotAgreement? _agreement;
     private ReadOnlyMemory<byte> _sessions;
     private byte[]? _certificate;
@@ -64,6 +65,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         SignedSnapshots? signed)
     {
         _checkpoints = signed?.Capture() ?? default;
+        _releases = applier.Releases?.Capture() ?? default;
         _agreement = signed?.Agreement;
         _configuration = configuration;
         _stage = applier.Sessions;
@@ -291,6 +293,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _encoder.Add(SnapshotSection.Configuration, _configuration);
         _encoder.Add(SnapshotSection.Sessions, _sessions);
         _encoder.Add(SnapshotSection.Checkpoints, _checkpoints);
+        _encoder.Add(SnapshotSection.Releases, _releases);
         _mayHaveBytes = true;
     }
 

@@ -157,6 +157,8 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     protected IReadOnlyList<T> Query<T>(string sql, Func<DbDataReader, T> map, params ReadOnlySpan<object?> values) =>
         Connection.Query(sql, map, values);
 
+    private protected sealed override IComparableState? CaptureComparable() => Capture() as IComparableState;
+
     private TReply ApplyAtomically(TCommand command, CommandContext context)
     {
         const string Undo = "ROLLBACK TO coreengine_command; RELEASE coreengine_command";

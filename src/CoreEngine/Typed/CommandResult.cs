@@ -49,8 +49,9 @@ public readonly struct CommandResult<TReply>
     /// <summary>Why there is no reply, or null if there is one.</summary>
     public string? Error => Status switch
     {
-        CommandStatus.Refused => Receipt.Refusal.ToString(),
-        CommandStatus.Unknown => "The command was not decided in time. It may or may not take effect.",
+        CommandStatus.Refused => _error ?? Receipt.Refusal.ToString(),
+        CommandStatus.Unknown =>
+            "The call timed out, or this replica stopped or lost its leader. The command may or may not take effect.",
         _ => _error,
     };
 

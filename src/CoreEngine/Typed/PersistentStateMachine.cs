@@ -46,6 +46,9 @@ public abstract class PersistentStateMachine<TCommand, TReply>
     /// <inheritdoc/>
     public abstract ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken);
 
+    /// <summary>The application's own snapshots cannot be hashed, so only its digest is compared.</summary>
+    private protected override IComparableState? CaptureComparable() => null;
+
     /// <summary>Decodes a batch's commands, applies them in order, and records their replies.</summary>
     /// <param name="batch">The batch.</param>
     /// <param name="apply">Applies one command. It may throw <see cref="CommandRejectedException"/> if it has changed
@@ -57,20 +60,21 @@ public abstract class PersistentStateMachine<TCommand, TReply>
         ArgumentNullException.ThrowIfNull(apply);
         if (batch.Rise is { } rise)
         {
-            OnVersionRaised(rise.PreviousVersion, rise.Context);
+            Raise(rise);
         }
 
         foreach (PersistentCommand entry in batch.Commands)
         {
-            if (!TryDecode(entry.Bytes.Span, entry.Index, out TCommand? command))
+            CommandContext context = ContextOf(entry.Index, entry.Term, entry.Stamp);
+            if (!TryDecode(entry.Bytes.Span, context, out TCommand command, out ReadOnlySpan<byte> undecodable))
             {
-                batch.Reply(entry, Reject(entry.Index));
+                batch.Reply(entry, undecodable);
                 continue;
             }
 
             try
             {
-                TReply reply = await apply(command, new(entry.Index, entry.Term, entry.Stamp)).ConfigureAwait(false);
+                TReply reply = await apply(command, context).ConfigureAwait(false);
                 batch.Reply(entry, Encode(reply, entry.Index));
             }
             catch (CommandRejectedException rejection)

@@ -71,14 +71,16 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     private ReadOnlySpan<byte> ApplyOne(scoped in CommittedEntry entry, bool isReplyWanted)
     {
         ulong index = entry.Index;
-        if (!TryDecode(entry.Command, index, out TCommand? command))
+        CommandContext context = ContextOf(index, entry.Term, entry.Stamp);
+        if (!TryDecode(entry.Command, context, out TCommand command, out ReadOnlySpan<byte> undecodable))
         {
-            return Reject(index);
+            return undecodable;
         }
 
         try
         {
-            TReply reply = Apply(command, new CommandContext(index, entry.Term, entry.Stamp));
+            TReply reply = Apply(command, context);
+            Current = null;
             return isReplyWanted ? Encode(reply, index) : default;
         }
         catch (CommandRejectedException rejection)

@@ -1,5 +1,4 @@
 using System;
-using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Threading;
 using System.Threading.Tasks;
@@ -10,12 +9,8 @@ namespace CoreEngine;
 
 /// <summary>Typed proposals and queries. Awaiting and cancellation work as for <see cref="Group"/>.</summary>
 [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
-[SuppressMessage("Reliability", "CA2000", Justification = "a proposal returns itself to its pool when awaited")]
 public static class TypedGroup
 {
-    [ThreadStatic]
-    private static ArrayBufferWriter<byte>? _commandBuffer;
-
     /// <summary>Returns the typed view of a group.</summary>
     /// <exception cref="ArgumentException">The group's state machine has another type.</exception>
     public static IGroup<TMachine> As<TMachine>(this Group group)
@@ -28,16 +23,14 @@ public static class TypedGroup
     }
 
     /// <summary>Proposes a command and waits until a quorum has stored it and this replica has applied it.</summary>
-    /// <remarks>If the serializer throws, so does this call, and nothing is proposed.</remarks>
+    /// <remarks>If the serializer throws, so does this call, and nothing is proposed. A command that JSON cannot carry,
+    /// or that a member's release cannot read yet, is refused.</remarks>
     /// <exception cref="OperationCanceledException">The wait was cancelled. The command may still commit.</exception>
     public static ValueTask<CommandResult<TReply>> ProposeAsync<TCommand, TReply>(
         this IGroup<TypedStateMachine<TCommand, TReply>> group,
         TCommand command,
-        CancellationToken cancellationToken = default)
-    {
-        TypedProposal<TReply> call = Prepare(group, command, out ReadOnlySpan<byte> bytes);
-        return call.Wrap(group.Group.ProposeAsync(bytes, Durability.QuorumDurable, call.Memory, cancellationToken));
-    }
+        CancellationToken cancellationToken = default) =>
+        TypedSubmitter.Propose(group, command, default, cancellationToken);
 
     /// <summary>Proposes a command that takes effect at most once within the key's retention period. A retry with the
     /// same key and command returns the first reply or rejection.</summary>
@@ -48,8 +41,8 @@ public static class TypedGroup
         IdempotencyKey key,
         CancellationToken cancellationToken = default)
     {
-        TypedProposal<TReply> call = Prepare(group, command, out ReadOnlySpan<byte> bytes);
-        return call.Wrap(group.Group.ProposeAsync(bytes, key, call.Memory, cancellationToken));
+        key.ThrowIfDefault();
+        return TypedSubmitter.Propose(group, command, new(key, null), cancellationToken);
     }
 
     /// <summary>Proposes a command in a session, which retries it across leader changes and applies it once.</summary>
@@ -62,9 +55,9 @@ public static class TypedGroup
         CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(session);
-        TypedProposal<TReply> call = Prepare(group, command, out ReadOnlySpan<byte> bytes);
+        ArgumentNullException.ThrowIfNull(group);
         return session.BelongsTo(group.Group)
-            ? call.Wrap(session.ProposeAsync(bytes, call.Memory, cancellationToken))
+            ? TypedSubmitter.Propose(group, command, new(default, session), cancellationToken)
             : throw new ArgumentException("The session was opened on another group or replica.", nameof(session));
     }
 
@@ -83,23 +76,28 @@ public static class TypedGroup
     {
         ArgumentNullException.ThrowIfNull(group);
         ArgumentNullException.ThrowIfNull(query);
-        return group.Group.QueryAsync(
-            static (TMachine machine, Func<TMachine, TResult> run) => run(machine), query, level, cancellationToken);
+
+        // The query may need a migration that a new group is about to run.
+        return level.Level == ReadLevel.Linearizable && group.Group.Runtime.Releases is { MayRaiseVersion: true }
+            ? QueryWhenOpenAsync(group.Group, query, level, cancellationToken)
+            : Query(group.Group, query, level, cancellationToken);
     }
 
-    /// <param name="bytes">The serialized command, valid until this thread's next proposal.</param>
-    private static TypedProposal<TReply> Prepare<TCommand, TReply>(
-        IGroup<TypedStateMachine<TCommand, TReply>> group, TCommand command, out ReadOnlySpan<byte> bytes)
+    private static ValueTask<QueryResult<TResult>> Query<TMachine, TResult>(
+        Group group, Func<TMachine, TResult> query, Read level, CancellationToken cancellationToken)
+        where TMachine : IStateMachine => group.QueryAsync(
+        static (TMachine machine, Func<TMachine, TResult> run) => run(machine), query, level, cancellationToken);
+
+    private static async ValueTask<QueryResult<TResult>> QueryWhenOpenAsync<TMachine, TResult>(
+        Group group, Func<TMachine, TResult> query, Read level, CancellationToken cancellationToken)
+        where TMachine : IStateMachine
     {
-        ArgumentNullException.ThrowIfNull(group);
-        TypedStateMachine<TCommand, TReply> machine = group.Machine;
-        ArrayBufferWriter<byte> buffer = _commandBuffer ?? new();
-        _commandBuffer = null;
-        buffer.ResetWrittenCount();
-        machine.CommandSerializer.Serialize(command ?? throw new ArgumentNullException(nameof(command)), buffer);
-        _commandBuffer = buffer.Capacity <= Limits.EntryBytesMax ? buffer : null;
-        bytes = buffer.WrittenSpan;
-        return TypedProposal<TReply>.Rent(machine.ReplySerializer);
+        var opened = new TaskCompletionSource<Refusal>(TaskCreationOptions.RunContinuationsAsynchronously);
+        group.Runtime.Releases!.Defer(opened.SetResult);
+        Refusal refusal = await opened.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
+        return refusal.Code == RefusalCode.None
+            ? await Query(group, query, level, cancellationToken).ConfigureAwait(false)
+            : new(ReadResult.Refused(refusal), default);
     }
 
     private sealed record View<TMachine>(Group Group, TMachine Machine) : IGroup<TMachine>;

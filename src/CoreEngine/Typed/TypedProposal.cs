@@ -28,6 +28,9 @@ internal sealed class TypedProposal<TReply> : GrowableReply, IValueTaskSource<Co
 
     private TypedProposal() => _resume = Resume;
 
+    /// <summary>Names the member for which the command was refused. Set before the call completes.</summary>
+    internal string? Error { get; set; }
+
     [SuppressMessage("Reliability", "CA2000", Justification = "it holds only managed memory")]
     internal static TypedProposal<TReply> Rent(ISerializer<TReply> serializer)
     {
@@ -84,7 +87,10 @@ internal sealed class TypedProposal<TReply> : GrowableReply, IValueTaskSource<Co
         }
 
         Receipt receipt = _pending.Result;
-        CommandResult<TReply> result = ReplyCodec.Read(receipt, GetSpan()[..receipt.ReplyLength], _serializer!);
+        CommandResult<TReply> result = Error is null
+            ? ReplyCodec.Read(receipt, GetSpan()[..receipt.ReplyLength], _serializer!)
+            : new(receipt, CommandStatus.Refused, error: $"{receipt.Refusal.Code}: {Error}");
+        Error = null;
         _pending = default;
         _serializer = null;
         Shrink();

@@ -1,21 +1,18 @@
 using System;
 using System.Buffers;
-using System.Diagnostics.CodeAnalysis;
+using System.Collections.Generic;
+using System.Linq;
 using System.Numerics;
+using System.Threading;
 using CoreEngine.Typed;
 
 namespace CoreEngine;
 
-/// <summary>Lets the engine give a state machine its log.</summary>
-internal interface ILoggingMachine
-{
-    void LogTo(Action<string> warn);
-}
-
 /// <summary>What all typed state machines share. Derive from one of its subclasses.</summary>
-public abstract class TypedStateMachine<TCommand, TReply> : ILoggingMachine
+public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 {
     private readonly ArrayBufferWriter<byte> _reply = new();
+    private IReadOnlyList<string> _skipped = [];
     private Action<string>? _warn;
     private long _serializerErrors;
 
@@ -27,16 +24,32 @@ public abstract class TypedStateMachine<TCommand, TReply> : ILoggingMachine
         ReplySerializer = replies;
     }
 
+    /// <summary>The group's application version at the applied index. Use it in queries.</summary>
+    public int ActiveApplicationVersion => Rules.Version;
+
+    int IReleasedMachine.Version => ApplicationVersion;
+
+    ApplyRules IReleasedMachine.Rules
+    {
+        get => Rules;
+        set => Rules = value;
+    }
+
+    CommandContext? IReleasedMachine.Failed => Current;
+
     internal ISerializer<TCommand> CommandSerializer { get; }
 
     internal ISerializer<TReply> ReplySerializer { get; }
 
-    /// <summary>A hash of the indexes of rejected commands. It exposes a replica that rejects what the others apply,
-    /// such as an old version that cannot decode a new command.</summary>
-    private protected ulong RejectionDigest { get; set; }
-
     /// <summary>The rules for the commands that are being applied, or the snapshot that is being captured.</summary>
     internal ApplyRules Rules { get; set; }
+
+    /// <summary>Replaced when the state machine joins a group.</summary>
+    internal CommandGate<TCommand> Gate
+    {
+        get => field ??= new(CommandSerializer, Warn, waitingMax: 0);
+        private set;
+    }
 
     /// <summary>The highest version of the application's behaviour that this release implements. The default is 0.
     /// </summary>
@@ -44,34 +57,81 @@ public abstract class TypedStateMachine<TCommand, TReply> : ILoggingMachine
     /// never falls. Use <see cref="CommandContext.ApplicationVersion"/> to change what a command does.</remarks>
     protected virtual int ApplicationVersion => 0;
 
-    void ILoggingMachine.LogTo(Action<string> warn) => _warn = warn;
-
-    /// <summary>Runs once on every replica, at the index where the group's version rises. The rules for Apply hold.
+    /// <summary>A hash of the indexes of rejected commands. It exposes a replica that rejects what the others apply.
     /// </summary>
+    private protected ulong RejectionDigest { get; set; }
+
+    /// <summary>The command that has been decoded and has no reply yet.</summary>
+    private protected CommandContext? Current { get; set; }
+
+    CommandGate IReleasedMachine.Attach(Action<string> warn, IReadOnlyList<string> skipped, int waitingMax)
+    {
+        (_warn, _skipped, Rules, Current) = (warn, skipped, default, null);
+        return Gate = new(CommandSerializer, Warn, waitingMax);
+    }
+
+    void IReleasedMachine.Raise(in VersionRise rise) => Raise(rise);
+
+    IComparableState? IReleasedMachine.CaptureComparable() => CaptureComparable();
+
+    /// <summary>Runs once on every replica, at the index where the group's version rises. It must be deterministic,
+    /// and an exception stops the group.</summary>
     /// <param name="previousVersion">The group's version until now. Versions in between may have been left out.</param>
     /// <param name="context">The position in the log, with the new version.</param>
     protected virtual void OnVersionRaised(int previousVersion, CommandContext context)
     {
     }
 
-    private protected bool TryDecode(ReadOnlySpan<byte> bytes, ulong index, [MaybeNullWhen(false)] out TCommand command)
+    private protected virtual IComparableState? CaptureComparable() =>
+        ((IStateMachine)this).Capture() as IComparableState;
+
+    private protected void Raise(in VersionRise rise) => OnVersionRaised(rise.PreviousVersion, rise.Context);
+
+    private protected CommandContext ContextOf(ulong index, ulong term, ulong stamp) =>
+        new(index, term, stamp) { ApplicationVersion = Rules.Version };
+
+    /// <param name="rejection">If the result is false, the reply, valid until the next command.</param>
+    /// <exception cref="UnreadableCommandException">Other replicas may apply the command.</exception>
+    private protected bool TryDecode(
+        scoped ReadOnlySpan<byte> bytes,
+        scoped in CommandContext context,
+        out TCommand command,
+        out ReadOnlySpan<byte> rejection)
     {
-        try
+        command = default!;
+        rejection = default;
+        if (_skipped.Count > 0 && _skipped.Contains(SkipToken.Of(context.Index, context.Stamp)))
         {
-            command = CommandSerializer.Deserialize(bytes) ?? throw new FormatException("The command is null.");
-            return true;
-        }
-        catch (Exception error) when (!IsLocalFailure(error))
-        {
-            Warn("rejected an undecodable command", index, error);
-            command = default;
+            _warn?.Invoke($"skipped the command at index {context.Index}, as GroupOptions.SkipCommands says");
+            rejection = Reject(context.Index, "An operator skipped the command.");
             return false;
         }
+
+        bool isInvalid = Rules.IsStrict && bytes.SequenceEqual(CommandGate.Invalid);
+        Exception? error = isInvalid
+            ? new FormatException("Its proposer could not read it, and has logged why.")
+            : CommandGate<TCommand>.TryRead(Rules.IsStrict ? Gate.Reader : CommandSerializer, bytes, out command);
+        if (error is null)
+        {
+            Current = context;
+            return true;
+        }
+
+        if ((Rules.IsStrict && !isInvalid) || IsLocalFailure(error))
+        {
+            Current = context;
+            throw new UnreadableCommandException(context.Index, error);
+        }
+
+        Warn($"rejected an undecodable command at index {context.Index}", error);
+        rejection = Reject(context.Index, "The command cannot be decoded. See the replica's log.");
+        return false;
     }
 
     /// <returns>The reply's bytes, valid until the next command.</returns>
     private protected ReadOnlySpan<byte> Encode(TReply reply, ulong index)
     {
+        Current = null;
         try
         {
             ReplyCodec.WriteStatus(_reply, CommandStatus.Applied);
@@ -80,16 +140,16 @@ public abstract class TypedStateMachine<TCommand, TReply> : ILoggingMachine
         }
         catch (Exception error) when (!IsLocalFailure(error))
         {
-            Warn("cannot serialize the reply", index, error);
+            Warn($"cannot serialize the reply at index {index}", error);
             const string Text = "The command was applied, but its reply cannot be serialized. See the replica's log.";
             return ReplyCodec.WriteError(_reply, CommandStatus.ReplyLost, Text);
         }
     }
 
     /// <inheritdoc cref="Encode"/>
-    private protected ReadOnlySpan<byte> Reject(
-        ulong index, string reason = "The command cannot be decoded. See the replica's log.")
+    private protected ReadOnlySpan<byte> Reject(ulong index, string reason)
     {
+        Current = null;
         RejectionDigest = unchecked((RejectionDigest + index) * 0x9E3779B97F4A7C15);
         return ReplyCodec.WriteError(_reply, CommandStatus.Rejected, reason);
     }
@@ -99,11 +159,12 @@ public abstract class TypedStateMachine<TCommand, TReply> : ILoggingMachine
         or TypeInitializationException or MissingMemberException or System.IO.FileNotFoundException
         or System.IO.FileLoadException;
 
-    private void Warn(string what, ulong index, Exception error)
+    private void Warn(string what, Exception error)
     {
-        if (++_serializerErrors <= 16 || BitOperations.IsPow2(_serializerErrors))
+        long count = Interlocked.Increment(ref _serializerErrors);
+        if (count <= 16 || BitOperations.IsPow2(count))
         {
-            _warn?.Invoke($"{what} at index {index} (serializer error {_serializerErrors}): {error.Message}");
+            _warn?.Invoke($"{what} (serializer error {count}): {error.Message}");
         }
     }
 }

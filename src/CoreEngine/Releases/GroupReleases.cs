@@ -1,0 +1,338 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.Apply;
+using CoreEngine.Context;
+using CoreEngine.IO;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Releases;
+using CoreEngine.Protocol.Wire;
+using CoreEngine.Snapshots;
+using CoreEngine.Typed;
+
+namespace CoreEngine.Releases;
+
+/// <summary>Keeps the replicas of a typed group equal across releases of the application: executes the ledger's
+/// entries, and pauses a replica that cannot have the group's state.</summary>
+/// <remarks>Shard's thread only, unless a member says otherwise.</remarks>
+internal sealed class GroupReleases : IReleaseStage
+{
+    private readonly GroupContext _group;
+    private readonly IReleasedMachine _machine;
+    private readonly Applier _applier;
+    private readonly IReleaseDriver _driver;
+    private readonly ReleaseOutbox _outbox;
+    private readonly ReleaseNegotiation _negotiation;
+    private readonly StateComparison _comparison;
+    private readonly RebuildRequests _rebuilds;
+    private readonly int _version;
+    private ReleaseLedger _ledger = new();
+
+    /// <summary>A snapshot should cover this index soon, so that a replay need not pass it again; 0 if none.</summary>
+    private ulong _snapshotAfter;
+
+    internal GroupReleases(
+        GroupContext group, IReleasedMachine machine, Applier applier, GroupSnapshots snapshots, IReleaseDriver driver)
+    {
+        (_group, _machine, _applier, _driver, _version) = (group, machine, applier, driver, machine.Version);
+        Gate = machine.Attach(
+            text => group.Report(LogEvent.CommandFailed, text), group.Options.SkipCommands, group.Options.ProposalsMax);
+        _outbox = new ReleaseOutbox(group, driver);
+        _negotiation = new ReleaseNegotiation(group, machine, Gate, _outbox);
+        _comparison = new StateComparison(group, _outbox);
+        _rebuilds = new RebuildRequests(group, snapshots, _outbox, driver);
+        _snapshotAfter = group.Options.SkipCommands.Select(SkipToken.IndexOf).DefaultIfEmpty().Max();
+        applier.Releases = this;
+        if (IsDisabled)
+        {
+            Gate.SetReaders(CommandReaders.Any, isStrict: false);
+            Gate.Open();
+        }
+    }
+
+    public VersionRise? Rise { get; private set; }
+
+    /// <summary>Any thread.</summary>
+    internal CommandGate Gate { get; }
+
+    /// <summary>Any thread: the replica has just started, and a higher version may follow at once.</summary>
+    internal bool MayRaiseVersion => !Gate.IsOpen && _negotiation.Version > _machine.Rules.Version;
+
+    internal long Deadline => _outbox.Deadline;
+
+    /// <inheritdoc cref="RebuildRequests.Open"/>
+    internal Dictionary<uint, ulong> Rebuilds => _rebuilds.Open;
+
+    /// <summary>The operator keeps the group readable by older builds.</summary>
+    private bool IsDisabled => _group.EngineOptions.MaxFeatureLevel < FeatureLevels.Releases && !_ledger.IsStrict;
+
+    public ReadOnlySpan<byte> Take(ReadOnlySpan<byte> records, bool arePlain, ref int count)
+    {
+        Rise = null;
+        if (arePlain)
+        {
+            _comparison.Count(count);
+            return records;
+        }
+
+        int length = 0;
+        int commands = 0;
+        for (count = 0; length < records.Length; count++)
+        {
+            ReadOnlySpan<byte> rest = records[length..];
+            var flags = (EntryFlags)RecordHeader.Read(rest).Flags;
+            bool isControl = (flags & EntryFlags.Key) == EntryFlags.SessionControl;
+            if (isControl && ReleaseEntry.IsIn(rest, out Entry entry))
+            {
+                if (count == 0 && TryExecute(entry, RecordHeader.IndexOf(rest), RecordHeader.TermOf(rest)))
+                {
+                    (count, length) = (1, RecordHeader.SizeAt(rest, out _));
+                }
+
+                break;
+            }
+
+            commands += isControl || (flags & EntryFlags.OwnMask) != 0 ? 0 : 1;
+            length += RecordHeader.SizeAt(rest, out _);
+        }
+
+        _comparison.Count(commands);
+        return records[..length];
+    }
+
+    public void Executed() => _comparison.TakeUncaptured()?.Capture(_applier.Sessions.Digest);
+
+    public bool TryHandle(Exception error, ulong lastIndex)
+    {
+        if ((Rise?.Context ?? _machine.Failed) is not { } failed)
+        {
+            return false;
+        }
+
+        string skip = $"add \"{SkipToken.Of(failed.Index, failed.Stamp)}\" to GroupOptions.SkipCommands";
+        if (error is UnreadableCommandException)
+        {
+            Pause(
+                failed.Index,
+                lastIndex,
+                $"{error.Message.TrimEnd('.')}. Deploy a release that can, or start this replica with "
+                + $"GroupOptions.Rebuild. If no release can, {skip} on every replica");
+            return true;
+        }
+
+        string during = Rise is null ? "" : $" while it entered version {failed.ApplicationVersion}";
+        _group.Control.Fail(new EngineFault(
+            $"the state machine of group '{_group.Name}' threw at index {failed.Index}{during}: {error.Message}; the "
+            + "group has stopped here to prevent divergence. Fix the cause and restart, or, if every replica has this "
+            + $"fault, {skip} on all of them",
+            error));
+        return true;
+    }
+
+    public ReadOnlyMemory<byte> Capture() => _ledger.Capture();
+
+    public bool TryRestore(ReadOnlySpan<byte> section, ulong index)
+    {
+        if (ReleaseLedger.Read(section) is not { } ledger)
+        {
+            return false;
+        }
+
+        if (_group.Pause is not null)
+        {
+            _group.Pause = null;
+            _group.ClearProblem(LogEvent.ReplicaPaused);
+            _group.ClearProblem(LogEvent.StateDiverged);
+            _group.Report(LogEvent.RepairCompleted, $"the state was rebuilt from a peer's snapshot at index {index}");
+            _negotiation.Rebuilt(index);
+        }
+
+        _ledger = ledger;
+        _comparison.Restored();
+        Publish();
+        _ = IsSupported(ledger.Version, ledger.RaisedAt, index + 1);
+        return true;
+    }
+
+    /// <summary>Runs before the group's proposals are taken. Returns true if an entry was proposed.</summary>
+    internal bool Step(bool mayAppend)
+    {
+        _outbox.BeginTurn(mayAppend);
+        if (_group.IsClosing || IsDisabled)
+        {
+            return false;
+        }
+
+        _driver.RequestLevel(FeatureLevels.Releases);
+        _rebuilds.Step();
+        if (_group.Pause is { } pause)
+        {
+            Gate.Refuse(pause.Refusal, isFinal: false);
+            return _outbox.HasProposed;
+        }
+
+        _negotiation.Step(_ledger, _comparison.HasData);
+        if (_ledger.IsStrict && _negotiation.IsAnnounced && Gate.IsOpen)
+        {
+            _comparison.Propose(_ledger, _negotiation.Members);
+        }
+
+        if (_snapshotAfter != 0 && _negotiation.IsAnnounced && _group.Frontiers.Applied >= _snapshotAfter)
+        {
+            _rebuilds.EnsureSnapshot(_snapshotAfter);
+            _snapshotAfter = 0;
+        }
+
+        return _outbox.HasProposed;
+    }
+
+    /// <summary>Any thread. See <see cref="CommandGate.Defer"/>.</summary>
+    internal void Defer(Action<Refusal> call)
+    {
+        if (_group.IsStopped(out Refusal refusal))
+        {
+            call(refusal);
+            return;
+        }
+
+        Gate.Defer(call);
+        _group.Control.RequestArrived();
+    }
+
+    internal void Stop(Refusal refusal)
+    {
+        Gate.Refuse(refusal, isFinal: true);
+        _comparison.Cancel();
+    }
+
+    /// <summary>HotStuff: a committed entry can make replicas pause, so it needs the votes of a quorum that would not.
+    /// </summary>
+    /// <param name="payload">The identity that <paramref name="kind"/> calls for, then the command.</param>
+    internal bool MayVoteFor(EntryFlags kind, ReadOnlySpan<byte> payload)
+    {
+        ReadOnlySpan<byte> body = payload[EntryIdentity.BytesOf(kind)..];
+        return kind != EntryFlags.SessionControl
+            ? Gate.CanRead(body)
+            : EntryIdentity.Read(kind, payload) != ReleaseEntry.Identity
+                || ReleaseEntry.Read(body) is not { Action: ReleaseAction.Raise } raise
+                || raise.Value <= _negotiation.Version;
+    }
+
+    /// <returns>False if the replica has paused or stopped, and must not apply the entry.</returns>
+    private bool TryExecute(in Entry record, ulong index, ulong term)
+    {
+        if (ReleaseEntry.Read(record.Payload) is not { } entry || !_ledger.Accepts(entry)
+            || (_group.Options.Byzantine is not null && entry.Replica != record.Origin.Replica))
+        {
+            return true;
+        }
+
+        if (entry.Action == ReleaseAction.Raise)
+        {
+            return TryRaise(entry, new CommandContext(index, term, record.Stamp) { ApplicationVersion = entry.Value });
+        }
+
+        _ledger.Execute(entry, index);
+        switch (entry.Action)
+        {
+            case ReleaseAction.Announce:
+                _ = _rebuilds.Open.Remove(entry.Replica);
+                break;
+            case ReleaseAction.Activate when _ledger.IsUnverified:
+                // Replaying older entries with a later release would compare their replies' bytes.
+                _snapshotAfter = ulong.Max(_snapshotAfter, index);
+                break;
+            case ReleaseAction.Compare:
+                _comparison.Begin(index, _negotiation.IsCaughtUp && index >= _applier.ResumeIndex);
+                break;
+            case ReleaseAction.Report when index > _applier.ResumeIndex:
+                return TryContinue(_comparison.Verify(_ledger, _negotiation.IsCaughtUp), index);
+            case ReleaseAction.Rebuild when _negotiation.IsCaughtUp:
+                _rebuilds.Received(entry);
+                break;
+        }
+
+        Publish();
+        return true;
+    }
+
+    private bool TryRaise(ReleaseEntry entry, CommandContext context)
+    {
+        if (_group.Options.SkipCommands.Contains(SkipToken.Of(context.Index, context.Stamp)))
+        {
+            _ledger.SkipRaise(context.Index);
+        }
+        else if (IsSupported(entry.Value, context.Index, context.Index))
+        {
+            Rise = new VersionRise(_ledger.Version, context);
+            _ledger.Execute(entry, context.Index);
+            _group.Report(LogEvent.ReleaseChanged, $"application version {entry.Value} from index {context.Index} on");
+        }
+
+        Publish();
+        return _group.Pause is null;
+    }
+
+    /// <summary>Pauses the replica if its release does not implement a version.</summary>
+    private bool IsSupported(int version, ulong index, ulong snapshotIndexMin)
+    {
+        if (version > _version)
+        {
+            Pause(
+                index,
+                snapshotIndexMin,
+                $"the group entered application version {version} at index {index}, and this release declares "
+                + $"{_version}. A version never falls; deploy a release that declares at least {version}");
+        }
+
+        return version <= _version;
+    }
+
+    private bool TryContinue(string? divergence, ulong index)
+    {
+        if (divergence is null)
+        {
+            WakeUp();
+        }
+        else if (_group.Options.Rebuild)
+        {
+            Pause(index, index, $"{divergence}; it is being rebuilt from a peer");
+        }
+        else
+        {
+            _group.Control.Fail(new EngineFault(
+                $"this replica of group '{_group.Name}' has stopped because {divergence}. Nothing was deleted, and a "
+                + "restart does not clear this. Find what is not deterministic or what a release has changed, then "
+                + "start this replica once with GroupOptions.Rebuild",
+                null));
+        }
+
+        return divergence is null;
+    }
+
+    private void Pause(ulong index, ulong snapshotIndexMin, string reason)
+    {
+        ulong stored = _applier.Store is { IsOpen: true } store ? store.ResumeIndex : 0;
+        _group.Pause = new ApplyPause(index, ulong.Max(snapshotIndexMin, stored + 1));
+        _group.SetProblem(LogEvent.ReplicaPaused, $"this replica has paused, and only replicates: {reason}");
+        WakeUp();
+    }
+
+    /// <summary>Passes the ledger's state on. No thread is inside the state machine.</summary>
+    private void Publish()
+    {
+        bool isByzantine = _group.Options.Byzantine is not null;
+        _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, isByzantine && _ledger.IsStrict);
+        _applier.Sessions.IsStrict = _ledger.IsStrict;
+        _applier.Sessions.RepliesKeptAfter = isByzantine && _ledger.IsStrict ? _ledger.ChangedAt : 0;
+        _negotiation.LedgerChanged(_ledger);
+        WakeUp();
+    }
+
+    /// <summary>Entries are applied after this turn's <see cref="Step"/>, so it needs another turn.</summary>
+    private void WakeUp()
+    {
+        _group.Control.Signal();
+        _group.Shard.TurnAgain = true;
+    }
+}

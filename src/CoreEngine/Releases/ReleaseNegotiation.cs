@@ -1,0 +1,189 @@
+using System;
+using System.Linq;
+using System.Text;
+using CoreEngine.Context;
+using CoreEngine.IO;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Protocol.Releases;
+using CoreEngine.Typed;
+
+namespace CoreEngine.Releases;
+
+/// <summary>Announces this replica's release, proposes strict mode and higher versions once every member is ready for
+/// them, and opens the gate for typed calls.</summary>
+internal sealed class ReleaseNegotiation(
+    GroupContext group, IReleasedMachine machine, CommandGate gate, ReleaseOutbox outbox)
+{
+    private readonly ShardContext _shard = group.Shard;
+    private readonly Release _own = Describe(group, machine, gate);
+
+    /// <summary>An announcement up to this index is from an earlier start, or precedes a rebuild.</summary>
+    private ulong _announceAfter = group.Suffix.LastIndex;
+    private Configuration? _configuration;
+    private bool _isChanged;
+    private long _openAtNs = long.MaxValue;
+    private long _waitingSinceNs;
+
+    /// <summary>The highest version that every member has announced; -1 if one has not announced itself.</summary>
+    private int _commonVersion = -1;
+
+    /// <summary>The replica has applied an announcement of its current start, and so all earlier entries.</summary>
+    internal bool IsCaughtUp { get; private set; }
+
+    /// <summary>The latest announcement in the ledger is that of this start.</summary>
+    internal bool IsAnnounced { get; private set; }
+
+    /// <summary>The members that have a state machine.</summary>
+    internal uint[] Members { get; private set; } = [];
+
+    /// <summary>The highest version that this replica lets the group enter.</summary>
+    internal int Version => _own.Version;
+
+    /// <summary>The ledger's announcements or mode have changed.</summary>
+    internal void LedgerChanged(ReleaseLedger ledger)
+    {
+        IsAnnounced = ledger.Find(_shard.Replica) is { } own
+            && own.Release.BootId == _own.BootId && own.Index > _announceAfter;
+        IsCaughtUp |= IsAnnounced;
+        _isChanged = true;
+    }
+
+    /// <summary>A new announcement tells the other members that the rebuild is over.</summary>
+    internal void Rebuilt(ulong index) => _announceAfter = index;
+
+    /// <param name="hasData">Whether the group has had a command.</param>
+    internal void Step(ReleaseLedger ledger, bool hasData)
+    {
+        if (_isChanged || _configuration != group.Configuration)
+        {
+            ReadMembers(ledger);
+        }
+
+        if (!IsAnnounced)
+        {
+            Announce(ledger);
+        }
+
+        bool isSettled = IsAnnounced && Advance(ledger, hasData);
+        if (gate.IsOpen)
+        {
+            return;
+        }
+
+        // A member that is down or runs 0.2.0 must not keep the calls waiting. All members of a new group are online.
+        long graceNs = hasData || ledger.Members.Count >= Members.Length
+            ? _shard.LeaderlessPatienceNs
+            : long.Max(_shard.LeaderlessPatienceNs, _shard.ProposalTimeoutNs / 4);
+        _openAtNs = IsCaughtUp ? long.Min(_openAtNs, _shard.Now + graceNs) : _openAtNs;
+        if (isSettled || (outbox.HasReached(_openAtNs) && !IsAdvancing(ledger)))
+        {
+            ReportLaggards(ledger);
+            gate.Open();
+        }
+        else
+        {
+            ExpireWaiting();
+        }
+    }
+
+    private static Release Describe(GroupContext group, IReleasedMachine machine, CommandGate gate)
+    {
+        byte[] shape = gate.Shape;
+        if (shape.Length > Release.ShapeBytesMax)
+        {
+            group.SetProblem(
+                LogEvent.CommandFailed,
+                $"the description of the command type has {shape.Length} bytes and the limit is "
+                + $"{Release.ShapeBytesMax}, so a new member or kind is not held back during a deployment");
+            shape = [];
+        }
+
+        Type type = machine.GetType();
+        byte[] build = Encoding.UTF8.GetBytes($"{type} {type.Module.ModuleVersionId} {machine.Version}");
+        int version = int.Min(machine.Version, group.Options.MaxApplicationVersion ?? int.MaxValue);
+        return new(group.BootId, version, Digest.Of(build).First, shape);
+    }
+
+    private void ReadMembers(ReleaseLedger ledger)
+    {
+        (_configuration, _isChanged) = (group.Configuration, false);
+        Members =
+        [
+            .. from member in _configuration.Members.ToArray()
+               where member.Kind != MemberKind.Witness
+               select member.Replica,
+        ];
+        LedgerMember[] known = [.. Members.Select(ledger.Find).OfType<LedgerMember>()];
+        _commonVersion = known.Length > 0 && known.Length == Members.Length
+            ? known.Min(static member => member.Release.Version)
+            : -1;
+        gate.SetReaders(
+            new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]),
+            ledger.IsStrict);
+    }
+
+    private void Announce(ReleaseLedger ledger)
+    {
+        if (outbox.IsDue(ReleaseAction.Announce, (2 * _announceAfter) + (ledger.IsStrict ? 1UL : 0)))
+        {
+            outbox.Propose(new(ReleaseAction.Announce, _shard.Replica) { Release = _own });
+        }
+    }
+
+    /// <summary>Every member is ready for a step that has not been applied yet.</summary>
+    private bool IsAdvancing(ReleaseLedger ledger) =>
+        ledger.IsStrict ? !IsAnnounced || _commonVersion > ledger.Version
+        : group.Options.Byzantine is null ? group.Configuration.Level >= FeatureLevels.Releases
+        : _commonVersion >= 0;
+
+    /// <returns>True if nothing more is expected to change.</returns>
+    private bool Advance(ReleaseLedger ledger, bool hasData)
+    {
+        if (!IsAdvancing(ledger))
+        {
+            return ledger.IsStrict && _commonVersion >= 0;
+        }
+
+        if (!ledger.IsStrict && outbox.IsDue(ReleaseAction.Activate, 0))
+        {
+            outbox.Propose(new(ReleaseAction.Activate, _shard.Replica, Value: hasData ? 1 : 0));
+        }
+        else if (ledger.IsStrict && outbox.IsDue(ReleaseAction.Raise, ledger.RaisedAt))
+        {
+            outbox.Propose(new(ReleaseAction.Raise, _shard.Replica, ledger.RaisedAt, _commonVersion));
+        }
+
+        return false;
+    }
+
+    private void ReportLaggards(ReleaseLedger ledger)
+    {
+        if (!ledger.IsStrict)
+        {
+            group.Report(
+                LogEvent.ReleaseChanged,
+                "a member is down, runs an older engine or has EngineOptions.FeatureLevel set. Until all have been "
+                + "online without that, commands are applied as in 0.2.0 and the application version stays 0");
+        }
+    }
+
+    /// <summary>Calls wait no longer here than they would in the proposal queue.</summary>
+    private void ExpireWaiting()
+    {
+        _waitingSinceNs = !gate.HasWaiting ? 0 : _waitingSinceNs == 0 ? _shard.Now : _waitingSinceNs;
+        Refusal obstacle = outbox.Obstacle;
+        long limitNs = obstacle.Code is RefusalCode.None or RefusalCode.QueueFull or RefusalCode.UncommittedFull
+            ? _shard.ProposalTimeoutNs
+            : _shard.LeaderlessPatienceNs;
+        if (_waitingSinceNs != 0 && outbox.HasReached(_waitingSinceNs + limitNs))
+        {
+            _waitingSinceNs = 0;
+            gate.Refuse(
+                obstacle.Code == RefusalCode.None
+                    ? new(RefusalCode.NotReached, group.Frontiers.Applied, group.Suffix.LastIndex)
+                    : BootstrapWait.Annotate(group, obstacle),
+                isFinal: false);
+        }
+    }
+}

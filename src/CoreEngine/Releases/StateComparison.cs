@@ -1,0 +1,171 @@
+using System.Linq;
+using CoreEngine.Context;
+using CoreEngine.IO;
+using CoreEngine.Protocol.Releases;
+
+namespace CoreEngine.Releases;
+
+/// <summary>Schedules the comparisons of a typed group's state, reports this replica's, and acts on the verdict.
+/// </summary>
+/// <remarks>The reports are log entries, and a diverged replica never applies the one that completes its verdict. So a
+/// restart arrives at the same verdict, and only another replica's snapshot leads past it.</remarks>
+internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
+{
+    private const long SecondNs = 1_000_000_000;
+
+    /// <summary>Capturing holds up commands, so each 50 kB of state adds a second between two comparisons.</summary>
+    private const long NsPerByte = 20_000;
+
+    /// <summary>How long a comparison stays open for a replica that has not reported.</summary>
+    private const long StragglerNs = 10 * SecondNs;
+
+    /// <summary>A group with few commands compares this long after the last comparison.</summary>
+    private const long QuietNs = 60 * SecondNs;
+
+    private readonly ShardContext _shard = group.Shard;
+    private StateProbe? _probe;
+    private StateProbe? _uncaptured;
+    private long _commands;
+    private long _stateBytes;
+    private long _comparedNs = group.Shard.Now;
+    private long _probedNs = long.MinValue / 2;
+
+    /// <summary>The state was restored or replayed, and has not been compared since.</summary>
+    private bool _isUnchecked = true;
+
+    /// <summary>The group has had a command, or began from a snapshot.</summary>
+    internal bool HasData { get; private set; }
+
+    private long PauseNs => long.Max(SecondNs, _stateBytes * NsPerByte);
+
+    internal void Count(int commands) => (_commands, HasData) = (_commands + commands, HasData || commands > 0);
+
+    internal void Restored()
+    {
+        Cancel();
+        (HasData, _isUnchecked, _probe) = (true, true, null);
+    }
+
+    internal void Cancel() => _probe?.Cancel();
+
+    /// <summary>A comparison's entry is applied next.</summary>
+    /// <param name="isCurrent">False in a replay, when nobody waits for this replica's report any more.</param>
+    internal void Begin(ulong index, bool isCurrent)
+    {
+        // A faulty HotStuff member could ask at every entry.
+        bool isTooSoon = group.Options.Byzantine is not null && _shard.Now - _probedNs < PauseNs / 8;
+        (_commands, _comparedNs) = (0, _shard.Now);
+        if (isCurrent && !isTooSoon && group.Options.DigestEvery != 0 && _probe is not { Report: null })
+        {
+            (_uncaptured, _probedNs, _isUnchecked) = (_probe = new StateProbe(group, index), _shard.Now, false);
+        }
+    }
+
+    /// <summary>On the state machine's thread, after each batch.</summary>
+    internal StateProbe? TakeUncaptured()
+    {
+        StateProbe? probe = _uncaptured;
+        _uncaptured = null;
+        return probe;
+    }
+
+    /// <summary>Proposes this replica's report, or the next comparison.</summary>
+    internal void Propose(ReleaseLedger ledger, uint[] members)
+    {
+        if (_probe is { Report: { } report } probe)
+        {
+            RecordOutcome(probe);
+            if (probe.Index != ledger.ComparedAt || ledger.Find(_shard.Replica)?.Report is not null)
+            {
+                _probe = null;
+            }
+            else if (outbox.IsDue(ReleaseAction.Report, probe.Index))
+            {
+                outbox.Propose(
+                    new(ReleaseAction.Report, _shard.Replica, probe.Index, members.Length) { Report = report });
+            }
+        }
+
+        if (_probe is null && members.Length > 1 && group.Options.DigestEvery != 0 && IsDue(ledger, members)
+            && outbox.IsDue(ReleaseAction.Compare, ledger.ComparedAt))
+        {
+            outbox.Propose(new(ReleaseAction.Compare, _shard.Replica, ledger.ComparedAt));
+        }
+    }
+
+    /// <summary>A report has arrived. Returns why this replica must not go on with its state, or null.</summary>
+    internal string? Verify(ReleaseLedger ledger, bool isCurrent)
+    {
+        StateVerdict verdict = VerdictRule.Decide(ledger, group.Configuration, _shard.Replica);
+        if (verdict == StateVerdict.Open)
+        {
+            return null;
+        }
+
+        StateReport own = ledger.Find(_shard.Replica)!.Report!;
+        string others = string.Join(", ", ledger.Members
+            .Where(member => member.Report?.DiffersFrom(own) == true).Select(static member => member.Replica).Order());
+        if (verdict == StateVerdict.Confirmed)
+        {
+            group.ClearProblem(LogEvent.StateDiverged);
+            if (others.Length > 0 && isCurrent)
+            {
+                group.Report(
+                    LogEvent.StateDiverged,
+                    $"the state of replica {others} has diverged at or before index {ledger.ComparedAt}; this replica "
+                    + "agrees with the majority and continues");
+            }
+
+            return null;
+        }
+
+        if (verdict == StateVerdict.Diverged || (isCurrent && group.Options.Rebuild && DiffersFromSource(ledger, own)))
+        {
+            return $"its state has diverged from that of replica {others} at or before index {ledger.ComparedAt}";
+        }
+
+        group.SetProblem(
+            LogEvent.StateDiverged,
+            $"the state differs from that of replica {others}, and no replica stops because nothing shows which is "
+            + "right. Make Apply and the serializers deterministic, let a replica with the right state lead, and "
+            + "start the others with GroupOptions.Rebuild");
+        return null;
+    }
+
+    /// <summary>A rebuild copies the leader's snapshot with Raft, and a quorum's with HotStuff.</summary>
+    private bool DiffersFromSource(ReleaseLedger ledger, StateReport own) => (group.Options.Byzantine is null
+        ? ledger.Find(group.Core.Status.Leader)?.Report
+        : VerdictRule.MajorityReport(ledger, group.Configuration))?.DiffersFrom(own) == true;
+
+    private bool IsDue(ReleaseLedger ledger, uint[] members)
+    {
+        _isUnchecked &= HasData;
+        if (_isUnchecked || _commands == 0)
+        {
+            return _isUnchecked && outbox.HasReached(_comparedNs + (SecondNs / 4));
+        }
+
+        long waitNs = _commands < group.Options.DigestEvery ? QuietNs : 0;
+        foreach (uint member in members)
+        {
+            waitNs = ledger.ComparedAt != 0 && ledger.Find(member)?.Report is null
+                ? long.Max(waitNs, StragglerNs)
+                : waitNs;
+        }
+
+        return outbox.HasReached(_comparedNs + long.Max(waitNs, PauseNs));
+    }
+
+    private void RecordOutcome(StateProbe probe)
+    {
+        _stateBytes = probe.Error is null ? probe.Bytes : _stateBytes;
+        if (probe.Error is null)
+        {
+            group.ClearProblem(LogEvent.CallbackFailed);
+        }
+        else
+        {
+            group.SetProblem(LogEvent.CallbackFailed, $"the state cannot be compared: {probe.Error.Message}");
+        }
+    }
+}

@@ -1,0 +1,176 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Threading;
+using CoreEngine.Model;
+
+namespace CoreEngine.Typed;
+
+/// <summary>Lets only commands into a typed group's log that its members can read. Thread-safe.</summary>
+/// <remarks>After a start it is closed until the replica has caught up and so knows the other members' releases. Typed
+/// calls wait here until then, in order.</remarks>
+internal abstract class CommandGate(int waitingMax)
+{
+    private readonly Lock _lock = new();
+    private readonly Queue<Action<Refusal>> _waiting = new();
+    private volatile bool _isOpen;
+    private Refusal? _stopped;
+
+    /// <summary>Replaces bytes that are no command, so that every release rejects the entry.</summary>
+    internal static ReadOnlySpan<byte> Invalid => "\0CoreEngine: invalid command\0"u8;
+
+    internal bool IsOpen => _isOpen;
+
+    internal bool HasWaiting { get; private set; }
+
+    /// <summary>See <see cref="ICommandFormat{T}.Shape"/>.</summary>
+    internal abstract byte[] Shape { get; }
+
+    /// <summary>Sets what the members read, and whether they already read strictly.</summary>
+    internal abstract void SetReaders(CommandReaders readers, bool isStrict);
+
+    /// <summary>Whether this release can apply the bytes without pausing.</summary>
+    internal abstract bool CanRead(ReadOnlySpan<byte> command);
+
+    /// <summary>Returns what to propose: the bytes, their strict form, or <see cref="Invalid"/>.</summary>
+    internal abstract ReadOnlySpan<byte> Screen(ReadOnlySpan<byte> command, out Refusal refusal);
+
+    /// <summary>Runs a call once the gate opens, or passes it the reason why it cannot run.</summary>
+    internal void Defer(Action<Refusal> call)
+    {
+        Refusal refusal;
+        lock (_lock)
+        {
+            if (!_isOpen && _stopped is null && _waiting.Count < waitingMax)
+            {
+                _waiting.Enqueue(call);
+                HasWaiting = true;
+                return;
+            }
+
+            refusal = _isOpen ? default : _stopped ?? new Refusal(RefusalCode.QueueFull, (ulong)waitingMax);
+        }
+
+        call(refusal);
+    }
+
+    /// <summary>Runs the waiting calls, before any that come later.</summary>
+    internal void Open()
+    {
+        lock (_lock)
+        {
+            Release(default);
+            _isOpen = true;
+        }
+    }
+
+    /// <summary>Refuses the waiting calls, and if the group has stopped all later ones too.</summary>
+    internal void Refuse(Refusal refusal, bool isFinal)
+    {
+        lock (_lock)
+        {
+            _stopped = isFinal ? refusal : _stopped;
+            Release(refusal);
+        }
+    }
+
+    private void Release(Refusal refusal)
+    {
+        while (_waiting.TryDequeue(out Action<Refusal>? call))
+        {
+            call(refusal);
+        }
+
+        HasWaiting = false;
+        _waiting.TrimExcess();
+    }
+}
+
+/// <param name="lenient">Reads and writes as 0.2.0.</param>
+internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exception> warn, int waitingMax)
+    : CommandGate(waitingMax)
+{
+    private volatile ISerializer<T> _writer = StrictOf(lenient, CommandReaders.Any);
+
+    /// <summary>The members still read as 0.2.0, which loses parts that the strict serializer carries.</summary>
+    private volatile bool _checksLenient;
+
+    /// <summary>Reads a command whole, or throws.</summary>
+    internal ISerializer<T> Reader { get; } = StrictOf(lenient, CommandReaders.Any);
+
+    internal override byte[] Shape => (lenient as ICommandFormat<T>)?.Shape ?? [];
+
+    internal override void SetReaders(CommandReaders readers, bool isStrict) =>
+        (_writer, _checksLenient) = (StrictOf(lenient, readers), !isStrict && Shape.Length > 0);
+
+    /// <exception cref="CommandRefusedException">A member would not read the command whole.</exception>
+    internal void Serialize(T command, ArrayBufferWriter<byte> buffer)
+    {
+        _writer.Serialize(command, buffer);
+        if (_checksLenient && IsOpen && TryRead(lenient, buffer.WrittenSpan, out T read) is null)
+        {
+            var again = new ArrayBufferWriter<byte>();
+            _writer.Serialize(read, again);
+            if (!again.WrittenSpan.SequenceEqual(buffer.WrittenSpan))
+            {
+                throw new CommandRefusedException(
+                    new Refusal(RefusalCode.NotDeployed),
+                    "The group still reads commands as CoreEngine 0.2.0 did, which loses a part of this "
+                    + $"{typeof(T).Name}, such as a property without a public setter. Retry once every member has "
+                    + "been online with this build and without EngineOptions.FeatureLevel.");
+            }
+        }
+    }
+
+    internal override bool CanRead(ReadOnlySpan<byte> command) =>
+        command.SequenceEqual(Invalid) || TryRead(Reader, command, out _) is null;
+
+    internal override ReadOnlySpan<byte> Screen(ReadOnlySpan<byte> command, out Refusal refusal)
+    {
+        refusal = default;
+        if (TryRead(Reader, command, out _) is not { } error)
+        {
+            return command;
+        }
+
+        if (TryRead(lenient, command, out T read) is null)
+        {
+            var rewritten = new ArrayBufferWriter<byte>();
+            try
+            {
+                _writer.Serialize(read, rewritten);
+            }
+            catch (CommandRefusedException refused)
+            {
+                refusal = refused.Refusal;
+                return default;
+            }
+
+            if (TryRead(Reader, rewritten.WrittenSpan, out _) is null)
+            {
+                return rewritten.WrittenSpan;
+            }
+        }
+
+        warn("a proposal cannot be read back, so it will be rejected", error);
+        return Invalid;
+    }
+
+    /// <returns>What the serializer threw, or null.</returns>
+    internal static Exception? TryRead(ISerializer<T> serializer, ReadOnlySpan<byte> bytes, out T command)
+    {
+        try
+        {
+            command = serializer.Deserialize(bytes) ?? throw new FormatException("The command is null.");
+            return null;
+        }
+        catch (Exception error)
+        {
+            command = default!;
+            return error;
+        }
+    }
+
+    private static ISerializer<T> StrictOf(ISerializer<T> serializer, CommandReaders readers) =>
+        (serializer as ICommandFormat<T>)?.Strict(readers) ?? serializer;
+}

@@ -1,0 +1,50 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
+using CoreEngine.Protocol.Sessions;
+
+namespace CoreEngine.Typed;
+
+/// <summary>What the engine needs from a typed state machine to keep it equal across releases.</summary>
+internal interface IReleasedMachine
+{
+    /// <summary>The version that this release declares.</summary>
+    int Version { get; }
+
+    /// <summary>Set only while no thread is inside the state machine.</summary>
+    ApplyRules Rules { get; set; }
+
+    /// <summary>The command that was being applied when the state machine threw, if it was.</summary>
+    CommandContext? Failed { get; }
+
+    /// <summary>Joins the state machine to its group, before any other call.</summary>
+    CommandGate Attach(Action<string> warn, IReadOnlyList<string> skipped, int waitingMax);
+
+    /// <summary>On the state machine's thread, for one that keeps its state in memory.</summary>
+    void Raise(in VersionRise rise);
+
+    /// <summary>On the state machine's thread. Null if the application supplies its own snapshots.</summary>
+    IComparableState? CaptureComparable();
+}
+
+/// <summary>Names an entry in <see cref="GroupOptions.SkipCommands"/>. The check digits keep a typing error, or a
+/// setting that outlives its cluster, from skipping an acknowledged command.</summary>
+internal static class SkipToken
+{
+    internal static string Of(ulong index, ulong stamp) =>
+        $"{index}-{unchecked((uint)StateHash.Of(index, stamp, 0, 0, 0)):x8}";
+
+    /// <returns>0 if the text is not a token.</returns>
+    internal static ulong IndexOf(string? token) => token?.Split('-') is [var index, { Length: 8 }]
+        && ulong.TryParse(index, NumberStyles.None, CultureInfo.InvariantCulture, out ulong value) ? value : 0;
+}
+
+/// <summary>This release cannot read a command that its proposer could.</summary>
+[SuppressMessage("Design", "CA1032", Justification = "only the engine creates it")]
+[SuppressMessage("Design", "CA1064", Justification = "only the engine catches it")]
+internal sealed class UnreadableCommandException(ulong index, Exception cause)
+    : Exception($"this release cannot read the command at index {index} whole: {cause.Message}", cause)
+{
+    internal ulong Index => index;
+}

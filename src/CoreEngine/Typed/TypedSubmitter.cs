@@ -1,0 +1,118 @@
+using System;
+using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+
+namespace CoreEngine.Typed;
+
+/// <summary>How a typed command is recognized if it is repeated: by a key, a session or not at all.</summary>
+internal readonly record struct Deduplication(IdempotencyKey Key, Session? Session);
+
+/// <summary>Serializes a typed command for the releases that the group's members run, and proposes it.</summary>
+[SuppressMessage("Reliability", "CA2000", Justification = "a proposal returns itself to its pool when awaited")]
+internal static class TypedSubmitter
+{
+    [ThreadStatic]
+    private static ArrayBufferWriter<byte>? _buffer;
+
+    internal static ValueTask<CommandResult<TReply>> Propose<TCommand, TReply>(
+        IGroup<TypedStateMachine<TCommand, TReply>> group,
+        TCommand command,
+        in Deduplication by,
+        CancellationToken token)
+    {
+        ArgumentNullException.ThrowIfNull(group);
+        _ = command ?? throw new ArgumentNullException(nameof(command));
+        token.ThrowIfCancellationRequested();
+        CommandGate<TCommand> gate = group.Machine.Gate;
+        var call = TypedProposal<TReply>.Rent(group.Machine.ReplySerializer);
+        return call.Wrap(gate.IsOpen
+            ? Submit(group.Group, gate, command, call, by, token)
+            : Defer(group.Group, gate, command, call, by, token));
+    }
+
+    private static ValueTask<Receipt> Submit<TCommand, TReply>(
+        Group group,
+        CommandGate<TCommand> gate,
+        TCommand command,
+        TypedProposal<TReply> call,
+        in Deduplication by,
+        CancellationToken token)
+    {
+        // The serializer may propose too, so the buffer is taken while it is in use.
+        ArrayBufferWriter<byte> buffer = _buffer ?? new();
+        _buffer = null;
+        buffer.ResetWrittenCount();
+        try
+        {
+            gate.Serialize(command, buffer);
+            return Submit(group, buffer.WrittenSpan, call.Memory, by, token);
+        }
+        catch (CommandRefusedException refused)
+        {
+            return Refuse(group, call, refused);
+        }
+        finally
+        {
+            _buffer = buffer.Capacity <= Limits.EntryBytesMax ? buffer : null;
+        }
+    }
+
+    private static ValueTask<Receipt> Submit(
+        Group group, ReadOnlySpan<byte> bytes, Memory<byte> reply, in Deduplication by, CancellationToken token) =>
+        by.Session is not null ? by.Session.ProposeAsync(bytes, reply, token)
+        : by.Key.RetentionSeconds != 0 ? group.ProposeAsync(bytes, by.Key, reply, token)
+        : group.ProposeAsync(bytes, Durability.QuorumDurable, reply, token);
+
+    /// <summary>Waits with a copy, because the caller may change its command once this returns.</summary>
+    private static ValueTask<Receipt> Defer<TCommand, TReply>(
+        Group group,
+        CommandGate<TCommand> gate,
+        TCommand command,
+        TypedProposal<TReply> call,
+        Deduplication by,
+        CancellationToken token)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        try
+        {
+            gate.Reader.Serialize(command, bytes);
+        }
+        catch (CommandRefusedException refused)
+        {
+            return Refuse(group, call, refused);
+        }
+
+        if (group.Runtime.Inbox.IsTooLarge(bytes.WrittenCount, out _)
+            || CommandGate<TCommand>.TryRead(gate.Reader, bytes.WrittenSpan, out TCommand copy) is not null)
+        {
+            return Submit(group, bytes.WrittenSpan, call.Memory, by, token);
+        }
+
+        var started = new TaskCompletionSource<Task<Receipt>>(TaskCreationOptions.RunContinuationsAsynchronously);
+        group.Runtime.Releases!.Defer(refusal =>
+        {
+            try
+            {
+                started.SetResult(refusal.Code == RefusalCode.None
+                    ? Submit(group, gate, copy, call, by, CancellationToken.None).AsTask()
+                    : group.Runtime.Inbox.Refused(refusal).AsTask());
+            }
+            catch (Exception error)
+            {
+                // The serializer's exception belongs to the caller, and this may be the shard's thread.
+                started.SetException(error);
+            }
+        });
+        return new(started.Task.Unwrap().WaitAsync(token));
+    }
+
+    private static ValueTask<Receipt> Refuse<TReply>(
+        Group group, TypedProposal<TReply> call, CommandRefusedException refused)
+    {
+        call.Error = refused.Message;
+        return group.Runtime.Inbox.Refused(refused.Refusal);
+    }
+}

@@ -46,7 +46,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
                 state.Release(port);
             }
 
-            entered?.Leave();
+            entered?.Accepted.Leave();
         }
     }
 
@@ -155,6 +155,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
             return HelloRefusal.Stale;
         }
 
-        return link.TryEnter() ? HelloRefusal.None : HelloRefusal.PeerLimit;
+        // The reply must reach the dialer before its own timeout.
+        return link.Accepted.TryEnter(state.Options.HandshakeTimeout / 2) ? HelloRefusal.None : HelloRefusal.PeerLimit;
     }
 }

@@ -38,7 +38,6 @@ internal sealed class PeerLink
     private readonly IConnection?[] _lanes = new IConnection?[2];
     private ulong _session;
     private bool _hasBeenUp;
-    private int _accepted;
     private readonly ulong _firstSession;
     private TransportPeer _peer;
     private bool _isDialer;
@@ -63,7 +62,10 @@ internal sealed class PeerLink
         _firstSession = firstSession;
         _isDialer = isDialer;
         _session = isDialer ? firstSession : 0;
+        Accepted = new ConnectionSlots(state.Options.ConnectionsPerPeerMax);
     }
+
+    internal ConnectionSlots Accepted { get; }
 
     /// <summary>The other end. Set when it has moved: the next attempt to dial goes there.</summary>
     internal TransportPeer Peer
@@ -247,22 +249,6 @@ internal sealed class PeerLink
             }
         }
     }
-
-    /// <summary>Counts an accepted connection against the peer's limit.</summary>
-    /// <returns>False when there are too many; nothing was counted.</returns>
-    internal bool TryEnter()
-    {
-        if (Interlocked.Increment(ref _accepted) <= _state.Options.ConnectionsPerPeerMax)
-        {
-            return true;
-        }
-
-        Interlocked.Decrement(ref _accepted);
-        return false;
-    }
-
-    /// <summary>The counterpart of <see cref="TryEnter"/>.</summary>
-    internal void Leave() => Interlocked.Decrement(ref _accepted);
 
     /// <summary>Makes a connection a lane of this link. What stands in its way is closed: the newer one wins.</summary>
     /// <returns>False when it belongs to a life that is over; the caller lets go of it.</returns>

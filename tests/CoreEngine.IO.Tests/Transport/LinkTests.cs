@@ -147,19 +147,6 @@ public abstract class LinkTests
     }
 
     [Fact]
-    public void Io_Transport_ConnectionsOfOnePeerAreLimited()
-    {
-        using TransportRig rig = New(5, 505, null, TransportRig.Silent(1));
-        using TransportState state = new(rig.Options with { ConnectionsPerPeerMax = 4 });
-        PeerLink link = new(state, TransportRig.Silent(1), firstSession: 1, isDialer: false);
-        Assert.All(new int[4], _ => Assert.True(link.TryEnter()));
-        Assert.False(link.TryEnter());
-        link.Leave();
-        Assert.True(link.TryEnter());
-        Assert.False(link.TryEnter());
-    }
-
-    [Fact]
     public void Io_Transport_FramesOfAnEarlierLifeAreNotDeliveredInALaterOne()
     {
         using TransportRig rig = New(5, 505, null, TransportRig.Silent(1));

@@ -118,6 +118,22 @@ public class PersistenceTests
 
     [Theory]
     [InlineData(0)]
+    [InlineData(8)]
+    public void Bft_A_stored_height_or_timestamp_out_of_range_stops_the_core(int offset)
+    {
+        var cluster = new Cluster();
+        Node node = cluster[3];
+        cluster.Commit(cluster[0].Submit());
+        byte[] state = [.. node.Log[^1].State];
+        state.AsSpan(offset, sizeof(ulong)).Fill(0xFF);
+        var core = new HotStuffCore(cluster.Options, node.Committee, node, state, [], []);
+        core.Tick(0, 0);
+        Assert.NotNull(core.Fault);
+        Assert.Equal(0UL, core.Height);
+    }
+
+    [Theory]
+    [InlineData(0)]
     [InlineData(1)]
     public void Bft_P06_A_replica_restored_from_an_old_disk_stops_voting(int commitsBeforeBackup)
     {

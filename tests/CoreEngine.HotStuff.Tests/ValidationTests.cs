@@ -281,6 +281,17 @@ public class ValidationTests
         Assert.True(GetsVote(valid));
     }
 
+    [Theory]
+    [InlineData(ulong.MaxValue, 0UL)]
+    [InlineData(1UL, ulong.MaxValue)]
+    public void Bft_A_QC_whose_justifying_view_has_no_successor_is_rejected(ulong term, ulong round)
+    {
+        Statement vote = Forge.Child(Forger.Genesis).Statement;
+        Certificate invalid = Forge.QC(vote with { Justify = new View(term, round) });
+        Assert.Equal(DropReason.Malformed, Show(Forger.Certificates(invalid)));
+        Assert.Equal(DropReason.None, Show(Forger.Certificates(Forge.QC(vote))));
+    }
+
     private DropReason Show(byte[] certificates) => _liar.Send(3, MessageType.HotStuffCertificates, certificates);
 
     private bool GetsVote(Draft draft)

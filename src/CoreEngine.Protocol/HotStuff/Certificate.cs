@@ -98,7 +98,8 @@ internal sealed class Certificate(SignatureDomain domain)
         bool isComplete = View.Term == 0
             ? Signers == 0 && _statement == default
             : Count >= committee.Quorum && BitOperations.Log2(Signers) < committee.Count;
-        if (!isComplete || source.Length < end)
+        bool isInRange = (_statement.Justify.Term | _statement.Justify.Round) <= long.MaxValue;
+        if (!isComplete || !isInRange || source.Length < end)
         {
             return false;
         }

@@ -35,9 +35,12 @@ internal sealed class ChainState(int members)
         block.Advance(_sequences);
     }
 
+    /// <summary>Changes nothing if the state is malformed, or its height or timestamp is out of range.</summary>
     internal bool TryRead(ReadOnlySpan<byte> source)
     {
-        if (source.Length != HeaderBytes + (_sequences.Length * sizeof(ulong)))
+        if (source.Length != HeaderBytes + (_sequences.Length * sizeof(ulong))
+            || BinaryPrimitives.ReadUInt64LittleEndian(source) > long.MaxValue
+            || BinaryPrimitives.ReadInt64LittleEndian(source[8..]) < 0)
         {
             return false;
         }
@@ -50,7 +53,7 @@ internal sealed class ChainState(int members)
             _sequences[i] = BinaryPrimitives.ReadUInt64LittleEndian(source[(HeaderBytes + (i * sizeof(ulong)))..]);
         }
 
-        return Height <= long.MaxValue && TimestampNs >= 0;
+        return true;
     }
 
     internal void WriteTo(ByteList target)

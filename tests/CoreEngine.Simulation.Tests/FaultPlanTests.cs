@@ -127,6 +127,43 @@ public sealed class FaultPlanTests
         Assert.Equal(1, result.Faults[(int)FaultKind.WipeDisk]);
     }
 
+    /// <summary>Regression: a write of replica 3's snapshot fails while a log write is in flight.</summary>
+    [Fact]
+    public void AFailedSnapshotWrite_StopsTheShardInTheSameTurn()
+    {
+        FaultPlan plan = Read("""
+            coreengine plan 1
+            seed 6895474767782
+            replicas 3
+            faults-for 10.631930922
+            network loss 0 duplicate 0 delay-min 0.00002 delay-max 0.002 slow 6 slow-max 0.268
+            disk write-min 0.00007 write-max 0.00025 read 0.00004
+            core 1 3
+            fault 7.375 TakeSnapshot 3 for 1.491
+            fault 7.418 FailSync 1 for 2.556 amount 7
+            fault 9.154 PowerCutAll 1 for 1.564 amount 961451254
+            fault 10.119 MisbehavingApplication 3 for 0.147
+            fault 10.604 FailSync 3 for 2.556
+            fault 10.63 TakeSnapshot 3 for 2.134
+            operation 0.466 Session 3 value 59
+            operation 0.573 Session 1 value 60
+            operation 0.573 Read 1 value 3
+            operation 0.704 Session 1 value 65
+            operation 0.704 Read 1 value 3
+            operation 0.704 Read 1 value 5
+            operation 0.704 Session 1 value 66
+            operation 0.704 Session 1 value 67
+            """);
+        SeedResult result = Simulator.Run(new SimulatorOptions
+        {
+            Seed = plan.Seed,
+            FaultsNs = plan.FaultsNs,
+            Plan = plan,
+        });
+        Assert.Null(result.Failure);
+        Assert.Equal(2, result.Faults[(int)FaultKind.FailSync]);
+    }
+
     /// <summary>The first seed in which the value that is forgotten gets as far as a machine.</summary>
     private static SimulatorOptions AForgettingMachine()
     {

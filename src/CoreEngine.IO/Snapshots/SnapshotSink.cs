@@ -135,11 +135,10 @@ internal sealed class SnapshotSink : ISnapshotIo
     public void OnEvent(int code, int result)
     {
         _inFlight--;
-        if (result < 0 && State is SinkState.Writing or SinkState.Finishing)
+        bool isHarmless = State == SinkState.GivenUp && (code == OpenCode || _step is Step.Close or Step.Remove);
+        if (result < 0 && !isHarmless)
         {
-            Errno = -result;
-            _store.OutOfSpaceFailures += Ring.Errno.IsOutOfSpace(Errno) ? 1 : 0;
-            State = SinkState.GivenUp;
+            OnFailure(-result);
         }
 
         switch (code)
@@ -180,6 +179,22 @@ internal sealed class SnapshotSink : ISnapshotIo
     private string Name => SnapshotFormat.NameOf(_manifest.Group, _manifest.Index);
 
     private AlignedSlab SlabAt(int place) => place == 0 ? _first : _second;
+
+    /// <summary>Reports to the store, because the sink's owner may be busy or may have aborted the snapshot.</summary>
+    private void OnFailure(int errno)
+    {
+        bool isOutOfSpace = Ring.Errno.IsOutOfSpace(errno);
+        if (!isOutOfSpace)
+        {
+            _store.Fault ??= $"the snapshot {_temporary} could not be written ({Ring.Errno.Text(errno)})";
+        }
+
+        if (State != SinkState.GivenUp)
+        {
+            (Errno, State) = (errno, SinkState.GivenUp);
+            _store.OutOfSpaceFailures += isOutOfSpace ? 1 : 0;
+        }
+    }
 
     private void OnStep()
     {

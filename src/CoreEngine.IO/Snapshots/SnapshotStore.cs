@@ -94,6 +94,10 @@ internal sealed class SnapshotStore : IDisposable
     /// <summary>Snapshots that were aborted because the disk was full.</summary>
     internal long OutOfSpaceFailures { get; set; }
 
+    /// <summary>The first failure to write a snapshot, other than a full disk. The shard must stop: a disk that fails
+    /// a write or sync of one file is not trusted with another.</summary>
+    internal string? Fault { get; set; }
+
     /// <summary>The groups that have a snapshot.</summary>
     internal IReadOnlyCollection<uint> Groups => _newest.Keys;
 

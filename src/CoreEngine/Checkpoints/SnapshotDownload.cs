@@ -68,7 +68,7 @@ internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate
         _sink.File?.Certificate = certificate.ToBytes();
         if (_sink.Errno != 0)
         {
-            FailWrite();
+            Error = $"it could not be written ({Errno.Text(_sink.Errno)})";
         }
 
         if (Error is not null || _sink.TryTake(out int slot) is not { } slab || IsWaitingForSource)
@@ -109,16 +109,6 @@ internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate
         var commit = new CommitCertificate(
             group.Contract.Fingerprint(), group.Number, epoch, term, index, certificate.Votes.Signers, stamp);
         _sink.Finish(_encoder.Manifest(index, term, stamp, commit, digest: 0, _sink.Offset));
-    }
-
-    private void FailWrite()
-    {
-        Error = $"it could not be written ({Errno.Text(_sink.Errno)})";
-        if (!Errno.IsOutOfSpace(_sink.Errno))
-        {
-            group.Shard.Stop(new EngineFault(
-                $"a snapshot for group '{group.Name}' arrived, but {Error}; the shard has stopped", null));
-        }
     }
 
     private void Reject(string error)

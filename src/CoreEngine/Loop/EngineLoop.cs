@@ -195,9 +195,9 @@ internal sealed class EngineLoop
         Schedule.Settle(this, groups);
         any |= Completions.EndTurn(Now);
         _timersAt = timersDue ? Now + ProposalTracker.PeriodNs : _timersAt;
-        if (Log.Fault is not null)
+        if ((Log.Fault?.ToString() ?? Snapshots.Fault) is { } diskFault)
         {
-            Stop(new EngineFault($"{Log.Fault}; the shard has stopped and acknowledges nothing more", null));
+            Stop(new EngineFault($"{diskFault}; the shard has stopped and acknowledges nothing more", null));
         }
 
         any |= TurnAgain;

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
@@ -119,14 +118,6 @@ internal sealed class SnapshotReceiver
             _isReplyOwed = false;
             Reply(_sink.Offset);
             any = true;
-        }
-
-        if (_sink.Errno != 0 && !Errno.IsOutOfSpace(_sink.Errno))
-        {
-            _loop.Stop(new EngineFault(
-                $"a snapshot for group '{_group.Name}' could not be written ({Errno.Text(_sink.Errno)}); "
-                + "the shard has stopped and acknowledges nothing more",
-                null));
         }
 
         return any;

@@ -322,15 +322,6 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _producer.Cancel();
         Refusal = new Refusal(RefusalCode.SnapshotFailed, (ulong)_sink.Errno);
         ReportFailure($"its file could not be written ({Errno.Text(_sink.Errno)}); check the disk's free space");
-        if (!Errno.IsOutOfSpace(_sink.Errno))
-        {
-            // A medium that fails a write or a sync of one file is not trusted with another.
-            _shard.Stop(new EngineFault(
-                $"a snapshot of group '{_group.Name}' could not be written ({Errno.Text(_sink.Errno)}); "
-                + "the shard has stopped and acknowledges nothing more",
-                null));
-        }
-
         return true;
     }
 

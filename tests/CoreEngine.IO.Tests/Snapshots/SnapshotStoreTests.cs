@@ -57,6 +57,33 @@ public sealed class SnapshotStoreTests
         Assert.Contains(Five, ring.ListFiles());
     }
 
+    /// <summary>The store reports a failed write or sync whether or not anybody still wants the snapshot.</summary>
+    [Theory]
+    [InlineData(false, false, Errno.Io)]
+    [InlineData(false, true, Errno.Io)]
+    [InlineData(true, false, Errno.Io)]
+    [InlineData(true, true, Errno.Io)]
+    [InlineData(false, false, Errno.NoSpace)]
+    [InlineData(true, true, Errno.NoSpace)]
+    public void AFailedWriteOrSync_IsAFaultUnlessTheDiskIsFull(bool isSync, bool isAborted, int errno)
+    {
+        IoKind kind = isSync ? IoKind.Sync : IoKind.Write;
+        using var ring = new HeldRing { IsHeld = op => op.Kind == kind };
+        using var store = new SnapshotStore(ring);
+        SnapshotSink sink = Begin(store, ring, group: 1, index: 5);
+        if (isAborted)
+        {
+            sink.GiveUp();
+        }
+
+        ring.Fail(kind, errno);
+        ring.IsHeld = static _ => false;
+        Settle(store, ring);
+        Assert.Equal(SinkState.Closed, sink.State);
+        Assert.Empty(ring.ListFiles());
+        Assert.Equal(errno == Errno.Io, store.Fault is not null);
+    }
+
     private static SnapshotFile Write(SnapshotStore store, HeldRing ring, uint group, ulong index)
     {
         SnapshotSink sink = Begin(store, ring, group, index);
@@ -98,6 +125,9 @@ public sealed class SnapshotStoreTests
         internal Func<IoOp, bool> IsHeld { get; set; } = static _ => false;
 
         public string Description => _ring.Description;
+
+        internal void Fail(IoKind kind, int errno) =>
+            _ring.Fault = op => op.Kind == kind ? (FaultKind.Fail, errno) : null;
 
         public IReadOnlyList<string> ListFiles() => _ring.ListFiles();
 

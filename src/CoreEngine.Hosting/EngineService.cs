@@ -74,13 +74,18 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     internal static Engine OpenEngine(HostSettings settings, ILoggerFactory loggers) => Task.Run(async () =>
     {
         EngineOptions options = settings.Engine with { LoggerFactory = settings.Engine.LoggerFactory ?? loggers };
+        ILogger logger = loggers.CreateLogger(HostingLog.Category);
         if (settings.Test is { } test)
         {
             await test.RestoreAsync(options).ConfigureAwait(false);
         }
         else if (!IsFormatted(options.Directory))
         {
-            await InitializeAsync(settings, loggers.CreateLogger(HostingLog.Category)).ConfigureAwait(false);
+            await InitializeAsync(settings, logger).ConfigureAwait(false);
+        }
+        else if (settings.RestoreFrom is { } backup)
+        {
+            logger.RestoreSkipped(backup, options.Directory);
         }
 
         return await Engine.OpenAsync(options).ConfigureAwait(false);

@@ -21,4 +21,8 @@ internal static partial class HostingLog
 
     [LoggerMessage(5003, LogLevel.Critical, "Cannot open document '{Document}'.")]
     internal static partial void DocumentFailed(this ILogger logger, Exception error, string document);
+
+    [LoggerMessage(5004, LogLevel.Warning, "Did not restore {Backup}, because {Directory} is already formatted. To "
+        + "restore it, stop every replica and move its directory away. Otherwise remove RestoreFrom.")]
+    internal static partial void RestoreSkipped(this ILogger logger, string backup, string directory);
 }

@@ -1,0 +1,48 @@
+using System;
+using System.Collections.Concurrent;
+using System.Threading.Tasks;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests;
+
+public class HostingLogTests
+{
+    [Fact]
+    public async Task RestoreFrom_on_a_formatted_directory_logs_a_warning()
+    {
+        using var log = new WarningLog();
+        await using var cluster = new HostCluster(
+            1, engine => engine.AddGroup<Tally>("tally").Services.AddSingleton<ILoggerProvider>(log));
+        await cluster.StartAllAsync();
+        await cluster.StopAsync(1);
+        Assert.DoesNotContain("RestoreSkipped", log.Events);
+        cluster.Settings["RestoreFrom"] = "backup";
+        await cluster.StartAllAsync();
+        Assert.Contains("RestoreSkipped", log.Events);
+    }
+
+    private sealed class WarningLog : ILoggerProvider, ILogger
+    {
+        internal ConcurrentQueue<string?> Events { get; } = new();
+
+        public ILogger CreateLogger(string categoryName) => this;
+
+        public IDisposable? BeginScope<TState>(TState state)
+            where TState : notnull => null;
+
+        public bool IsEnabled(LogLevel logLevel) => logLevel == LogLevel.Warning;
+
+        public void Log<TState>(
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter) => Events.Enqueue(eventId.Name);
+
+        public void Dispose()
+        {
+        }
+    }
+}

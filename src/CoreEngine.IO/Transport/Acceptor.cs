@@ -78,7 +78,7 @@ internal sealed class Acceptor : IDisposable
     /// <summary>Stops listening; the accepting thread ends.</summary>
     public void Dispose() => _listener.Dispose();
 
-    /// <summary>Counts and tells a refusal.</summary>
+    /// <summary>Counts a refusal, and logs it unless it is transient.</summary>
     internal static void Refuse(TransportState state, HelloRefusal refusal, string remote, string detail)
     {
         if (state.Stopping)
@@ -87,8 +87,11 @@ internal sealed class Acceptor : IDisposable
         }
 
         state.Counters.Count(refusal);
-        state.Throttled.Write(
-            LogEvent.ConnectionRejected, refusal.ToString(), $"connection from {remote} refused: {refusal}{detail}");
+        if (!refusal.IsTransient())
+        {
+            string line = $"connection from {remote} refused: {refusal}{detail}";
+            state.Throttled.Write(LogEvent.ConnectionRejected, refusal.ToString(), line);
+        }
     }
 
     private void Run()

@@ -22,6 +22,9 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 {
     private readonly Prng _chance = new(seed);
     private HelloRefusal _lastRefusal;
+
+    /// <summary>When the current series of refused handshakes began, or 0.</summary>
+    private long _refusedSince;
     private bool _silenced;
     private string? _lookupProblem;
 
@@ -89,6 +92,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         IPEndPoint[] addresses = PeerResolver.Resolve(state, link.Peer.Address, out string problem);
         if (addresses.Length == 0)
         {
+            _refusedSince = 0;
             Interlocked.Increment(ref state.Counters.DialsFailed);
             if (problem != _lookupProblem && !state.Stopping)
             {
@@ -162,6 +166,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
     private void Failed(Exception error)
     {
+        _refusedSince = 0;
         Interlocked.Increment(ref state.Counters.DialsFailed);
         if (error is SocketException or ObjectDisposedException)
         {
@@ -192,7 +197,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         }
 
         _silenced = false;
-        _lastRefusal = HelloRefusal.None;
+        (_lastRefusal, _refusedSince) = (HelloRefusal.None, 0);
         connection.Run();
         connection.LetGo();
         return true;
@@ -235,7 +240,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         refusal = refusal == HelloRefusal.None ? answer.JudgeAnswer(options, sent) : refusal;
         if (refusal != HelloRefusal.None)
         {
-            Refuse(refusal, DetailOf(refusal, answer, fault, port));
+            Refuse(refusal, DetailOf(refusal, answer, fault, port), answer.Verdict);
         }
 
         return refusal == HelloRefusal.None;
@@ -266,6 +271,10 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     private string DetailOf(HelloRefusal refusal, in Hello answer, FrameFault fault, SocketPort port) => refusal switch
     {
         HelloRefusal.NotAHello => $" ({fault})",
+        HelloRefusal.RefusedByPeer when answer.Verdict == HelloRefusal.ShardAbsent =>
+            $" (its shard {answer.Shard} has stopped; its log says why)",
+        HelloRefusal.RefusedByPeer when answer.Verdict == HelloRefusal.WrongDirection =>
+            $" (it is connected to another replica {state.Options.Replica}; check that replica IDs are unique)",
         HelloRefusal.RefusedByPeer => $" ({answer.Verdict})",
         HelloRefusal.Shards => $" (it has {answer.Shards} shards and this replica has {state.Options.Shards}; format "
             + "all replicas with the same number)",
@@ -277,15 +286,18 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         _ => string.Empty,
     };
 
-    private void Refuse(HelloRefusal refusal, string detail)
+    private void Refuse(HelloRefusal refusal, string detail, HelloRefusal verdict = HelloRefusal.None)
     {
         state.Counters.Count(refusal);
-        if (refusal == _lastRefusal)
+        HelloRefusal cause = refusal == HelloRefusal.RefusedByPeer ? verdict : refusal;
+        _refusedSince = _refusedSince == 0 ? Stopwatch.GetTimestamp() : _refusedSince;
+        bool persists = Stopwatch.GetElapsedTime(_refusedSince) >= state.Options.HandshakeTimeout;
+        if (cause == _lastRefusal || (cause.IsTransient() && !persists))
         {
             return;
         }
 
-        _lastRefusal = refusal;
+        _lastRefusal = cause;
         state.Throttled.Write(
             LogEvent.ConnectionRejected,
             $"dial {refusal}",

@@ -99,6 +99,15 @@ internal enum HelloRefusal : byte
     CredentialsRefused,
 }
 
+/// <summary>Classifies refusals.</summary>
+internal static class HelloRefusals
+{
+    /// <summary>Whether correctly configured replicas meet it while one stops or both dial at once. It is counted,
+    /// and the dialer logs it only if it persists.</summary>
+    internal static bool IsTransient(this HelloRefusal refusal) => refusal
+        is HelloRefusal.Closed or HelloRefusal.WrongDirection or HelloRefusal.Stale or HelloRefusal.ShardAbsent;
+}
+
 /// <summary>The first frame of a connection, both ways: who speaks, for which lane, in which versions.</summary>
 /// <remarks>
 /// Body, little endian: <c>u16 versionMin | u16 versionMax | u8 lane | u8 verdict | u8 shard | u8 shards |

@@ -78,7 +78,7 @@ internal sealed class PeerLink
     /// it.</summary>
     internal bool IsDialer => Volatile.Read(ref _isDialer);
 
-    /// <summary>This side should dial, but could not reach the peer and accepts its connections instead.</summary>
+    /// <summary>This side should dial, but accepts the peer's connections until the link ends.</summary>
     internal bool IsReversed => Volatile.Read(ref _isReversed);
 
     /// <summary>Counts the pairs of dialers that this link has had: one of an earlier pair ends.</summary>
@@ -186,6 +186,17 @@ internal sealed class PeerLink
             }
 
             return !_isDialer;
+        }
+    }
+
+    /// <summary>Shard's thread: keeps a working link that the peer dialed, as a joining replica does.</summary>
+    /// <returns>Whether the link is reversed, so that this side must not dial yet.</returns>
+    internal bool TryKeepReversed()
+    {
+        lock (_gate)
+        {
+            Volatile.Write(ref _isReversed, _isReversed || (!_isDialer && Adopted is not null));
+            return _isReversed;
         }
     }
 

@@ -139,7 +139,7 @@ internal sealed class PipeTransport : ITransport
 
         link.Peer = where;
         link.IsPassing = false;
-        if (dials && (isNew || (!link.IsReversed && link.TryBecomeDialer())))
+        if (dials && (isNew || (!link.TryKeepReversed() && link.TryBecomeDialer())))
         {
             StartDialers(link);
         }

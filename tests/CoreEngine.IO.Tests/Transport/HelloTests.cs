@@ -11,7 +11,8 @@ namespace CoreEngine.IO.Tests.Transport;
 
 /// <summary>Who gets in, and how the others are turned away.</summary>
 /// <remarks>
-/// Goal: every wrong hello ends its connection with its own counter and one line of log, and harms nobody else.
+/// Goal: every wrong hello ends its connection with its own counter, is logged unless it is transient, and harms
+/// nobody else.
 /// Method: a transport as replica 5, bare sockets as the other side.
 /// </remarks>
 public sealed class HelloTests : IDisposable
@@ -104,6 +105,42 @@ public sealed class HelloTests : IDisposable
         using RawPeer peer = new(low.Endpoint);
         Assert.Equal(HelloRefusal.WrongDirection, peer.Greet(RawPeer.GoodHello(2, 1, Lane.Control)).Verdict);
         low.Until(() => low.Transport.Counters.Refused(HelloRefusal.WrongDirection) == 1, "refusal counted");
+        Assert.True(peer.IsEnded());
+        Assert.DoesNotContain(low.Lines, IsRefusal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Io_Transport_AStoppedShardIsLoggedByTheDialerIfItPersists(bool persists)
+    {
+        using TransportListener listener = new(_rig.Options);
+        listener.Acceptor.Start();
+        TimeSpan timeout = TimeSpan.FromSeconds(persists ? 1 : 600);
+        var peer = new TransportPeer(5, listener.Acceptor.BoundEndpoint);
+        using TransportRig dialer = new(1, 101, options => options with { HandshakeTimeout = timeout }, peer);
+        dialer.Until(
+            () => persists
+                ? dialer.Lines.Any(static line => line.Contains("its shard 0 has stopped", StringComparison.Ordinal))
+                : dialer.Transport.Counters.Refused(HelloRefusal.RefusedByPeer) >= 6,
+            "repeated refusals");
+        Assert.Equal(persists, dialer.Lines.Any(IsRefusal));
+        Assert.Empty(_rig.Lines);
+    }
+
+    [Fact]
+    public void Io_Transport_ASecondProcessWithAConnectedIdIsTold()
+    {
+        using TransportRig one = new(1, 101, null, new TransportPeer(5, _rig.Endpoint));
+        one.UntilUp(5);
+        using TransportRig twin = new(
+            5,
+            505,
+            static options => options with { DialsAll = true, HandshakeTimeout = TimeSpan.FromSeconds(1) },
+            new TransportPeer(1, one.Endpoint));
+        twin.Until(
+            () => twin.Lines.Any(static line => line.Contains("another replica 5", StringComparison.Ordinal)),
+            "the duplicate is logged");
     }
 
     [Fact]
@@ -265,6 +302,8 @@ public sealed class HelloTests : IDisposable
 
     private static void AssertSaysLoopback(TransportOptions options) => Assert.Contains("loopback", Fails(options));
 
+    private static bool IsRefusal(string line) => line.Contains("refused: ", StringComparison.Ordinal);
+
     private void AssertRefused(in Hello hello, HelloRefusal refusal)
     {
         using RawPeer peer = new(_rig.Endpoint);
@@ -272,7 +311,15 @@ public sealed class HelloTests : IDisposable
         Assert.Equal(refusal, answer.Verdict);
         Assert.True(peer.IsEnded());
         Until(() => _rig.Transport.Counters.Refused(refusal) == 1);
-        AssertOneLine(refusal);
+        if (refusal == HelloRefusal.Stale)
+        {
+            Assert.Empty(_rig.Lines);
+        }
+        else
+        {
+            AssertOneLine(refusal);
+        }
+
         for (int other = 1; other < HelloRefusalCounts.Length; other++)
         {
             Assert.Equal(other == (int)refusal ? 1 : 0, _rig.Transport.Counters.Refused((HelloRefusal)other));

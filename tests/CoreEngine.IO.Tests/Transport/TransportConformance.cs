@@ -303,12 +303,15 @@ public abstract class TransportConformance
         two.Transport.CallPeer(1);
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
 
-        // From now on the lower one dials, as ever.
-        one.Transport.SetPeer(2, two.Endpoint);
-        one.Until(() => one.Events.Count >= 3 && one.Connected(2) && two.Connected(1), "up again", two);
+        // The working link is kept. When it ends, the lower one dials.
+        using ConformanceSide again = New(2, 203, null, TransportRig.Silent(1));
+        one.Transport.SetPeer(2, again.Endpoint);
         Assert.True(two.TrySend(1, Lane.Control, 1, [1]));
         two.Transport.Flush();
         Assert.Equal(1ul, one.Receive(two).Header.Sequence);
+        Assert.Single(one.Events);
+        two.Transport.Dispose();
+        one.Until(() => one.Events[^1] == new LinkEvent(2, true, 203), "dialing", again);
     }
 
     [ConformanceFact]

@@ -69,17 +69,23 @@ public sealed class TransportRecoveryTests
         Assert.Contains(one.Lines, static line => line.Contains("injected", StringComparison.Ordinal));
     }
 
-    [Fact]
-    public void Health_probes_are_all_counted_but_few_are_logged()
+    [Theory]
+    [InlineData("", 0, 0)]
+    [InlineData("GET /health HTTP/1.1\r\n\r\n", 1, 2 * LogThrottle.Burst)]
+    public void Health_probes_are_all_counted_but_few_are_logged(string request, int minLines, int maxLines)
     {
         using var rig = new TransportRig(2, 202, null, TransportRig.Silent(1));
         for (int probes = 1; probes <= 50; probes++)
         {
-            new RawPeer(rig.Endpoint).Dispose();
+            using (var probe = new RawPeer(rig.Endpoint))
+            {
+                probe.Send(System.Text.Encoding.ASCII.GetBytes(request));
+            }
+
             rig.Until(() => rig.Transport.Counters.RefusedHellosInAll == probes, "the probe is counted");
         }
 
-        Assert.InRange(rig.Lines.Count, 1, 2 * LogThrottle.Burst);
+        Assert.InRange(rig.Lines.Count, minLines, maxLines);
     }
 
     [Fact]

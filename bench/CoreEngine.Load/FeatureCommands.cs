@@ -119,6 +119,12 @@ internal static class FeatureCommands
             1_024,
             FeedRows.RunAsync),
         TransactionsCommand.Create(),
+        Of(
+            "keys",
+            "typed writes with five-minute idempotency keys at a fixed rate, with default options",
+            new Option<long>("--rate") { Description = "writes per second" },
+            5_000,
+            KeyRows.RunAsync),
         Of("levels", "the cluster at every level of durability, 16 B", null, 0, LevelRows.RunAsync),
         Of("sessions", "session and forwarded proposals against direct ones, 16 B", null, 0, SessionRows.RunAsync),
         Of(

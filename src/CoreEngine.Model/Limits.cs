@@ -62,10 +62,10 @@ public static class Limits
     /// <summary>The maximum session timeout, in milliseconds: one week.</summary>
     public const int SessionTimeoutMsMax = 7 * 24 * 60 * 60 * 1000;
 
-    /// <summary>Idempotency keys that one group remembers at a time, by default.</summary>
+    /// <summary>The smallest limit on the idempotency keys that one group remembers at a time.</summary>
     public const int IdempotencyKeysMax = 16 * 1024;
 
-    /// <summary>Bytes of replies that a group keeps for its idempotency keys, the newest first.</summary>
+    /// <summary>Bytes of the newest replies that a group keeps per <see cref="IdempotencyKeysMax"/> keys.</summary>
     public const int KeyReplyBytesMax = 1024 * 1024;
 
     /// <summary>Bytes of a durable write.</summary>

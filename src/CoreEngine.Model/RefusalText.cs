@@ -94,8 +94,8 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "a free slot in the session table",
             "nothing: the command had no effect",
             "bounded memory",
-            "the group has reached its limit of {0} sessions or keys; close sessions, wait for expiry, or raise "
-            + "GroupOptions.MaxIdempotencyKeys on every replica"),
+            "the group has reached its limit of {0} sessions or idempotency keys; retry when some have expired, close "
+            + "sessions, use a shorter key retention, or raise GroupOptions.MaxIdempotencyKeys on every replica"),
         RefusalCode.SequenceSettled => new(
             "nothing: the outcome is resolved",
             "nothing: the command had no effect",

@@ -267,19 +267,21 @@ public sealed record GroupOptions
     /// <summary>The limit on pending proposals: a power of two up to the default of 32,768.</summary>
     public int ProposalsMax { get; init; } = Limits.ProposalsMax;
 
-    /// <summary>How many idempotency keys the group remembers, from 16,384 (the default) to 2,097,152. It is rounded up
-    /// to a power of two. The reply cache grows with it, at 64 bytes per key.</summary>
-    /// <remarks>Set it on all replicas. A Raft group needs <see cref="FeatureLevels.KeyExpiry"/> for a larger value,
-    /// and then keeps the largest value of any replica that has proposed a key. In a HotStuff group the value is
-    /// permanent, and replicas with another value are ignored.</remarks>
-    public int MaxIdempotencyKeys { get; init; } = Limits.IdempotencyKeysMax;
+    /// <summary>How many idempotency keys the group remembers, from 16,384 to 16,777,216, rounded up to a power of two.
+    /// The default, zero, means 2,097,152 with Raft, and with HotStuff 4,194,304 for a typed state machine and 16,384
+    /// for others. Replies are cached up to 64 bytes per key of this limit. Memory follows use.</summary>
+    /// <remarks>Set it on all replicas. A Raft group keeps the largest value of any replica that has proposed a key. It
+    /// needs <see cref="FeatureLevels.KeyExpiry"/> above 16,384, and <see cref="FeatureLevels.Releases"/> above
+    /// 2,097,152. In a HotStuff group the value is permanent, and replicas with another value are ignored.</remarks>
+    public int MaxIdempotencyKeys { get; init; }
 
     /// <summary>Whether a Raft leader tells its followers of each commit at once, which costs a round of messages. By
     /// default the next entries tell them, or a message a millisecond later. A follower's own proposals never wait.
     /// </summary>
     public bool NotifyFollowersEagerly { get; init; }
 
-    internal int KeyScale => Protocol.Sessions.KeyCapacity.ScaleFor(MaxIdempotencyKeys);
+    internal int? KeyScale =>
+        MaxIdempotencyKeys == 0 ? null : Protocol.Sessions.KeyCapacity.ScaleFor(MaxIdempotencyKeys);
 
     /// <summary>Enables <see cref="Read.Lease"/>. The value is permanent and must be equal on all replicas. The
     /// default, null, disables leases.</summary>

@@ -165,10 +165,7 @@ public sealed partial class Group
     {
         key.ThrowIfDefault();
         cancellationToken.ThrowIfCancellationRequested();
-        bool sweeps = FeatureLevel >= FeatureLevels.KeyExpiry;
-        var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries, sweeps)
-            .WithKeyScale(sweeps ? _runtime.Options.KeyScale : 0);
-        return _runtime.Inbox.ProposeAsync(command, reply, new ProposalTerms(identity), out _, cancellationToken);
+        return KeyedProposals.ProposeAsync(_runtime, command, key, reply, cancellationToken);
     }
 
     /// <summary>Opens a client session, whose commands take effect exactly once.</summary>

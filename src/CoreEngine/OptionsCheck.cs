@@ -181,9 +181,9 @@ internal static class OptionsCheck
         Require(options.Snapshots.RetainBytes >= 0, nameof(SnapshotOptions.RetainBytes), "must not be negative");
         Require(options.Snapshots.RetainFor.Ticks >= 0, nameof(SnapshotOptions.RetainFor), "must not be negative");
         Require(
-            options.MaxIdempotencyKeys >= Limits.IdempotencyKeysMax && options.KeyScale <= KeyCapacity.ScaleMax,
+            options.MaxIdempotencyKeys is 0 or (>= Limits.IdempotencyKeysMax and <= KeyCapacity.Max),
             nameof(options.MaxIdempotencyKeys),
-            $"must be from {Limits.IdempotencyKeysMax} to {KeyCapacity.Of(KeyCapacity.ScaleMax)}");
+            $"must be from {Limits.IdempotencyKeysMax} to {KeyCapacity.Max}, or 0 for the default");
         Require(options.DigestEvery >= 0, nameof(options.DigestEvery), "must not be negative; 0 disables the check");
         Require(options.MaxApplicationVersion is not < 0, nameof(options.MaxApplicationVersion), "must be 0 or more");
         Require(

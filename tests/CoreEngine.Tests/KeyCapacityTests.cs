@@ -1,7 +1,9 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Tests.HotStuff;
 using CoreEngine.Tests.Support;
@@ -19,7 +21,7 @@ public class KeyCapacityTests
     public Task A_million_keys_and_their_replies_survive_a_snapshot_transfer() => FillAsync(1_000_000, 1_048_576);
 
     [Fact]
-    public async Task Default_capacity_applies_while_a_member_lacks_the_feature_level()
+    public async Task Smallest_capacity_applies_while_a_member_lacks_the_feature_level()
     {
         await using Cluster cluster = await Cluster.OpenAsync(
             3,
@@ -28,6 +30,52 @@ public class KeyCapacityTests
         await CommitAsync(cluster.Group(1), 0, Limits.IdempotencyKeysMax);
         Receipt full = await ProposeAsync(cluster.Group(1), Limits.IdempotencyKeysMax);
         Assert.Equal(new Refusal(RefusalCode.SessionsFull, Limits.IdempotencyKeysMax), full.Refusal);
+    }
+
+    [Fact]
+    public async Task Default_capacity_takes_a_first_burst_that_outruns_the_feature_level()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(3);
+        _ = await cluster.CommitAsync(1);
+        Assert.Equal(FeatureLevels.Newest, cluster.Group(1).FeatureLevel);
+        await Task.WhenAll(Enumerable.Range(0, 12).Select(
+            part => CommitAsync(cluster.Group(1 + (uint)(part % 3)), part * 4096, 4096)));
+        Assert.Equal(FeatureLevels.KeyExpiry, cluster.Group(1).FeatureLevel);
+        Assert.True((await ProposeAsync(cluster.Group(1), 0)).IsRepeat);
+        Assert.Equal(2_097_152 - (12 * 4096), cluster.Runtime(1).Sessions.Keys!.Free);
+    }
+
+    [Fact]
+    public async Task Largest_capacity_raises_the_level_and_survives_a_restart()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1, group: new() { MaxIdempotencyKeys = 16_000_000 });
+        await UntilAsync(() => cluster.Group(1).FeatureLevel == FeatureLevels.Releases);
+        await CommitAsync(cluster.Group(1), 0, 10_000);
+        Assert.True((await cluster.Group(1).SnapshotAsync()).IsTaken);
+        await cluster.StopAsync(1);
+        await cluster.StartAsync(1);
+        Assert.True((await ProposeAsync(cluster.Group(1), 9_999)).IsRepeat);
+        Assert.Equal(16_777_216 - 10_000, cluster.Runtime(1).Sessions.Keys!.Free);
+    }
+
+    [Fact]
+    public async Task Nearly_full_table_is_a_problem_until_its_keys_expire_even_in_an_idle_group()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1, group: new() { MaxIdempotencyKeys = 16_384 });
+        string? Problem() => cluster.Runtime(1).Context.Problems.GetValueOrDefault(LogEvent.KeyTableFilling);
+        await CommitAsync(cluster.Group(1), 0, 12_000);
+        Assert.Null(Problem());
+
+        var retention = TimeSpan.FromSeconds(8);
+        byte[] command = new byte[8];
+        Receipt[] brief = await Task.WhenAll(Enumerable.Range(0, 4_000).Select(id =>
+            cluster.Group(1).ProposeAsync(command, new IdempotencyKey(2, (ulong)id, retention)).AsTask()));
+        Assert.All(brief, static receipt => Assert.Equal(Outcome.Committed, receipt.Outcome));
+        string? problem = null;
+        await UntilAsync(() => (problem = Problem()) is not null);
+        Assert.Contains("MaxIdempotencyKeys", problem, StringComparison.Ordinal);
+        await UntilAsync(() => Problem() is null);
+        Assert.Equal(16_000, cluster.Runtime(1).Sessions.Keys!.Count);
     }
 
     [Fact]
@@ -48,10 +96,10 @@ public class KeyCapacityTests
     [Theory]
     [InlineData(int.MinValue)]
     [InlineData(16_383)]
-    [InlineData(2_097_153)]
+    [InlineData(16_777_217)]
     [InlineData(int.MaxValue)]
     public void Capacity_out_of_range_is_rejected(int keys) => Assert.Contains(
-        "from 16384 to 2097152",
+        "from 16384 to 16777216",
         Assert.ThrowsAny<ArgumentException>(
             () => OptionsCheck.Verify("test", new GroupOptions { MaxIdempotencyKeys = keys })).Message,
         StringComparison.Ordinal);
@@ -61,13 +109,9 @@ public class KeyCapacityTests
     {
         var plain = new GroupOptions { Snapshots = new() { KeptLogBytes = 0 } };
         await using Cluster cluster = await Cluster.OpenAsync(3, group: plain with { MaxIdempotencyKeys = setting });
-        using var timeout = new CancellationTokenSource(Cluster.Patience);
-        while (Enumerable.Range(1, 3).Any(id => cluster.Group((uint)id).FeatureLevel < FeatureLevels.KeyExpiry))
-        {
-            await Task.Delay(10, timeout.Token);
-        }
-
-        cluster.GroupOptions = plain;
+        await UntilAsync(
+            () => Enumerable.Range(1, 3).All(id => cluster.Group((uint)id).FeatureLevel >= FeatureLevels.KeyExpiry));
+        cluster.GroupOptions = plain with { MaxIdempotencyKeys = Limits.IdempotencyKeysMax };
         await cluster.StopAsync(2);
         await cluster.StartAsync(2);
         await cluster.StopAsync(3);
@@ -87,6 +131,15 @@ public class KeyCapacityTests
         }
 
         Assert.NotEqual(0, cluster.Runtime(3).Snapshots.Installed);
+    }
+
+    private static async Task UntilAsync(Func<bool> condition)
+    {
+        using var timeout = new CancellationTokenSource(Cluster.Patience);
+        while (!condition())
+        {
+            await Task.Delay(10, timeout.Token);
+        }
     }
 
     private static async Task CommitAsync(Group group, int first, int count)

@@ -16,10 +16,13 @@ internal sealed class LocalCluster : IAsyncDisposable
 
     private readonly List<Engine> _engines = [];
     private readonly List<Group> _groups = [];
-    private readonly string _directory =
-        Path.Combine(AppContext.BaseDirectory, $"cluster-{Guid.NewGuid():n}");
+    private readonly string _directory;
 
-    internal LocalCluster() => Directory.CreateDirectory(_directory);
+    internal LocalCluster(string? parent = null)
+    {
+        _directory = Path.Combine(parent ?? AppContext.BaseDirectory, $"cluster-{Guid.NewGuid():n}");
+        Directory.CreateDirectory(_directory);
+    }
 
     /// <summary>The group at the replica that leads.</summary>
     internal Group Leader { get; private set; } = null!;
@@ -50,7 +53,8 @@ internal sealed class LocalCluster : IAsyncDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    private async Task OpenEnginesAsync(Func<IStateMachine> newMachine)
+    /// <summary>Opens the engines without proposing anything, and leaves <see cref="Leader"/> unset.</summary>
+    internal async Task OpenEnginesAsync(Func<IStateMachine> newMachine)
     {
         var cluster = new ClusterId(0x616c6c6f63, 1);
         int[] ports = [.. LoopbackPorts.Take(Replicas).Select(static address => address.Port)];

@@ -47,7 +47,7 @@ internal static class SnapshotFormat
     internal const int SmallSectionBytesMax = 64 * 1024 * 1024;
 
     /// <summary>Fits the session table with the largest key capacity and all its replies.</summary>
-    internal const int SessionsBytesMax = 512 * 1024 * 1024;
+    internal const long SessionsBytesMax = 4L * 1024 * 1024 * 1024;
 
     private const string Prefix = "snap-";
     private const string TemporarySuffix = ".tmp";

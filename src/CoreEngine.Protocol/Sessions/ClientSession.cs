@@ -31,7 +31,9 @@ internal sealed class ClientSession(ulong number, uint timeoutMs)
 
     internal ReadOnlySpan<TakenSequence> Window => _window;
 
-    internal ulong HeaderHash() => StateHash.Of(Number, TimeoutMs, LastStamp, Highest, Replies.Tail);
+    internal TableDigest HeaderHash() => new(
+        StateHash.Of(Number, TimeoutMs, LastStamp, Highest, Replies.Tail),
+        StateHash.Of(Number, TimeoutMs, LastStamp, Highest, 0));
 
     /// <summary>Too far below the newest one to be remembered.</summary>
     internal bool IsForgotten(ulong sequence) =>
@@ -81,9 +83,22 @@ internal readonly record struct TakenSequence(
 
     internal bool Matches(in SessionEntry entry) => Checksum == entry.Checksum && Fingerprint == entry.Fingerprint;
 
-    internal ulong Hash(ulong owner) => unchecked(
-        StateHash.Of(owner, Sequence, Index, Term, Checksum)
-        + StateHash.Of(owner, Sequence, (ulong)ReplyLength, ReplyPosition, ReplyChecksum));
+    internal TableDigest Hash(ulong owner)
+    {
+        ulong command = StateHash.Of(owner, Sequence, Index, Term, Checksum);
+        ulong reply = StateHash.Of(owner, Sequence, (ulong)ReplyLength, ReplyPosition, ReplyChecksum);
+        return new TableDigest(unchecked(command + reply), command);
+    }
+}
+
+/// <summary>Two sums of hashes: one that covers replies, and one that does not.</summary>
+internal readonly record struct TableDigest(ulong Whole, ulong WithoutReplies)
+{
+    public static TableDigest operator +(TableDigest left, TableDigest right) =>
+        unchecked(new(left.Whole + right.Whole, left.WithoutReplies + right.WithoutReplies));
+
+    public static TableDigest operator -(TableDigest left, TableDigest right) =>
+        unchecked(new(left.Whole - right.Whole, left.WithoutReplies - right.WithoutReplies));
 }
 
 /// <summary>Hashes whose sum is a digest of a state: what is taken away is subtracted.</summary>

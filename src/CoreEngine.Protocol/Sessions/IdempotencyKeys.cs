@@ -1,5 +1,4 @@
 using System;
-using System.Collections.Generic;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Sessions;
@@ -13,7 +12,13 @@ namespace CoreEngine.Protocol.Sessions;
 internal readonly record struct TakenKey(
     ulong High, ulong Low, ulong ForgetIndex, ulong ForgetMs, TakenSequence Taken, uint Signer = 0)
 {
-    internal ulong Hash() => unchecked(StateHash.Of(High, Low, ForgetIndex, ForgetMs, 0) + Taken.Hash(High ^ ~Low));
+    internal TableDigest Hash()
+    {
+        ulong key = StateHash.Of(High, Low, ForgetIndex, ForgetMs, 0);
+        return new TableDigest(key, key) + Taken.Hash(High ^ ~Low);
+    }
+
+    internal bool IsExpired(ulong index, ulong nowMs) => ForgetIndex <= index && ForgetMs <= nowMs;
 }
 
 /// <summary>Keys that hosts chose, recognised for at least their retention and forgotten in the order of the
@@ -24,20 +29,9 @@ internal readonly record struct TakenKey(
 /// </remarks>
 internal sealed class IdempotencyKeys
 {
-    private const int FirstKeys = 64;
+    private const int Samples = 1024;
 
-    /// <summary>The default hash folds each half to 32 bits first, so a client could make all keys collide.</summary>
-    private static readonly EqualityComparer<(ulong High, ulong Low)> Comparer =
-        EqualityComparer<(ulong High, ulong Low)>.Create(
-            static (left, right) => left == right,
-            static key => (key.High, key.High >> 32, key.Low, key.Low >> 32).GetHashCode());
-
-    private readonly Dictionary<(ulong High, ulong Low), long> _serials = new(Comparer);
-    private TakenKey[] _ring = [];
-
-    /// <summary>Serial of the oldest key held, and of the next one.</summary>
-    private long _head;
-    private long _tail;
+    private KeyQueue _keys = new();
 
     /// <summary>No key expires before one of these is reached. A cache, not replicated state.</summary>
     private ulong _nextExpiryMs;
@@ -46,9 +40,9 @@ internal sealed class IdempotencyKeys
     /// <summary>Whether some key was due to expire before its predecessor. Not replicated state.</summary>
     internal bool HasMixedRetentions { get; private set; }
 
-    internal SignerQuota Quota { get; } = new();
+    internal SignerQuota Quota { get; private set; } = new();
 
-    internal int Count => (int)(_tail - _head);
+    internal int Count => _keys.Count;
 
     /// <summary>The highest <see cref="KeyCapacity"/> scale of any entry so far.</summary>
     internal int Scale { get; set; }
@@ -59,37 +53,59 @@ internal sealed class IdempotencyKeys
 
     internal int Free => KeyCapacity.Of(Scale) - Count;
 
-    internal ReplyRing Replies { get; private set; } = new(Limits.KeyReplyBytesMax);
+    internal ReplyRing Replies { get; } = new(Limits.KeyReplyBytesMax);
 
     /// <summary>Sum of the hashes of all keys.</summary>
-    internal ulong Digest { get; private set; }
+    internal TableDigest Digest { get; private set; }
 
-    internal TakenKey Oldest(int place) => At(_head + place);
+    /// <inheritdoc cref="KeyQueue.Share"/>
+    internal KeyQueue Share() => _keys.Share();
+
+    /// <summary>Estimates how near the keys that have not expired are to causing a refusal, from 0 to 1.</summary>
+    internal double EstimateUse(ulong index, ulong nowMs)
+    {
+        int live = 0;
+        for (int i = 0; i < Samples && Count > 0; i++)
+        {
+            live += _keys[(int)((long)Count * i / Samples)].IsExpired(index, nowMs) ? 0 : 1;
+        }
+
+        // A signer is refused once it holds as many keys as there are free slots.
+        return (double)live / Samples * (Count + Quota.FindLargest()) / KeyCapacity.Of(Scale);
+    }
 
     /// <summary>Forgets the oldest keys, as far as their retention is over.</summary>
     internal void Forget(ulong index, ulong nowMs)
     {
-        while (_head < _tail && At(_head) is { } oldest && oldest.ForgetIndex <= index && oldest.ForgetMs <= nowMs)
+        // The first write after a quiet time need not visit millions of keys.
+        if (Count > Limits.IdempotencyKeysMax && !HasMixedRetentions && _keys[Count - 1].IsExpired(index, nowMs))
         {
-            Remove(oldest);
-            At(_head) = default;
-            _head++;
+            (_keys, Quota, Digest) = (new(), new(), default);
         }
+
+        int expired = 0;
+        while (expired < Count && _keys[expired] is var oldest && oldest.IsExpired(index, nowMs))
+        {
+            Remove(expired++, oldest);
+        }
+
+        Drop(expired);
     }
 
     /// <summary>Forgets every expired key. The others keep their order.</summary>
+    /// <remarks>Follows <see cref="Forget"/>, which leaves none unless retentions are mixed.</remarks>
     internal void Sweep(ulong index, ulong nowMs)
     {
-        if (nowMs < _nextExpiryMs && index < _nextExpiryIndex)
+        if (!HasMixedRetentions || (nowMs < _nextExpiryMs && index < _nextExpiryIndex))
         {
             return;
         }
 
         (_nextExpiryMs, _nextExpiryIndex) = (ulong.MaxValue, ulong.MaxValue);
-        long head = _tail;
-        for (long serial = _tail - 1; serial >= _head; serial--)
+        int head = Count;
+        for (int place = Count - 1; place >= 0; place--)
         {
-            ref TakenKey key = ref At(serial);
+            TakenKey key = _keys[place];
             if (key.ForgetMs > nowMs)
             {
                 _nextExpiryMs = ulong.Min(_nextExpiryMs, key.ForgetMs);
@@ -100,44 +116,41 @@ internal sealed class IdempotencyKeys
             }
             else
             {
-                Remove(key);
+                Remove(place, key);
                 continue;
             }
 
-            if (--head != serial)
+            if (--head != place)
             {
-                At(head) = key;
-                _serials[(key.High, key.Low)] = head;
+                _keys.Unlink(place);
+                _keys.Set(head, key);
+                _keys.Link(head);
             }
         }
 
-        _head = head;
+        Drop(head);
     }
 
     internal bool TryFind(ulong high, ulong low, out TakenKey key)
     {
-        bool found = _serials.TryGetValue((high, low), out long serial);
-        key = found ? At(serial) : default;
-        return found;
+        int place = _keys.Find(high, low);
+        key = place < 0 ? default : _keys[place];
+        return place >= 0;
     }
 
     /// <returns>False when there is no room.</returns>
     internal bool TryAdd(in TakenKey key)
     {
-        if (Free == 0)
+        if (Free == 0 || !_keys.TryAdd(key))
         {
             return false;
         }
 
-        HasMixedRetentions |= Count > 0
-            && (key.ForgetMs < At(_tail - 1).ForgetMs || key.ForgetIndex < At(_tail - 1).ForgetIndex);
+        HasMixedRetentions |= Count > 1 && _keys[Count - 2] is var last
+            && (key.ForgetMs < last.ForgetMs || key.ForgetIndex < last.ForgetIndex);
         _nextExpiryMs = ulong.Min(_nextExpiryMs, key.ForgetMs);
-        Grow();
         Quota.Add(key.Signer, 1);
-        _serials.Add((key.High, key.Low), _tail);
-        At(_tail) = key;
-        _tail++;
-        Digest = unchecked(Digest + key.Hash());
+        Digest += key.Hash();
         return true;
     }
 
@@ -145,23 +158,15 @@ internal sealed class IdempotencyKeys
     internal void Answer(ulong high, ulong low, ulong index, ReadOnlySpan<byte> reply)
     {
         ulong position = Replies.Add(reply);
-        if (!_serials.TryGetValue((high, low), out long serial) || At(serial).Taken.Index != index)
+        if (_keys.Find(high, low) is >= 0 and var place && _keys[place] is var key && key.Taken.Index == index)
         {
-            return;
-        }
-
-        ref TakenKey key = ref At(serial);
-        Digest = unchecked(Digest - key.Hash());
-        key = key with
-        {
-            Taken = key.Taken with
+            Replace(place, key, key.Taken with
             {
                 ReplyLength = reply.Length,
                 ReplyPosition = position,
                 ReplyChecksum = Crc32C.Compute(reply),
-            },
-        };
-        Digest = unchecked(Digest + key.Hash());
+            });
+        }
     }
 
     internal void GrowReplies(int scale)
@@ -171,52 +176,37 @@ internal sealed class IdempotencyKeys
             return;
         }
 
-        var grown = new ReplyRing(Limits.KeyReplyBytesMax << scale);
-        grown.Restore(Replies.Tail);
-        byte[] buffer = new byte[Limits.ReplyBytesMax];
-        for (long serial = _head; serial < _tail; serial++)
+        // The position of an evicted reply could lie inside the larger ring.
+        for (int i = 0; i < Count && _keys[i] is var key && !Replies.Holds(key.Taken.ReplyPosition); i++)
         {
-            ref TakenKey key = ref At(serial);
-            if (Replies.Holds(key.Taken.ReplyPosition))
-            {
-                Span<byte> reply = buffer.AsSpan(0, key.Taken.ReplyLength);
-                Replies.CopyTo(key.Taken.ReplyPosition, reply);
-                grown.Restore(key.Taken.ReplyPosition, reply);
-                continue;
-            }
-
-            // The position of an evicted reply could lie inside the larger ring.
-            Digest = unchecked(Digest - key.Hash());
-            key = key with { Taken = key.Taken with { ReplyPosition = ReplyRing.NotKept } };
-            Digest = unchecked(Digest + key.Hash());
+            Replace(i, key, key.Taken with { ReplyPosition = ReplyRing.NotKept });
         }
 
-        (Replies, ReplyScale) = (grown, scale);
+        (Replies.Capacity, ReplyScale) = (Limits.KeyReplyBytesMax << scale, scale);
     }
 
-    private void Remove(in TakenKey key)
+    private void Replace(int place, in TakenKey key, in TakenSequence taken)
     {
-        Digest = unchecked(Digest - key.Hash());
+        TakenKey changed = key with { Taken = taken };
+        Digest += changed.Hash() - key.Hash();
+        _keys.Set(place, changed);
+    }
+
+    private void Remove(int place, in TakenKey key)
+    {
+        Digest -= key.Hash();
         Quota.Add(key.Signer, -1);
-        bool held = _serials.Remove((key.High, key.Low));
-        Invariant.Holds(held);
+        _keys.Unlink(place);
     }
 
-    private ref TakenKey At(long serial) => ref _ring[serial & (_ring.Length - 1)];
-
-    private void Grow()
+    /// <summary>Replies lie in the order of their keys, so those before the oldest key's are not needed.</summary>
+    private void Drop(int count)
     {
-        if (Count < _ring.Length)
+        _keys.Drop(count);
+        ulong needed = Count == 0 ? Replies.Tail : count == 0 ? ReplyRing.NotKept : _keys[0].Taken.ReplyPosition;
+        if (Replies.Holds(needed))
         {
-            return;
+            Replies.Release((long)needed);
         }
-
-        var grown = new TakenKey[int.Max(FirstKeys, _ring.Length * 2)];
-        for (long serial = _head; serial < _tail; serial++)
-        {
-            grown[serial & (grown.Length - 1)] = At(serial);
-        }
-
-        _ring = grown;
     }
 }

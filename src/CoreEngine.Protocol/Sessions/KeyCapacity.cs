@@ -3,10 +3,14 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Sessions;
 
-/// <summary>The size of the key table is encoded as a scale: how often the default size is doubled.</summary>
+/// <summary>The size of the key table is encoded as a scale: how often the smallest size is doubled.</summary>
 internal static class KeyCapacity
 {
-    internal const int ScaleMax = 7;
+    internal const int ScaleMax = 10;
+    internal const int Max = Limits.IdempotencyKeysMax << ScaleMax;
+
+    /// <summary>The default of a Raft group, and the most that feature level 4 allows.</summary>
+    internal const int DefaultScale = 7;
 
     internal static int Of(int scale) => Limits.IdempotencyKeysMax << scale;
 

@@ -6,16 +6,20 @@ namespace CoreEngine.Protocol.Sessions;
 /// <summary>The newest bytes of replies, in the order of the log: what is older than its capacity is gone.</summary>
 /// <remarks>
 /// A reply is named by its position in the stream of all replies ever kept. Whether it is still held follows from the
-/// position alone, so it is the same on every replica. The array grows by doubling and then stays.
+/// position alone, so it is the same on every replica. Only pages with replies in use take memory.
 /// </remarks>
 internal sealed class ReplyRing(int capacity)
 {
     /// <summary>The position of a reply that is larger than the ring.</summary>
     internal const ulong NotKept = ulong.MaxValue;
 
-    private const int FirstBytes = 256;
+    /// <summary>Large rings get larger pages, which cost less to track.</summary>
+    private PagedArray<byte> _bytes = new(capacity < Limits.KeyReplyBytesMax ? 12 : 14);
 
-    private byte[] _bytes = [];
+    /// <summary>Nothing before this position is read again.</summary>
+    private long _released;
+
+    internal int Capacity { get; set; } = capacity;
 
     /// <summary>Bytes ever taken in.</summary>
     internal ulong Tail { get; private set; }
@@ -23,77 +27,59 @@ internal sealed class ReplyRing(int capacity)
     /// <summary>Takes a reply in and returns its position.</summary>
     internal ulong Add(ReadOnlySpan<byte> reply)
     {
-        if (reply.Length > capacity)
+        if (reply.Length > Capacity)
         {
             return NotKept;
         }
 
         ulong position = Tail;
         Tail += (ulong)reply.Length;
-        Reserve();
-        Place(position, reply);
+        Release((long)Tail - Capacity);
+        Restore(position, reply);
         return position;
     }
 
     /// <summary>The reply's bytes have not been overwritten.</summary>
-    internal bool Holds(ulong position) => position != NotKept && Tail - position <= (ulong)capacity;
+    internal bool Holds(ulong position) => position != NotKept && Tail - position <= (ulong)Capacity;
 
     /// <summary>Copies a reply that is held.</summary>
     internal void CopyTo(ulong position, Span<byte> target)
     {
         Invariant.Holds(Holds(position));
-        if (target.IsEmpty)
+        for (int done = 0, part; done < target.Length; done += part)
         {
-            return;
+            Span<byte> page = _bytes.From((long)position + done);
+            part = int.Min(page.Length, target.Length - done);
+            page[..part].CopyTo(target[done..]);
         }
-
-        int start = (int)(position % (ulong)_bytes.Length);
-        int first = int.Min(target.Length, _bytes.Length - start);
-        _bytes.AsSpan(start, first).CopyTo(target);
-        _bytes.AsSpan(0, target.Length - first).CopyTo(target[first..]);
     }
+
+    /// <summary>Frees the memory of the replies before a position.</summary>
+    internal void Release(long position)
+    {
+        _bytes.Release(_released, position);
+        _released = long.Max(_released, position);
+    }
+
+    /// <inheritdoc cref="PagedArray{T}.Share"/>
+    internal ReplyRing Share() => new(Capacity) { _bytes = _bytes.Share(), Tail = Tail };
 
     /// <summary>A ring that was written elsewhere: its replies are put back one by one.</summary>
     internal void Restore(ulong tail)
     {
         Invariant.Holds(Tail == 0);
         Tail = tail;
-        Reserve();
+        _released = long.Max(0, (long)tail - Capacity);
     }
 
     internal void Restore(ulong position, ReadOnlySpan<byte> reply)
     {
         Invariant.Holds(Holds(position));
-        Place(position, reply);
-    }
-
-    private void Place(ulong position, ReadOnlySpan<byte> reply)
-    {
-        if (reply.IsEmpty)
+        for (int done = 0, part; done < reply.Length; done += part)
         {
-            return;
+            Span<byte> page = _bytes.Edit((long)position + done);
+            part = int.Min(page.Length, reply.Length - done);
+            reply.Slice(done, part).CopyTo(page);
         }
-
-        int start = (int)(position % (ulong)_bytes.Length);
-        int first = int.Min(reply.Length, _bytes.Length - start);
-        reply[..first].CopyTo(_bytes.AsSpan(start));
-        reply[first..].CopyTo(_bytes);
-    }
-
-    /// <summary>Room for all that is held. Nothing has wrapped while the array is below the capacity.</summary>
-    private void Reserve()
-    {
-        if (Tail <= (ulong)_bytes.Length || _bytes.Length == capacity)
-        {
-            return;
-        }
-
-        long wanted = long.Max(FirstBytes, _bytes.Length);
-        while (wanted < capacity && (ulong)wanted < Tail)
-        {
-            wanted *= 2;
-        }
-
-        Array.Resize(ref _bytes, (int)long.Min(wanted, capacity));
     }
 }

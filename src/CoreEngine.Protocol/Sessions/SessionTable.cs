@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Numerics;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Time;
 using CoreEngine.Protocol.Wire;
@@ -42,7 +43,7 @@ internal sealed class SessionTable
     private readonly Dictionary<ulong, ClientSession> _sessions = [];
     private readonly List<ClientSession> _ordered = [];
     private readonly SignerQuota _quota = new();
-    private ulong _digest;
+    private TableDigest _digest;
 
     /// <summary>Whether the table has seen a signed entry, and so belongs to a HotStuff group.</summary>
     internal bool IsSigned { get; set; }
@@ -57,7 +58,12 @@ internal sealed class SessionTable
 
     /// <summary>A digest of the whole table; equal tables have equal digests.</summary>
     internal ulong Digest => unchecked(
-        _digest + Keys.Digest + StateHash.Of(Keys.Replies.Tail, (ulong)Keys.Scale, (ulong)Keys.ReplyScale, 0, 0));
+        (_digest + Keys.Digest).Whole
+        + StateHash.Of(Keys.Replies.Tail, (ulong)Keys.Scale, (ulong)Keys.ReplyScale, 0, 0));
+
+    /// <summary>A digest that is equal for tables that differ only in their replies.</summary>
+    internal ulong DigestWithoutReplies =>
+        unchecked((_digest + Keys.Digest).WithoutReplies + StateHash.Of(0, (ulong)Keys.Scale, 0, 0, 0));
 
     /// <summary>By number, rising.</summary>
     internal ClientSession this[int place] => _ordered[place];
@@ -93,14 +99,14 @@ internal sealed class SessionTable
         ref TakenSequence taken = ref session.At(identity.Sequence);
         if (taken.Index == entry.Index)
         {
-            _digest = unchecked(_digest - taken.Hash(session.Number));
+            _digest -= taken.Hash(session.Number);
             taken = taken with
             {
                 ReplyLength = reply.Length,
                 ReplyPosition = position,
                 ReplyChecksum = Crc32C.Compute(reply),
             };
-            _digest = unchecked(_digest + taken.Hash(session.Number));
+            _digest += taken.Hash(session.Number);
         }
     }
 
@@ -144,7 +150,7 @@ internal sealed class SessionTable
         Add(session);
         foreach (ref readonly TakenSequence taken in session.Window)
         {
-            _digest = taken.Sequence == 0 ? _digest : unchecked(_digest + taken.Hash(session.Number));
+            _digest += taken.Sequence == 0 ? default : taken.Hash(session.Number);
         }
 
         return true;
@@ -248,7 +254,9 @@ internal sealed class SessionTable
 
         // Scanning an enlarged table is too slow to do for every key.
         uint second = unchecked((uint)(nowMs / 1000));
-        if (identity.SweepsKeys && Keys.Free == 0 && (Keys.Scale == 0 || second != SweptAt))
+        bool hasDoubled = Keys.Count >= Limits.IdempotencyKeysMax && BitOperations.IsPow2(Keys.Count);
+        if ((identity.SweepsEarly ? hasDoubled : identity.SweepsKeys && Keys.Free == 0)
+            && (Keys.Scale == 0 || second != SweptAt))
         {
             SweptAt = Keys.Scale == 0 ? SweptAt : second;
             Keys.Sweep(entry.Index, nowMs);
@@ -371,12 +379,12 @@ internal sealed class SessionTable
         for (ulong i = 1; i <= ulong.Min(advance, Limits.SessionWindow); i++)
         {
             ref TakenSequence passed = ref session.At(highest + i);
-            _digest = passed.Sequence == 0 ? _digest : unchecked(_digest - passed.Hash(session.Number));
+            _digest -= passed.Sequence == 0 ? default : passed.Hash(session.Number);
             passed = default;
         }
 
         session.Take(taken);
-        _digest = unchecked(_digest + taken.Hash(session.Number));
+        _digest += taken.Hash(session.Number);
     }
 
     private void Remove(ClientSession session)
@@ -384,7 +392,7 @@ internal sealed class SessionTable
         Subtract(session);
         foreach (ref readonly TakenSequence taken in session.Window)
         {
-            _digest = taken.Sequence == 0 ? _digest : unchecked(_digest - taken.Hash(session.Number));
+            _digest -= taken.Sequence == 0 ? default : taken.Hash(session.Number);
         }
 
         _quota.Add(session.Signer, -1);
@@ -392,9 +400,9 @@ internal sealed class SessionTable
         Invariant.Holds(removed);
     }
 
-    private void Add(ClientSession session) => _digest = unchecked(_digest + session.HeaderHash());
+    private void Add(ClientSession session) => _digest += session.HeaderHash();
 
-    private void Subtract(ClientSession session) => _digest = unchecked(_digest - session.HeaderHash());
+    private void Subtract(ClientSession session) => _digest -= session.HeaderHash();
 
     private static SessionDecision Verdict(
         SessionVerdict verdict, in SessionEntry entry, ClientSession? session = null) => new(

@@ -18,49 +18,25 @@ namespace CoreEngine.Protocol.Sessions;
 /// </remarks>
 internal static class SessionTableCodec
 {
-    private const uint Version = 1;
-    private const uint SignedVersion = 2;
-    private const int HeadBytes = 24;
-    private const int SessionBytes = 48;
-    private const int KeyBytes = 32;
-    private const int TakenBytes = 48;
+    internal const uint Version = 1;
+    internal const uint SignedVersion = 2;
 
     /// <summary>Writes the whole table. Only between two batches.</summary>
     internal static void Write(SessionTable table, IBufferWriter<byte> target)
     {
-        Span<byte> head = target.GetSpan(HeadBytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(head, table.IsSigned ? SignedVersion : Version);
-        (head[1], head[2]) = ((byte)table.Keys.Scale, (byte)table.Keys.ReplyScale);
-        BinaryPrimitives.WriteInt32LittleEndian(head[4..], table.Count);
-        BinaryPrimitives.WriteInt32LittleEndian(head[8..], table.Keys.Count);
-        BinaryPrimitives.WriteUInt32LittleEndian(head[12..], table.SweptAt);
-        BinaryPrimitives.WriteUInt64LittleEndian(head[16..], table.Keys.Replies.Tail);
-        target.Advance(HeadBytes);
-        for (int i = 0; i < table.Count; i++)
+        for (var section = new SessionSection(table); !section.IsAtEnd;)
         {
-            WriteIfSigned(table, table[i].Signer | (table[i].IsPinned ? 1UL << 32 : 0), target);
-            Write(table, table[i], target);
-        }
-
-        for (int i = 0; i < table.Keys.Count; i++)
-        {
-            TakenKey key = table.Keys.Oldest(i);
-            WriteIfSigned(table, key.Signer, target);
-            Span<byte> fields = target.GetSpan(KeyBytes);
-            BinaryPrimitives.WriteUInt64LittleEndian(fields, key.High);
-            BinaryPrimitives.WriteUInt64LittleEndian(fields[8..], key.Low);
-            BinaryPrimitives.WriteUInt64LittleEndian(fields[16..], key.ForgetIndex);
-            BinaryPrimitives.WriteUInt64LittleEndian(fields[24..], key.ForgetMs);
-            target.Advance(KeyBytes);
-            WriteIfSigned(table, key.Taken.Fingerprint, target);
-            Write(key.Taken, table.Keys.Replies, target);
+            target.Advance(section.Read(target.GetSpan()));
         }
     }
 
-    /// <summary>Reads what <see cref="Write(SessionTable, IBufferWriter{byte})"/> wrote.</summary>
+    internal static bool TryRead(ReadOnlySpan<byte> source, out SessionTable table, out string reason) =>
+        TryRead(new ReadOnlySequence<byte>(source.ToArray()), out table, out reason);
+
+    /// <summary>Reads what a <see cref="SessionSection"/> produced.</summary>
     /// <param name="reason">What is wrong; empty when the result is true.</param>
     /// <returns>False when the bytes are not exactly one table.</returns>
-    internal static bool TryRead(ReadOnlySpan<byte> source, out SessionTable table, out string reason)
+    internal static bool TryRead(ReadOnlySequence<byte> source, out SessionTable table, out string reason)
     {
         table = new SessionTable();
         var reader = new Fields(source);
@@ -77,9 +53,10 @@ internal static class SessionTableCodec
             table.Keys.Replies.Restore(keyTail);
         }
 
+        ulong position = 0;
         for (int i = 0; i < keys && isSound; i++)
         {
-            isSound = TryReadKey(ref reader, table);
+            isSound = TryReadKey(ref reader, table, ref position);
         }
 
         isSound = isSound && reader.IsSound && reader.IsAtEnd;
@@ -104,65 +81,6 @@ internal static class SessionTableCodec
         table.Keys.GrowReplies(replyScale);
         return (table.IsSigned || (version == Version && (scale > 0 || table.SweptAt == 0)))
             && sessions <= Limits.SessionsMax && keys <= table.Keys.Free;
-    }
-
-    private static void WriteIfSigned(SessionTable table, ulong value, IBufferWriter<byte> target)
-    {
-        if (table.IsSigned)
-        {
-            BinaryPrimitives.WriteUInt64LittleEndian(target.GetSpan(sizeof(ulong)), value);
-            target.Advance(sizeof(ulong));
-        }
-    }
-
-    private static void Write(SessionTable table, ClientSession session, IBufferWriter<byte> target)
-    {
-        int count = 0;
-        ulong first = session.Highest >= Limits.SessionWindow ? session.Highest - Limits.SessionWindow + 1 : 1;
-        for (ulong i = 0; i < ulong.Min(session.Highest, Limits.SessionWindow); i++)
-        {
-            ulong sequence = first + i;
-            count += session.At(sequence).Sequence == sequence ? 1 : 0;
-        }
-
-        Span<byte> fields = target.GetSpan(SessionBytes);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields, session.Number);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields[8..], session.TimeoutMs);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields[16..], session.LastStamp);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields[24..], session.Highest);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields[32..], session.Replies.Tail);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields[40..], (ulong)count);
-        target.Advance(SessionBytes);
-        for (ulong i = 0; i < ulong.Min(session.Highest, Limits.SessionWindow); i++)
-        {
-            ulong sequence = first + i;
-            if (session.At(sequence).Sequence == sequence)
-            {
-                WriteIfSigned(table, session.At(sequence).Fingerprint, target);
-                Write(session.At(sequence), session.Replies, target);
-            }
-        }
-    }
-
-    private static void Write(in TakenSequence taken, ReplyRing ring, IBufferWriter<byte> target)
-    {
-        bool isHeld = ring.Holds(taken.ReplyPosition);
-        int size = TakenBytes + (isHeld ? taken.ReplyLength : 0);
-        Span<byte> fields = target.GetSpan(size);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields, taken.Sequence);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields[8..], taken.Index);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields[16..], taken.Term);
-        BinaryPrimitives.WriteUInt32LittleEndian(fields[24..], taken.Checksum);
-        BinaryPrimitives.WriteUInt32LittleEndian(fields[28..], taken.ReplyChecksum);
-        BinaryPrimitives.WriteUInt64LittleEndian(fields[32..], taken.ReplyPosition);
-        BinaryPrimitives.WriteInt32LittleEndian(fields[40..], taken.ReplyLength);
-        BinaryPrimitives.WriteUInt32LittleEndian(fields[44..], isHeld ? 1U : 0U);
-        if (isHeld)
-        {
-            ring.CopyTo(taken.ReplyPosition, fields[TakenBytes..size]);
-        }
-
-        target.Advance(size);
     }
 
     private static bool TryReadSession(ref Fields reader, SessionTable table)
@@ -207,15 +125,21 @@ internal static class SessionTableCodec
         return table.Restore(session);
     }
 
-    private static bool TryReadKey(ref Fields reader, SessionTable table)
+    /// <param name="position">Of the last held reply. Those of keys must not go back.</param>
+    private static bool TryReadKey(ref Fields reader, SessionTable table, ref ulong position)
     {
         ulong signer = reader.IfSigned();
         ulong high = reader.U64();
         ulong low = reader.U64();
         ulong forgetIndex = reader.U64();
         ulong forgetMs = reader.U64();
-        return TryReadTaken(ref reader, table.Keys.Replies, out TakenSequence taken)
+        bool isRead = TryReadTaken(ref reader, table.Keys.Replies, out TakenSequence taken);
+        ulong before = position;
+        position = isRead && table.Keys.Replies.Holds(taken.ReplyPosition) ? taken.ReplyPosition : position;
+        return isRead
+            && position >= before
             && taken.Sequence == 1
+            && forgetIndex >= taken.Index && forgetIndex - taken.Index <= uint.MaxValue
             && signer <= uint.MaxValue
             && !table.Keys.TryFind(high, low, out _)
             && table.Keys.TryAdd(new TakenKey(high, low, forgetIndex, forgetMs, taken, (uint)signer));
@@ -257,13 +181,13 @@ internal static class SessionTableCodec
     }
 
     /// <summary>Reads fields one after the other; past the end they are zero and the reader is not sound.</summary>
-    private ref struct Fields(ReadOnlySpan<byte> source)
+    private ref struct Fields(ReadOnlySequence<byte> source)
     {
-        private ReadOnlySpan<byte> _rest = source;
+        private SequenceReader<byte> _rest = new(source);
 
         internal bool IsSound { get; private set; } = true;
 
-        internal readonly bool IsAtEnd => _rest.IsEmpty;
+        internal readonly bool IsAtEnd => _rest.End;
 
         internal bool IsSigned { get; set; }
 
@@ -277,15 +201,17 @@ internal static class SessionTableCodec
 
         internal ReadOnlySpan<byte> Bytes(int length)
         {
-            if (_rest.Length < length)
+            if (_rest.Remaining < length)
             {
                 IsSound = false;
-                _rest = default;
+                _rest.AdvanceToEnd();
                 return default;
             }
 
-            ReadOnlySpan<byte> taken = _rest[..length];
-            _rest = _rest[length..];
+            ReadOnlySpan<byte> taken = _rest.UnreadSpan.Length >= length
+                ? _rest.UnreadSpan[..length]
+                : _rest.UnreadSequence.Slice(0, length).ToArray();
+            _rest.Advance(length);
             return taken;
         }
     }

@@ -8,6 +8,18 @@ internal sealed class SignerQuota
 {
     private readonly Dictionary<uint, int> _held = [];
 
+    /// <summary>The most slots that one signer holds.</summary>
+    internal int FindLargest()
+    {
+        int largest = 0;
+        foreach (int held in _held.Values)
+        {
+            largest = int.Max(largest, held);
+        }
+
+        return largest;
+    }
+
     internal bool IsExhausted(uint signer, int free) => signer != 0 && _held.GetValueOrDefault(signer) >= free;
 
     internal void Add(uint signer, int change)

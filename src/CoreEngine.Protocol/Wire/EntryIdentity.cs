@@ -44,6 +44,7 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
     private const ulong SweepBit = 1UL << 63;
     private const int ScaleShift = 60;
     private const ulong ScaleBits = 7UL << ScaleShift;
+    private const int EarlyScaleOffset = 3;
 
     internal ulong Session => First;
 
@@ -61,9 +62,13 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
     /// the choice so that entries written below feature level 4 replay unchanged.</summary>
     internal bool SweepsKeys => (Third & SweepBit) != 0;
 
-    /// <summary>The scale that the key table has at least from this entry on: the next three bits. Zero below feature
-    /// level 4.</summary>
-    internal int KeyScale => (int)((Third & ScaleBits) >> ScaleShift);
+    /// <summary>Whether the table drops all expired keys whenever it has doubled, and not only when it is full. Feature
+    /// level 5 encodes this as a scale without the top bit, which earlier levels never write.</summary>
+    internal bool SweepsEarly => !SweepsKeys && (Third & ScaleBits) != 0;
+
+    /// <summary>The scale that the key table has at least from this entry on: the next three bits, plus an offset if it
+    /// <see cref="SweepsEarly"/>. Zero below feature level 4.</summary>
+    internal int KeyScale => (int)((Third & ScaleBits) >> ScaleShift) + (SweepsEarly ? EarlyScaleOffset : 0);
 
     internal int Bytes => BytesOf(Kind);
 
@@ -84,8 +89,15 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
         _ => BytesMax,
     };
 
-    internal EntryIdentity WithKeyScale(int scale) =>
-        Kind == EntryFlags.Key ? this with { Third = (Third & ~ScaleBits) | ((ulong)scale << ScaleShift) } : this;
+    /// <summary>The form of feature level 4, or of level 5 if the scale needs it.</summary>
+    /// <param name="prefersEarly">Use the form of level 5 for every scale that it can express.</param>
+    internal EntryIdentity WithKeyScale(int scale, bool prefersEarly = false)
+    {
+        ulong bits = scale > (prefersEarly ? EarlyScaleOffset : (int)(ScaleBits >> ScaleShift))
+            ? (ulong)(scale - EarlyScaleOffset) << ScaleShift
+            : SweepBit | ((ulong)scale << ScaleShift);
+        return Kind == EntryFlags.Key ? this with { Third = (Third & ~(SweepBit | ScaleBits)) | bits } : this;
+    }
 
     internal void Write(Span<byte> target)
     {

@@ -28,7 +28,8 @@ internal sealed class SessionChecker(World world)
         }
 
         _seen[replica.Number] = (replica.Life, applied);
-        ulong digest = replica.Runtime.Sessions.Digest;
+        Apply.SessionStage stage = replica.Runtime.Sessions;
+        ulong digest = stage.IsStrict ? stage.DigestWithoutReplies : stage.Digest;
         (ulong Digest, uint Replica) first = (digest, replica.Number);
         bool isNew = _tables.TryAdd(applied, first);
         first = isNew ? first : _tables[applied];

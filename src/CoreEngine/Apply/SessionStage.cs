@@ -1,5 +1,4 @@
 using System;
-using System.Buffers;
 using System.Buffers.Binary;
 using CoreEngine.Model;
 using CoreEngine.Proposals;
@@ -33,8 +32,9 @@ internal sealed class SessionStage
     /// <summary>Whether each entry's origin is a member that signed it and may be malicious.</summary>
     internal bool HasSignedEntries { get; set; }
 
-    /// <summary>Overrides the scale in signed entries, so that no member can make the others use more memory.</summary>
-    internal int SignedKeyScale { get; set; }
+    /// <summary>Overrides the scale in signed entries, so that no member can make the others use more memory. Null if
+    /// none is configured.</summary>
+    internal int? SignedKeyScale { get; set; }
 
     /// <summary>Whether the group is in strict mode at the applied index, so that no member runs 0.2.0.</summary>
     internal bool IsStrict { get; set; }
@@ -53,35 +53,25 @@ internal sealed class SessionStage
     /// <summary>For the change feed. Unlike the rest, it belongs to the shard's thread.</summary>
     internal SuppressedEntries Suppressed { get; } = new();
 
-    /// <summary>The table as a snapshot carries it; empty while the group has never had a session.</summary>
-    internal ReadOnlyMemory<byte> Capture()
-    {
-        if (_table is null)
-        {
-            return default;
-        }
-
-        var section = new ArrayBufferWriter<byte>();
-        SessionTableCodec.Write(_table, section);
-        return section.WrittenMemory;
-    }
+    /// <summary>The table as a snapshot carries it; null while the group has never had a session.</summary>
+    internal SessionSection? Capture() => _table is null ? null : new(_table, IsStrict ? RepliesKeptAfter : null);
 
     /// <summary>Replaces the table with a snapshot's, which is null if the group never had one.</summary>
     internal void Restore(SessionTable? table) => _table = table;
 
-    /// <summary>Whether the table may be too large to capture on the shard's thread.</summary>
-    internal bool IsEnlarged => _table is { Keys.Scale: > 0 };
+    /// <summary>Null while the group has never had a session or key.</summary>
+    internal IdempotencyKeys? Keys => _table?.Keys;
 
     /// <summary>Sessions that are open. A group without any keeps no table.</summary>
     internal int Open => _table?.Count ?? 0;
 
-    /// <summary>Whether the group needs <see cref="FeatureLevels.KeyExpiry"/>.</summary>
-    internal bool HasMixedRetentions => _table is { Keys.HasMixedRetentions: true };
-
     /// <summary>The table's digest, equal on all replicas at equal index.</summary>
-    internal ulong Digest => _table?.Digest ?? EmptyDigest;
+    internal ulong Digest => (_table ?? Empty).Digest;
 
-    private static ulong EmptyDigest { get; } = new SessionTable().Digest;
+    /// <summary>Equal also on replicas whose releases word their replies differently.</summary>
+    internal ulong DigestWithoutReplies => (_table ?? Empty).DigestWithoutReplies;
+
+    private static SessionTable Empty { get; } = new();
 
     /// <summary>Gives a batch to the machine, without what it has seen before.</summary>
     /// <param name="replies">Cleared; takes the machine's replies.</param>
@@ -211,7 +201,10 @@ internal sealed class SessionStage
     {
         bool read = EntryCodec.TryRead(header, record, out Entry entry);
         Invariant.Holds(read);
-        EntryIdentity identity = HasSignedEntries ? entry.Identity.WithKeyScale(SignedKeyScale) : entry.Identity;
+
+        // One signer may fill only half of the table, so the default is twice that of Raft.
+        int scale = SignedKeyScale ?? (IsStrict ? KeyCapacity.DefaultScale + 1 : 0);
+        EntryIdentity identity = HasSignedEntries ? entry.Identity.WithKeyScale(scale, IsStrict) : entry.Identity;
         var seen = new SessionEntry(header.Index, header.Term, entry.Stamp, identity, entry.Checksum);
         seen = HasSignedEntries ? seen.SignedBy(entry.Origin.Replica, entry.Payload) : seen;
         SessionDecision decision = Table.Take(seen);
@@ -230,9 +223,15 @@ internal sealed class SessionStage
         for (int i = from; i < _count; i++)
         {
             // The table reports a reply that it was never given as evicted.
-            if (_answers[i].Decision.Verdict == SessionVerdict.Fresh && !replies.IsTooLarge(_answers[i].Entry.Index))
+            ref readonly SessionResult answer = ref _answers[i];
+            if (answer.Decision.Verdict == SessionVerdict.Fresh && !replies.IsTooLarge(answer.Entry.Index))
             {
-                Table.Answer(_answers[i].Entry, replies.Take(_answers[i].Entry.Index));
+                Table.Answer(answer.Entry, replies.Take(answer.Entry.Index));
+            }
+            else if (answer.Decision.Verdict == SessionVerdict.Fresh && IsStrict)
+            {
+                // The ring grows as it does on a replica whose release gives a shorter reply.
+                Table.Keys.GrowReplies(answer.Entry.Identity.KeyScale);
             }
         }
 

@@ -25,7 +25,7 @@ internal sealed class HotStuffFactory : IProtocolFactory
         TrustedKeys trusted = options.Keys!.Trusted;
         var settings = new ByteBuffer();
         settings.Bytes(Encoding.UTF8.GetBytes(descriptor.Name));
-        settings.Varint((ulong)options.Byzantine!.RoundsPerLeader + ((ulong)options.KeyScale << 32));
+        settings.Varint((ulong)options.Byzantine!.RoundsPerLeader + ((ulong)(options.KeyScale ?? 0) << 32));
         trusted.CreateRing(default).Digest.Write(settings.Take(Digest.Bytes));
         return descriptor with
         {

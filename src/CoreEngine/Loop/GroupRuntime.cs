@@ -44,6 +44,7 @@ internal sealed class GroupRuntime : IGroupControl
         Reads = new ReadScheduler(shard, Context);
         Applier = new Applier(shard, Context, Proposals, Reads, Log.ApplyWindow, loop.ApplyMemory);
         Snapshots = new GroupSnapshots(shard, Context, Applier);
+        KeyTable = new KeyTableWatch(shard, Context, Applier);
         Driver = createDriver(this);
         Releases = Machine is IReleasedMachine typed ? new(Context, typed, Applier, Snapshots, Driver) : null;
         Inbox = new GroupInbox(loop, this);
@@ -125,6 +126,8 @@ internal sealed class GroupRuntime : IGroupControl
 
     internal SessionStage Sessions => Applier.Sessions;
 
+    internal KeyTableWatch KeyTable { get; }
+
     internal FrontierWaiters Waiters { get; } = new();
 
     /// <summary>Any thread. Created on first use.</summary>
@@ -157,7 +160,8 @@ internal sealed class GroupRuntime : IGroupControl
     internal long Deadline => long.Min(
         long.Min(long.Min(Core.Deadline, Driver.Deadline), Feed?.Deadline ?? long.MaxValue),
         long.Min(
-            Snapshots.Deadline, long.Min(Checkpoints?.Deadline ?? long.MaxValue, Releases?.Deadline ?? long.MaxValue)));
+            long.Min(Snapshots.Deadline, KeyTable.Deadline),
+            long.Min(Checkpoints?.Deadline ?? long.MaxValue, Releases?.Deadline ?? long.MaxValue)));
 
     /// <summary>Any thread.</summary>
     internal GroupFeed OpenFeed() =>

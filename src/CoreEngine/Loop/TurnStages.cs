@@ -269,6 +269,7 @@ internal sealed class TurnStages(EngineLoop loop)
         group.Reads.Answer();
         group.Driver.EndTurn();
         group.Outputs.Clear();
+        group.KeyTable.Check();
         bool any = group.Applier.Step();
         any |= group.Fault is null && group.Feed?.Step() == true;
         any |= group.Snapshots.Step();

@@ -69,7 +69,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     internal EarlyAcknowledger Early => _early ??= new(loop, group);
 
     private SessionExpiry? Sessions => _sessions ??=
-        group.Sessions.Open > 0 || SessionExpiry.NeedsKeyLevel(group) ? new(loop, group, core) : null;
+        group.Sessions.Open > 0 || SessionExpiry.KeyLevelOf(group) > 0 ? new(loop, group, core) : null;
 
     private LeaderTransfers Transfers => LazyInitializer.EnsureInitialized(ref _transfers, static () => new());
 

@@ -17,6 +17,9 @@ internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCo
     private const int ExpiriesMax = 64;
     private const int BatchBytes = ProposalReader.HeaderBytes + EntryIdentity.BytesMax;
 
+    /// <summary>With so many keys, a group without a configured limit prepares to outgrow the smallest table.</summary>
+    private const int BusyKeys = 1024;
+
     private long _nextScanNs;
 
     /// <summary>When the leader wants to look next. Monotonic nanoseconds.</summary>
@@ -25,17 +28,18 @@ internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCo
             ? long.MaxValue
             : _nextScanNs;
 
-    internal static bool NeedsKeyLevel(GroupRuntime runtime) =>
-        runtime.Sessions.HasMixedRetentions || runtime.Options.MaxIdempotencyKeys > Limits.IdempotencyKeysMax;
+    /// <summary>The feature level that the group's idempotency keys need; 0 if any will do.</summary>
+    internal static int KeyLevelOf(GroupRuntime runtime) => (runtime.Options.KeyScale, runtime.Sessions.Keys) switch
+    {
+        ( > KeyCapacity.DefaultScale, _) => FeatureLevels.Releases,
+        ( > 0, _) or (_, { HasMixedRetentions: true }) or (null, { Count: >= BusyKeys }) => FeatureLevels.KeyExpiry,
+        _ => 0,
+    };
 
     /// <summary>Looks for idle sessions when it is time. Returns true when an entry was proposed.</summary>
     internal bool Expire()
     {
-        if (NeedsKeyLevel(group))
-        {
-            core.RequestLevel(FeatureLevels.KeyExpiry);
-        }
-
+        core.RequestLevel(KeyLevelOf(group));
         if (loop.Now < Deadline)
         {
             return false;

@@ -100,7 +100,7 @@ internal sealed class GroupReleases : IReleaseStage
         return records[..length];
     }
 
-    public void Executed() => _comparison.TakeUncaptured()?.Capture(_applier.Sessions.Digest);
+    public void Executed() => _comparison.TakeUncaptured()?.Capture(_applier.Sessions.DigestWithoutReplies);
 
     public bool TryHandle(Exception error, ulong lastIndex)
     {

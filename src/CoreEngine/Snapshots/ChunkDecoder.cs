@@ -14,19 +14,19 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
 {
     private readonly byte[] _raw = new byte[SnapshotFormat.ChunkBytesMax];
     private readonly ArrayBufferWriter<byte> _configuration = new();
-    private readonly ArrayBufferWriter<byte> _sessions = new();
     private readonly ArrayBufferWriter<byte> _checkpoints = new();
     private readonly ArrayBufferWriter<byte> _certificate = new();
     private readonly ArrayBufferWriter<byte> _releases = new();
     private uint _ordinal;
     private ulong _content;
     private long _machineBytes;
+    private long _sessionsBytes;
+
+    /// <summary>A buffer in segments, since the section may be larger than an array.</summary>
+    private Pipe? _sessions;
 
     /// <summary>The configuration's section, once everything was decoded.</summary>
     internal ReadOnlyMemory<byte> Configuration => _configuration.WrittenMemory;
-
-    /// <summary>The sessions' section, once everything was decoded.</summary>
-    internal ReadOnlyMemory<byte> Sessions => _sessions.WrittenMemory;
 
     internal ReadOnlyMemory<byte> Checkpoints => _checkpoints.WrittenMemory;
 
@@ -48,11 +48,19 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
         }
     }
 
+    /// <summary>Hands over the sessions' section, once everything was decoded.</summary>
+    internal ReadOnlySequence<byte> TakeSessions()
+    {
+        (Pipe? pipe, _sessions) = (_sessions, null);
+        pipe?.Writer.Complete();
+        return pipe is not null && pipe.Reader.TryRead(out System.IO.Pipelines.ReadResult read) ? read.Buffer : default;
+    }
+
     /// <summary>True when nothing is missing.</summary>
     internal bool IsWhole => IsAtEnd
         && _content == manifest.Content
         && _configuration.WrittenCount == manifest.ConfigurationBytes
-        && _sessions.WrittenCount == manifest.SessionsBytes
+        && _sessionsBytes == manifest.SessionsBytes
         && _machineBytes == manifest.MachineBytes;
 
     private SnapshotSection Decode(ReadOnlySpan<byte> source)
@@ -87,8 +95,9 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
                 _configuration.Write(raw);
                 return _configuration.WrittenCount <= manifest.ConfigurationBytes;
             case SnapshotSection.Sessions:
-                _sessions.Write(raw);
-                return _sessions.WrittenCount <= manifest.SessionsBytes;
+                (_sessions ??= new Pipe()).Writer.Write(raw);
+                _sessionsBytes += raw.Length;
+                return _sessionsBytes <= manifest.SessionsBytes;
             case SnapshotSection.Checkpoints:
                 _checkpoints.Write(raw);
                 return _checkpoints.WrittenCount <= SnapshotFormat.SmallSectionBytesMax;

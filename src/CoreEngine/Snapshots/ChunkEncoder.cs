@@ -6,6 +6,7 @@ using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine.Snapshots;
 
@@ -17,6 +18,7 @@ internal sealed class ChunkEncoder(
     private readonly byte[] _raw = new byte[SnapshotFormat.ChunkBytesMax];
     private readonly byte[] _chunk = new byte[SnapshotFormat.SlabBytes];
     private readonly Queue<(SnapshotSection Section, ReadOnlyMemory<byte> Bytes)> _small = new();
+    private SessionSection? _sessions;
     private int _filled;
     private int _length;
     private uint _ordinal;
@@ -64,6 +66,15 @@ internal sealed class ChunkEncoder(
         }
     }
 
+    /// <summary>Queues the session table, which is encoded one chunk at a time.</summary>
+    internal void Add(SessionSection? sessions)
+    {
+        if ((_sessions = sessions) is not null)
+        {
+            _small.Enqueue((SnapshotSection.Sessions, default));
+        }
+    }
+
     /// <summary>The shard has taken the chunk away.</summary>
     internal void Taken() => _length = 0;
 
@@ -71,6 +82,12 @@ internal sealed class ChunkEncoder(
     internal void Encode()
     {
         Invariant.Holds(_length == 0);
+        if (_sessions is not null && _small.Peek().Section == SnapshotSection.Sessions)
+        {
+            EncodeSessions(_sessions);
+            return;
+        }
+
         if (_small.TryDequeue(out (SnapshotSection Section, ReadOnlyMemory<byte> Bytes) small))
         {
             EncodeSmall(small.Section, small.Bytes);
@@ -96,6 +113,19 @@ internal sealed class ChunkEncoder(
         }
 
         _isMachineAtEnd = isOver;
+    }
+
+    private void EncodeSessions(SessionSection sessions)
+    {
+        Invariant.Holds(_filled == 0);
+        int length = sessions.Read(_raw);
+        SessionsBytes += length;
+        Seal(SnapshotSection.Sessions, _raw.AsSpan(0, length));
+        if (sessions.IsAtEnd)
+        {
+            _sessions = null;
+            _ = _small.Dequeue();
+        }
     }
 
     private void EncodeSmall(SnapshotSection section, ReadOnlyMemory<byte> bytes)

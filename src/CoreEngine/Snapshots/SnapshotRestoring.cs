@@ -252,7 +252,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private void Flushed()
     {
         _error ??= _decoded!.Exception?.InnerException;
-        if (_error is null && _decoder.IsAtEnd && !_decoder.Sessions.IsEmpty)
+        if (_error is null && _decoder.IsAtEnd && File.Manifest.SessionsBytes > 0)
         {
             DecodeSessions();
         }
@@ -266,7 +266,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     {
         try
         {
-            AreSessionsValid = SessionTableCodec.TryRead(_decoder.Sessions.Span, out SessionTable table, out _);
+            AreSessionsValid = SessionTableCodec.TryRead(_decoder.TakeSessions(), out SessionTable table, out _);
             Sessions = table;
         }
         catch (Exception error)

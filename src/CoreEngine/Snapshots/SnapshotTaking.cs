@@ -8,6 +8,7 @@ using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine.Snapshots;
 
@@ -41,7 +42,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private readonly ReadOnlyMemory<byte> _checkpoints;
     private readonly ReadOnlyMemory<byte> _releases;
     private readonly SnapshotAgreement? _agreement;
-    private ReadOnlyMemory<byte> _sessions;
+    private SessionSection? _sessions;
     private byte[]? _certificate;
     private SnapshotSink? _sink;
     private Exception? _error;
@@ -87,7 +88,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             useSynchronizationContext: false));
         _encoder = ChunkEncoder.For(group.Options.Snapshots, _pipe.Reader, isHashed: _agreement is not null);
         _producer = new SnapshotProducer(shard, group, _pipe.Writer, BytesArrived);
-        if (applier.IsInline && !_stage.IsEnlarged)
+        if (applier.IsInline)
         {
             group.InlineSince = shard.Now;
             Capture();
@@ -291,7 +292,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         Invariant.Holds(_producer.HasView);
         _sink = new SnapshotSink(_shard.Snapshots, SnapshotFormat.TemporaryOf(_group.Number));
         _encoder.Add(SnapshotSection.Configuration, _configuration);
-        _encoder.Add(SnapshotSection.Sessions, _sessions);
+        _encoder.Add(_sessions);
         _encoder.Add(SnapshotSection.Checkpoints, _checkpoints);
         _encoder.Add(SnapshotSection.Releases, _releases);
         _mayHaveBytes = true;

@@ -14,8 +14,37 @@ public class KeyCapacityTests
     [InlineData(16_385, 32_768)]
     [InlineData(1_000_000, 1_048_576)]
     [InlineData(2_097_152, 2_097_152)]
+    [InlineData(16_000_000, 16_777_216)]
     public void Capacity_is_rounded_up(int wanted, int expected) =>
         Assert.Equal(expected, KeyCapacity.Of(KeyCapacity.ScaleFor(wanted)));
+
+    [Fact]
+    public void Identity_carries_every_scale_and_uses_the_form_of_level_4_unless_told_otherwise()
+    {
+        for (int scale = 0; scale <= KeyCapacity.ScaleMax; scale++)
+        {
+            var plain = EntryIdentity.OfKey(1, 2, 604_800, uint.MaxValue);
+            Assert.Equal(scale <= 7, plain.WithKeyScale(scale).SweepsKeys);
+            foreach (EntryIdentity identity in new[] { plain.WithKeyScale(scale), plain.WithKeyScale(scale, true) })
+            {
+                Assert.Equal(scale, identity.KeyScale);
+                Assert.Equal((604_800u, uint.MaxValue), (identity.RetentionSeconds, identity.RetentionEntries));
+            }
+        }
+    }
+
+    [Fact]
+    public void Use_is_measured_against_the_quota_of_the_busiest_signer()
+    {
+        var table = new SessionTable();
+        for (int index = 1; index <= 8192; index++)
+        {
+            _ = table.Take(Entry(index, 0, 60, 1000) with { Signer = 3 });
+        }
+
+        Assert.Equal(1, table.Keys.EstimateUse(9000, 1000));
+        Assert.Equal(0, table.Keys.EstimateUse(9000, 61_000));
+    }
 
     [Fact]
     public void Growth_keeps_held_replies_and_does_not_depend_on_batches()

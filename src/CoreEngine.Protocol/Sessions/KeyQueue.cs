@@ -1,0 +1,167 @@
+using System.Collections.Generic;
+using System.Numerics;
+using System.Runtime.InteropServices;
+using CoreEngine.Model;
+
+namespace CoreEngine.Protocol.Sessions;
+
+/// <summary>Idempotency keys in the order of the log, with a hash index, in under 80 bytes each.</summary>
+/// <remarks>The index uses linear hashing (Litwin, 1980): it gains or loses one bucket at a time, so it is never
+/// rebuilt. A key is addressed by its place, from 0 for the oldest.</remarks>
+internal sealed class KeyQueue
+{
+    private const int BucketShift = 8;
+    private const int LengthBits = 17;
+    private const int SignersMax = 1 << (32 - LengthBits);
+
+    /// <summary>A link is these bits of a serial number, plus one. Zero ends a chain.</summary>
+    private const int LinkMask = (1 << 30) - 1;
+
+    private readonly PagedArray<int> _buckets = new(BucketShift);
+    private PagedArray<Slot> _slots = new(7);
+    private List<uint> _signers = [0];
+    private int _bucketCount;
+
+    /// <summary>The serial number of the oldest key.</summary>
+    private long _head;
+
+    internal int Count { get; private set; }
+
+    internal TakenKey this[int place]
+    {
+        get
+        {
+            ref Slot slot = ref At(place);
+            int length = (int)(slot.SignerAndLength & ((1 << LengthBits) - 1));
+            var taken = new TakenSequence(
+                1, slot.Index, slot.Term, slot.Checksum, length, slot.Position, slot.ReplyChecksum, slot.Fingerprint);
+            uint signer = _signers[(int)(slot.SignerAndLength >> LengthBits)];
+            return new TakenKey(slot.High, slot.Low, slot.Index + slot.Entries, slot.ForgetMs, taken, signer);
+        }
+    }
+
+    /// <returns>The key's place, or -1.</returns>
+    internal int Find(ulong high, ulong low)
+    {
+        for (int link = Count == 0 ? 0 : BucketOf(high, low); link != 0;)
+        {
+            ref Slot slot = ref At(PlaceOf(link));
+            if (slot.High == high && slot.Low == low)
+            {
+                return PlaceOf(link);
+            }
+
+            link = slot.Next;
+        }
+
+        return -1;
+    }
+
+    /// <returns>False if the key would bring one signer too many.</returns>
+    internal bool TryAdd(in TakenKey key)
+    {
+        if (!_signers.Contains(key.Signer))
+        {
+            if (_signers.Count == SignersMax)
+            {
+                return false;
+            }
+
+            _signers.Add(key.Signer);
+        }
+
+        if (Count >= 2 * _bucketCount)
+        {
+            int added = _bucketCount++;
+            _buckets.Edit(added)[0] = 0;
+            Rehash(added & ~(1 << BitOperations.Log2((uint)added)));
+        }
+
+        Set(Count, key);
+        Link(Count++);
+        return true;
+    }
+
+    /// <summary>Overwrites a place, without changing the index.</summary>
+    internal void Set(int place, in TakenKey key)
+    {
+        ref Slot slot = ref _slots.Edit(_head + place)[0];
+        TakenSequence taken = key.Taken;
+        (slot.High, slot.Low, slot.Index, slot.Term) = (key.High, key.Low, taken.Index, taken.Term);
+        (slot.Entries, slot.ForgetMs) = ((uint)(key.ForgetIndex - taken.Index), key.ForgetMs);
+        (slot.Checksum, slot.Fingerprint) = (taken.Checksum, taken.Fingerprint);
+        (slot.Position, slot.ReplyChecksum) = (taken.ReplyPosition, taken.ReplyChecksum);
+        slot.SignerAndLength = ((uint)_signers.IndexOf(key.Signer) << LengthBits) | (uint)taken.ReplyLength;
+    }
+
+    /// <summary>Adds a place to the index.</summary>
+    internal void Link(int place)
+    {
+        ref Slot slot = ref At(place);
+        ref int first = ref BucketOf(slot.High, slot.Low);
+        (slot.Next, first) = (first, (int)((_head + place) & LinkMask) + 1);
+    }
+
+    /// <summary>Removes a place from the index.</summary>
+    internal void Unlink(int place)
+    {
+        ref Slot slot = ref At(place);
+        ref int link = ref BucketOf(slot.High, slot.Low);
+        while (PlaceOf(link) != place)
+        {
+            Invariant.Holds(link != 0);
+            link = ref At(PlaceOf(link)).Next;
+        }
+
+        link = slot.Next;
+    }
+
+    /// <summary>Drops the oldest places, which must be unlinked, and frees their memory.</summary>
+    internal void Drop(int count)
+    {
+        _slots.Release(_head, _head + count);
+        (_head, Count) = (_head + count, Count - count);
+        while (_bucketCount > 64 && Count < _bucketCount * 7 / 4)
+        {
+            Rehash(--_bucketCount);
+            int pageEnd = _bucketCount + (1 << BucketShift);
+            _buckets.Release(pageEnd - 1, pageEnd);
+        }
+    }
+
+    /// <summary>A copy without an index, which another thread may read by place while this queue changes.</summary>
+    internal KeyQueue Share() =>
+        new() { _slots = _slots.Share(), _signers = [.. _signers], _head = _head, Count = Count };
+
+    /// <summary>Links change in shared pages too, since copies do not read them.</summary>
+    private ref Slot At(int place) => ref _slots.From(_head + place)[0];
+
+    private int PlaceOf(int link) => (int)((link - 1 - _head) & LinkMask);
+
+    private ref int BucketOf(ulong high, ulong low)
+    {
+        // The default hash folds each half to 32 bits first, so a client could make all keys collide.
+        int mask = (int)BitOperations.RoundUpToPowerOf2((uint)_bucketCount) - 1;
+        int bucket = (high, high >> 32, low, low >> 32).GetHashCode() & mask;
+        return ref _buckets.From(bucket < _bucketCount ? bucket : bucket & (mask >> 1))[0];
+    }
+
+    private void Rehash(int bucket)
+    {
+        (int link, _buckets.From(bucket)[0]) = (_buckets.From(bucket)[0], 0);
+        while (link != 0)
+        {
+            int place = PlaceOf(link);
+            link = At(place).Next;
+            Link(place);
+        }
+    }
+
+    [StructLayout(LayoutKind.Sequential, Pack = 4)]
+    private struct Slot
+    {
+        internal int Next;
+        internal ulong High, Low, Index, Term, ForgetMs, Position, Fingerprint;
+        internal uint Entries, Checksum, ReplyChecksum, SignerAndLength;
+    }
+}

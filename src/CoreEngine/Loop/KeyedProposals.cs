@@ -1,0 +1,62 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Proposals;
+using CoreEngine.Protocol.Sessions;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Loop;
+
+/// <summary>Proposes commands with idempotency keys, in the form that the group's feature level allows.</summary>
+internal static class KeyedProposals
+{
+    /// <summary>The leader raises the level within one round trip of seeing the table fill, and the proposer learns of
+    /// it within the next.</summary>
+    private const int Retries = 3;
+
+    internal static ValueTask<Receipt> ProposeAsync(
+        GroupRuntime group, ReadOnlySpan<byte> command, IdempotencyKey key, Memory<byte> reply, CancellationToken token)
+    {
+        int level = group.Configuration.Level;
+        return level < FeatureLevels.KeyExpiry && group.Options is { Byzantine: null, KeyScale: not 0 }
+            ? ProposeWhileLevelRisesAsync(group, command.ToArray(), key, reply, token)
+            : ProposeAtAsync(level, group, command, key, reply, token);
+    }
+
+    /// <summary>A burst can fill the smallest table before the level rises. A refused entry has no effect, so it is
+    /// proposed again.</summary>
+    private static async ValueTask<Receipt> ProposeWhileLevelRisesAsync(
+        GroupRuntime group, byte[] command, IdempotencyKey key, Memory<byte> reply, CancellationToken token)
+    {
+        for (int attempt = 0; ; attempt++)
+        {
+            int level = group.Configuration.Level;
+            Receipt receipt = await ProposeAtAsync(level, group, command, key, reply, token).ConfigureAwait(false);
+            if (receipt.Refusal.Code != RefusalCode.SessionsFull || level >= FeatureLevels.KeyExpiry
+                || attempt == Retries)
+            {
+                return receipt;
+            }
+        }
+    }
+
+    private static ValueTask<Receipt> ProposeAtAsync(
+        int level,
+        GroupRuntime group,
+        ReadOnlySpan<byte> command,
+        IdempotencyKey key,
+        Memory<byte> reply,
+        CancellationToken token)
+    {
+        var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries);
+        int scale = group.Options.KeyScale ?? KeyCapacity.DefaultScale;
+        identity = level switch
+        {
+            >= FeatureLevels.Releases => identity.WithKeyScale(scale, prefersEarly: true),
+            FeatureLevels.KeyExpiry => identity.WithKeyScale(int.Min(scale, KeyCapacity.DefaultScale)),
+            _ => identity,
+        };
+        return group.Inbox.ProposeAsync(command, reply, new ProposalTerms(identity), out _, token);
+    }
+}

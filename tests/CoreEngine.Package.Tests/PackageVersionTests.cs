@@ -42,7 +42,7 @@ public sealed class PackageVersionTests : IDisposable
     {
         Version before = await VersionAsync();
         Assert.Equal(typeof(Feed).Assembly.GetName().Version!.ToString(3), before.ToString(3));
-        Array.ForEach(["src/CoreEngine/obj/cache", "src/CoreEngine/bin/Engine.dll", "docs/page.md"], Change);
+        Array.ForEach(["src/CoreEngine/obj/cache", "src/CoreEngine/bin/Engine.dll", "tests/Test.cs"], Change);
         File.SetLastWriteTimeUtc(Path.Combine(_root, Source), DateTime.UtcNow.AddDays(1));
         Assert.Equal(before, await VersionAsync());
     }

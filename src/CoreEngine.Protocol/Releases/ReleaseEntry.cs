@@ -26,6 +26,9 @@ internal enum ReleaseAction : byte
 
     /// <summary>A paused replica needs a snapshot that includes the basis.</summary>
     Rebuild,
+
+    /// <summary>No quorum wrote equal snapshots, so the next ones omit the replies that older releases gave.</summary>
+    OmitReplies,
 }
 
 /// <summary>The payload of session control 7. Builds that do not know it ignore it.</summary>
@@ -50,7 +53,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
     internal static ReleaseEntry? Read(ReadOnlySpan<byte> payload)
     {
         var reader = new FieldReader(payload);
-        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.Rebuild);
+        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.OmitReplies);
         var entry = new ReleaseEntry(
             action, (uint)reader.Number(uint.MaxValue), reader.Number(), (int)reader.Number(int.MaxValue))
         {

@@ -43,6 +43,10 @@ internal sealed class ReleaseLedger
     /// <summary>The highest <see cref="LedgerMember.ChangedAt"/> so far.</summary>
     internal ulong ChangedAt { get; private set; }
 
+    /// <summary>Snapshots omit the cached replies of entries up to this index. At most <see cref="ChangedAt"/>.
+    /// </summary>
+    internal ulong RepliesKeptAfter { get; private set; }
+
     /// <summary>The first command shape that was announced in strict mode.</summary>
     internal byte[] Baseline { get; private set; } = [];
 
@@ -67,6 +71,7 @@ internal sealed class ReleaseLedger
             RaisedAt = reader.Number(),
             ComparedAt = reader.Number(),
             ChangedAt = reader.Number(),
+            RepliesKeptAfter = reader.Number(),
             Baseline = reader.Bytes(Release.ShapeBytesMax).ToArray(),
         };
         for (ulong left = reader.Number(MembersMax); left > 0 && reader.IsValid; left--)
@@ -91,6 +96,7 @@ internal sealed class ReleaseLedger
         ReleaseAction.Raise => IsStrict && entry.Basis == RaisedAt && entry.Value > Version,
         ReleaseAction.Compare => IsStrict && entry.Basis == ComparedAt,
         ReleaseAction.Report => entry.Basis == ComparedAt && ComparedAt != 0 && Find(entry.Replica) is { Report: null },
+        ReleaseAction.OmitReplies => IsStrict && RepliesKeptAfter < ChangedAt,
         _ => true,
     };
 
@@ -119,6 +125,9 @@ internal sealed class ReleaseLedger
                 }
 
                 break;
+            case ReleaseAction.OmitReplies:
+                RepliesKeptAfter = ChangedAt;
+                break;
             case ReleaseAction.Report:
                 _members[PositionOf(entry.Replica)] = Find(entry.Replica)! with { Report = entry.Report };
                 IsUnverified &= !IsUnanimous(entry.Report!, entry.Value);
@@ -140,7 +149,7 @@ internal sealed class ReleaseLedger
 
         var target = new ByteBuffer();
         ReadOnlySpan<ulong> fields =
-            [FormatVersion, IsUnverified ? 1UL : 0, (ulong)Version, RaisedAt, ComparedAt, ChangedAt];
+            [FormatVersion, IsUnverified ? 1UL : 0, (ulong)Version, RaisedAt, ComparedAt, ChangedAt, RepliesKeptAfter];
         foreach (ulong field in fields)
         {
             target.Varint(field);

@@ -50,6 +50,9 @@ internal sealed class SessionStage
         set => _table = value;
     }
 
+    /// <summary>Set once, if the state machine is typed.</summary>
+    internal RewrittenCommands? Rewritten { get; set; }
+
     /// <summary>For the change feed. Unlike the rest, it belongs to the shard's thread.</summary>
     internal SuppressedEntries Suppressed { get; } = new();
 
@@ -208,6 +211,11 @@ internal sealed class SessionStage
         var seen = new SessionEntry(header.Index, header.Term, entry.Stamp, identity, entry.Checksum);
         seen = HasSignedEntries ? seen.SignedBy(entry.Origin.Replica, entry.Payload) : seen;
         SessionDecision decision = Table.Take(seen);
+        if (decision.Verdict == SessionVerdict.Differs && Rewritten?.OriginalOf(seen, entry.Checksum) is { } original)
+        {
+            decision = Table.Take(original);
+        }
+
         if (_count == _answers.Length)
         {
             Array.Resize(ref _answers, int.Max(64, _count * 2));

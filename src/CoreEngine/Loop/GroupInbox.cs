@@ -48,7 +48,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     {
         isQueued = false;
         if (_context.IsStopped(out Refusal refusal) || IsTooLarge(command.Length, out refusal)
-            || (_gate is not null && !TryScreen(ref command, terms.Identity.Kind, out refusal)))
+            || (_gate is not null && !TryScreen(ref command, terms.Identity, out refusal)))
         {
             return Refused(refusal);
         }
@@ -116,7 +116,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         ticket = default;
         if (_context.IsStopped(out refusal) || IsTooLarge(command.Length, out refusal)
             || IsUnsupported(_context.Options.Durability, out refusal)
-            || (_gate is not null && !TryScreen(ref command, EntryFlags.None, out refusal)))
+            || (_gate is not null && !TryScreen(ref command, default, out refusal)))
         {
             return RefuseTicket(refusal);
         }
@@ -237,12 +237,18 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>A typed group's replicas pause at a command that they cannot read, so none may reach its log.</summary>
-    private bool TryScreen(scoped ref ReadOnlySpan<byte> command, EntryFlags kind, out Refusal refusal)
+    private bool TryScreen(
+        scoped ref ReadOnlySpan<byte> command, scoped in EntryIdentity identity, out Refusal refusal)
     {
         refusal = _context.Pause?.Refusal ?? default;
-        if (refusal.Code == RefusalCode.None && kind != EntryFlags.SessionControl)
+        if (refusal.Code == RefusalCode.None && identity.Kind != EntryFlags.SessionControl)
         {
-            command = _gate!.Screen(command, out refusal);
+            ReadOnlySpan<byte> original = command;
+            command = _gate!.Screen(original, out refusal);
+            if (command != original && identity.Kind != EntryFlags.None)
+            {
+                group.Sessions.Rewritten!.Add(identity, original, command);
+            }
         }
 
         return refusal.Code == RefusalCode.None && !IsTooLarge(command.Length, out refusal);

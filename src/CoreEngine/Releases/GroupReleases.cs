@@ -20,6 +20,7 @@ internal sealed class GroupReleases : IReleaseStage
     private readonly GroupContext _group;
     private readonly IReleasedMachine _machine;
     private readonly Applier _applier;
+    private readonly GroupSnapshots _snapshots;
     private readonly IReleaseDriver _driver;
     private readonly ReleaseOutbox _outbox;
     private readonly ReleaseNegotiation _negotiation;
@@ -34,7 +35,8 @@ internal sealed class GroupReleases : IReleaseStage
     internal GroupReleases(
         GroupContext group, IReleasedMachine machine, Applier applier, GroupSnapshots snapshots, IReleaseDriver driver)
     {
-        (_group, _machine, _applier, _driver, _version) = (group, machine, applier, driver, machine.Version);
+        (_group, _machine, _applier, _snapshots, _driver) = (group, machine, applier, snapshots, driver);
+        _version = machine.Version;
         Gate = machine.Attach(
             text => group.Report(LogEvent.CommandFailed, text), group.Options.SkipCommands, group.Options.ProposalsMax);
         _outbox = new ReleaseOutbox(group, driver);
@@ -42,7 +44,7 @@ internal sealed class GroupReleases : IReleaseStage
         _comparison = new StateComparison(group, _outbox);
         _rebuilds = new RebuildRequests(group, snapshots, _outbox, driver);
         _snapshotAfter = group.Options.SkipCommands.Select(SkipToken.IndexOf).DefaultIfEmpty().Max();
-        applier.Releases = this;
+        (applier.Releases, applier.Sessions.Rewritten) = (this, new());
         if (IsDisabled)
         {
             Gate.SetReaders(CommandReaders.Any, isStrict: false);
@@ -62,6 +64,8 @@ internal sealed class GroupReleases : IReleaseStage
 
     /// <inheritdoc cref="RebuildRequests.Open"/>
     internal Dictionary<uint, ulong> Rebuilds => _rebuilds.Open;
+
+    private SnapshotAgreement? Agreement => _snapshots.Signed?.Agreement;
 
     /// <summary>The operator keeps the group readable by older builds.</summary>
     private bool IsDisabled => _group.EngineOptions.MaxFeatureLevel < FeatureLevels.Releases && !_ledger.IsStrict;
@@ -175,6 +179,11 @@ internal sealed class GroupReleases : IReleaseStage
         if (_ledger.IsStrict && _negotiation.IsAnnounced && Gate.IsOpen)
         {
             _comparison.Propose(_ledger, _negotiation.Members);
+        }
+
+        if (Agreement is { ShouldOmitReplies: true } && _outbox.IsDue(ReleaseAction.OmitReplies, _ledger.ChangedAt))
+        {
+            _outbox.Propose(new(ReleaseAction.OmitReplies, _group.Shard.Replica));
         }
 
         if (_snapshotAfter != 0 && _negotiation.IsAnnounced && _group.Frontiers.Applied >= _snapshotAfter)
@@ -324,7 +333,8 @@ internal sealed class GroupReleases : IReleaseStage
         bool isByzantine = _group.Options.Byzantine is not null;
         _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, isByzantine && _ledger.IsStrict);
         _applier.Sessions.IsStrict = _ledger.IsStrict;
-        _applier.Sessions.RepliesKeptAfter = isByzantine && _ledger.IsStrict ? _ledger.ChangedAt : 0;
+        _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;
+        Agreement?.CanOmitReplies = _ledger.Accepts(new(ReleaseAction.OmitReplies, 0));
         _negotiation.LedgerChanged(_ledger);
         WakeUp();
     }

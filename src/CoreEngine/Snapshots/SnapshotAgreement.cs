@@ -14,6 +14,7 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
     private const long PauseNsMin = 100_000_000;
 
     private CheckpointRound? _round;
+    private bool _isRetried;
     private long _startedNs;
     private long _writeNs;
     private long _pausedUntilNs;
@@ -40,8 +41,18 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
         : ledger.SnapshotRequests != 0 ? _pausedUntilNs
         : long.MaxValue;
 
-    /// <summary>A handover or a newer snapshot ended the round before it was certified.</summary>
-    internal bool IsSuperseded => _round is { Certificate: null } && _round != ledger.SnapshotRound;
+    /// <summary>The release has changed, so the replicas may have cached different replies.</summary>
+    internal bool CanOmitReplies
+    {
+        get;
+        set => (field, ShouldOmitReplies) = (value, value && ShouldOmitReplies);
+    }
+
+    /// <summary>The snapshots differed, and those replies may be the cause.</summary>
+    internal bool ShouldOmitReplies { get; private set; }
+
+    /// <summary>The round ended before it was certified, and another one may succeed.</summary>
+    internal bool IsSuperseded => _round is { Certificate: null } && (_round != ledger.SnapshotRound || _isRetried);
 
     private long TimeoutNs => shard.ProposalTimeoutNs + (4 * _writeNs);
 
@@ -84,7 +95,9 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
         else if (round.IsSplit || shard.Now >= _startedNs + _writeNs + TimeoutNs)
         {
             bool differs = round.IsSplit || round.Votes >= round.Ring.Quorum;
-            refusal = Report(differs ? RefusalCode.SnapshotsDiffer : RefusalCode.NoCheckpointQuorum, round.Own.Index);
+            _isRetried = differs && CanOmitReplies;
+            ShouldOmitReplies |= _isRetried;
+            refusal = _isRetried ? default : Report(differs ? RefusalCode.SnapshotsDiffer : RefusalCode.NoCheckpointQuorum, round.Own.Index);
         }
 
         return null;
@@ -92,7 +105,7 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
 
     internal void End()
     {
-        _round = null;
+        (_round, _isRetried) = (null, false);
         Written = null;
         _pausedUntilNs = shard.Now + long.Max(PauseNsMin, 2 * _writeNs);
     }

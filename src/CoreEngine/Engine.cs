@@ -7,7 +7,6 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Backup;
 using CoreEngine.Documents;
-using CoreEngine.IO;
 using CoreEngine.Model;
 
 namespace CoreEngine;

@@ -125,6 +125,9 @@ internal sealed class Applier(
     internal bool HasMore => (group.Pause is null ? Next <= Last || Store is { HasWork: true } : !IsStalled)
         && Volatile.Read(ref _state) != Running && !Snapshots.HoldsApply;
 
+    /// <summary>Queries run before the batch that was taken, so they must not see a version that it raises.</summary>
+    private bool MayQuery => !(IsResuming && HasMore) && _progress.Rise is null;
+
     private bool IsHalted => group.Fault is not null || group.Pause is not null;
 
     private ulong Next => group.Frontiers.Applied + 1;
@@ -343,8 +346,7 @@ internal sealed class Applier(
             return true;
         }
 
-        // Queries run before the batch, so they must not see the version that it raises.
-        bool queries = !(IsResuming && HasMore) && _progress.Rise is null && reads.TryTakeReady(_queries.Items);
+        bool queries = MayQuery && reads.TryTakeReady(_queries.Items);
         Store?.Prepare(_queries.Items);
         if (records.IsEmpty && !queries && Store is not { HasWork: true })
         {

@@ -1,7 +1,10 @@
 using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
+using CoreEngine.Protocol;
+using CoreEngine.Protocol.Wire;
 using CoreEngine.Simulation.Monitoring;
+using CoreEngine.Simulation.Scripting;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;
@@ -21,6 +24,31 @@ public sealed class MonitorTests
         world[2].MachineMaker = static () => new JournalMachine { Forgets = 3 };
         world.StartAll();
         AssertCaught(world, () => ProposeAll(world, 6), Monitor.StateMachineSafety, "another after");
+    }
+
+    /// <summary>A paused follower learns of its leader's restart and gets a pre-vote request in one turn.</summary>
+    [Fact]
+    public void APreVoteRightAfterTheLeadersRestart_IsNoViolation()
+    {
+        using Script script = Script.Started(new WorldOptions { Seed = 1, QuiesceAfterMs = 200 });
+        script.Until(() => script[1].Core.IsQuiescent, "the group is idle");
+        script.OnlyCandidate(0);
+        bool isGranted = false;
+        _ = script.Rule((in FrameHeader header, System.ReadOnlySpan<byte> body) =>
+        {
+            bool isReply = header.Type == (byte)MessageType.PreVoteReply;
+            isGranted |= isReply && (header.From, header.To) == (3, 2)
+                && VoteReplyBody.TryRead(body, out VoteReplyBody reply) && reply.Granted;
+            return isReply ? FrameFate.Drop : FrameFate.Pass;
+        });
+        script[3].PausedUntil = script.World.Now + (100 * Millisecond);
+        script.Restart(1);
+        script.World.RunFor(10 * Millisecond);
+        script[1].TimeOut();
+        script.World.RunFor(10 * Millisecond);
+        script[2].TimeOut();
+        script.Until(() => isGranted, "replica 3 grants the pre-vote", 81 * Millisecond);
+        script.World.ThrowIfBroken();
     }
 
     [Fact]
@@ -57,7 +85,7 @@ public sealed class MonitorTests
         SimulatedReplica leader = world.Leader!;
         uint other = leader.Number == 1 ? 2u : 1u;
         world[other].Core.Term = leader.Core.Term;
-        world[other].Core.Role = Protocol.Role.Leader;
+        world[other].Core.Role = Role.Leader;
         world.Monitors.Elections.Observe(world[other]);
         AssertCaught(world, world.ThrowIfBroken, Monitor.ElectionSafety, "two leaders");
     }

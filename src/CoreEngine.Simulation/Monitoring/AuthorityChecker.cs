@@ -29,7 +29,8 @@ internal sealed class AuthorityChecker(World world)
             core.Term,
             core.Role == Role.Follower ? core.Leader : 0,
             core.LeaderHeardNs,
-            core.HardStateTicket <= core.DurableTicket);
+            core.HardStateTicket <= core.DurableTicket,
+            core.IsQuiescent || core.TrustsLeaderNode);
         if (core.Role == Role.Candidate && _campaigns[replica.Number].Term != core.Term)
         {
             // Its requests leave when its vote is durable: by then it may count by other members.
@@ -66,9 +67,12 @@ internal sealed class AuthorityChecker(World world)
         // that asks for votes says itself that it leads no more: it has started again.
         bool isFresh = before.Life == voter.Life && before.IsDurable && before.Term == voter.Core.Term;
         long heard = voter.Clock.Local(world.Now) - before.HeardNs;
+
+        // A follower that relies on node heartbeats may have learned in this very turn that its leader is gone.
+        bool hasNoLeader = before.Leader == 0 || (before.TrustsNode && !Leads(world[before.Leader], before.Term));
         world.Check(
             Monitor.Stickiness,
-            !isFresh || before.Leader == 0 || before.Leader == candidate
+            !isFresh || hasNoLeader || before.Leader == candidate
                 || heard >= voter.Core.Options.ElectionMinNs,
             $"replica {voter.Number} would depose leader {before.Leader}, heard {heard} ns ago, for {candidate}");
     }
@@ -89,6 +93,8 @@ internal sealed class AuthorityChecker(World world)
             $"replica {candidate} entered term {term} with {BitOperations.PopCount(granted)} pre-votes");
     }
 
+    private static bool Leads(SimulatedReplica replica, ulong term) => replica.IsLeader && replica.Core.Term == term;
+
     /// <summary>Who has answered within an election timeout, by the leader's own notes.</summary>
     private static ulong HeardOf(RaftState core)
     {
@@ -104,5 +110,6 @@ internal sealed class AuthorityChecker(World world)
     }
 
     /// <summary>How a replica stood when its last turn had ended.</summary>
-    private readonly record struct Standing(int Life, ulong Term, uint Leader, long HeardNs, bool IsDurable);
+    private readonly record struct Standing(
+        int Life, ulong Term, uint Leader, long HeardNs, bool IsDurable, bool TrustsNode);
 }

@@ -103,6 +103,8 @@ internal static class OverheadRows
 
     internal sealed class SpanSum : IStateMachine
     {
+        private readonly StateSnapshots<long> _snapshots = new(new Binary(), 0);
+
         public bool InlineSafe => true;
 
         public ulong StateDigest { get; private set; }
@@ -119,10 +121,10 @@ internal static class OverheadRows
         }
 
         /// <summary>Both clusters must trim their logs, or only one would reuse its segments.</summary>
-        public ISnapshot Capture() => new StateSnapshot<long>((long)StateDigest, 0, new Binary());
+        public ISnapshot Capture() => _snapshots.Capture((long)StateDigest, 0);
 
         public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
-            StateDigest = (ulong)(await StateSnapshot<long>.ReadAsync(reader, new Binary(), cancellationToken)).State;
+            StateDigest = (ulong)(await _snapshots.ReadAsync(reader, [], cancellationToken)).State;
     }
 
     private sealed class TypedSum() : StateMachine<long, Int128, long>(0, new Binary(), new Binary(), new Binary())

@@ -1,9 +1,7 @@
 using System;
 using System.Buffers;
 using System.IO;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-using System.Text.Json.Serialization.Metadata;
+using System.Runtime.CompilerServices;
 using CoreEngine.Recipes.Encoding;
 
 namespace CoreEngine.Recipes.Outbox;
@@ -43,9 +41,15 @@ internal sealed class CommandFormat<T>(ISerializer<T> inner, OutboxLimits limits
 {
     public void Serialize(OutboxCommand<T> value, IBufferWriter<byte> writer)
     {
+        if (value.Control is { } control)
+        {
+            writer.Write(control.ToBytes());
+            return;
+        }
+
         writer.Write(ControlCommand.Prefix);
         writer.WriteByte((byte)CommandKind.Application);
-        limits.Write(writer);
+        (value.Limits ?? limits).Write(writer);
         inner.Serialize(value.Value, writer);
     }
 
@@ -88,31 +92,16 @@ internal sealed class StateFormat<T>(ISerializer<T> inner) : ISerializer<OutboxS
     }
 }
 
-internal sealed class ReplyFormat<T>(ISerializer<T> inner) : ISerializer<T>
+/// <param name="isSkipped">The current command is the outbox's own and has no reply.</param>
+internal sealed class ReplyFormat<T>(ISerializer<T> inner, StrongBox<bool> isSkipped) : ISerializer<T>
 {
-    /// <summary>The current command is the outbox's own and has no reply. Only the applying thread uses it.</summary>
-    internal bool IsSkipped { get; set; }
-
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
-        if (!IsSkipped)
+        if (!isSkipped.Value)
         {
             inner.Serialize(value, writer);
         }
     }
 
     public T Deserialize(ReadOnlySpan<byte> bytes) => inner.Deserialize(bytes);
-}
-
-internal sealed class JsonFormat<T>(JsonSerializerContext json) : ISerializer<T>
-{
-    private readonly JsonTypeInfo<T> _type = (JsonTypeInfo<T>)json.GetTypeInfo(typeof(T))!;
-
-    public void Serialize(T value, IBufferWriter<byte> writer)
-    {
-        using var output = new Utf8JsonWriter(writer);
-        JsonSerializer.Serialize(output, value, _type);
-    }
-
-    public T Deserialize(ReadOnlySpan<byte> bytes) => JsonSerializer.Deserialize(bytes, _type)!;
 }

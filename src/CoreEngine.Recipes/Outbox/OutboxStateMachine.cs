@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
 
 namespace CoreEngine.Recipes.Outbox;
@@ -14,7 +15,7 @@ namespace CoreEngine.Recipes.Outbox;
 public abstract class OutboxStateMachine<TState, TCommand, TReply>
     : StateMachine<OutboxState<TState>, OutboxCommand<TCommand>, TReply>, IOutboxMachine
 {
-    private readonly ReplyFormat<TReply> _replies;
+    private readonly StrongBox<bool> _isReplySkipped;
     private readonly List<Effect> _emitted = [];
     private long _emittedBytes;
 
@@ -31,8 +32,8 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     [SuppressMessage("ApiDesign", "RS0026", Justification = "the overloads differ in a required parameter")]
     protected OutboxStateMachine(TState initial, JsonSerializerContext json, OutboxLimits? limits = null)
         : this(
-            initial, new JsonFormat<TState>(new JsonCheck(json).Json), new JsonFormat<TCommand>(json),
-            new JsonFormat<TReply>(json), limits)
+            initial, Serializers.Json<TState>(json), Serializers.Json<TCommand>(json), Serializers.Json<TReply>(json),
+            limits)
     {
     }
 
@@ -46,20 +47,25 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
         ISerializer<TReply> replies,
         OutboxLimits? limits = null)
         : this(
-            new OutboxState<TState>(initial, new EffectBacklog()),
-            new StateFormat<TState>(states ?? throw new ArgumentNullException(nameof(states))),
-            new CommandFormat<TCommand>(
-                commands ?? throw new ArgumentNullException(nameof(commands)), OutboxLimits.Checked(limits)),
-            new ReplyFormat<TReply>(replies ?? throw new ArgumentNullException(nameof(replies))))
+            initial, states ?? throw new ArgumentNullException(nameof(states)),
+            commands ?? throw new ArgumentNullException(nameof(commands)),
+            replies ?? throw new ArgumentNullException(nameof(replies)), OutboxLimits.Checked(limits), new())
     {
     }
 
     private OutboxStateMachine(
-        OutboxState<TState> initial,
-        StateFormat<TState> states,
-        CommandFormat<TCommand> commands,
-        ReplyFormat<TReply> replies)
-        : base(initial, states, commands, replies) => _replies = replies;
+        TState initial,
+        ISerializer<TState> states,
+        ISerializer<TCommand> commands,
+        ISerializer<TReply> replies,
+        OutboxLimits limits,
+        StrongBox<bool> isReplySkipped)
+        : base(
+            new OutboxState<TState>(initial, new EffectBacklog()),
+            Serializers.Wrap(states, static inner => new StateFormat<TState>(inner)),
+            Serializers.Wrap(commands, inner => new CommandFormat<TCommand>(inner, limits)),
+            Serializers.Wrap(replies, inner => new ReplyFormat<TReply>(inner, isReplySkipped))) =>
+        _isReplySkipped = isReplySkipped;
 
     /// <summary>The application's replicated state. Use it only in Apply and in queries.</summary>
     public new TState State
@@ -110,7 +116,7 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
     /// <inheritdoc/>
     protected sealed override TReply Apply(OutboxCommand<TCommand> command, CommandContext context)
     {
-        _replies.IsSkipped = command.Control is not null;
+        _isReplySkipped.Value = command.Control is not null;
         if (command.Control is { } control)
         {
             return Backlog.Apply(control, context)
@@ -143,16 +149,5 @@ public abstract class OutboxStateMachine<TState, TCommand, TReply>
             (_limits, _emittedBytes) = (null, 0);
             _emitted.Clear();
         }
-    }
-
-    /// <summary>The engine's constructor checks that JSON loses no field of the three types.</summary>
-    private sealed class JsonCheck : StateMachine<TState, TCommand, TReply>
-    {
-        internal JsonCheck(JsonSerializerContext json)
-            : base(default!, json) => Json = json;
-
-        internal JsonSerializerContext Json { get; }
-
-        protected override TReply Apply(TCommand command, CommandContext context) => throw new NotSupportedException();
     }
 }

@@ -8,11 +8,24 @@ using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine.Typed;
 
+/// <summary>A serializer that writes JSON, possibly inside another format.</summary>
+internal interface IJsonFormat<T> : ICommandFormat<T>
+{
+    /// <summary>The contract of the part that is JSON.</summary>
+    JsonTypeInfo Type { get; }
+
+    ISerializer<T> ForReplies(Func<bool> isStrict);
+
+    /// <summary>Returns this format with other functions for the part that is JSON.</summary>
+    ISerializer<T> With(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read);
+}
+
 /// <summary>The default serializer: source-generated System.Text.Json.</summary>
-internal sealed class JsonFormat<T> : ISerializer<T>
+internal sealed class JsonFormat<T> : IJsonFormat<T>
 {
     private readonly JsonTypeInfo<T> _type;
 
@@ -25,13 +38,22 @@ internal sealed class JsonFormat<T> : ISerializer<T>
         RequireNoSkippedFields(json, typeof(T), []);
     }
 
-    public void Serialize(T value, IBufferWriter<byte> writer)
-    {
-        using var json = new Utf8JsonWriter(writer);
-        JsonSerializer.Serialize(json, value, _type);
-    }
+    public byte[] Shape => field ??= JsonContract.For(_type, JsonUse.Command).Shape.ToBytes();
+
+    public JsonTypeInfo Type => _type;
+
+    public void Serialize(T value, IBufferWriter<byte> writer) => JsonOutput.Write(writer, value, _type);
 
     public T Deserialize(ReadOnlySpan<byte> bytes) => JsonSerializer.Deserialize(bytes, _type)!;
+
+    public ISerializer<T> Strict(CommandReaders readers) =>
+        new StrictCommands<T>(JsonContract.For(_type, JsonUse.Command), readers);
+
+    public ISerializer<T> ForReplies(Func<bool> isStrict) =>
+        new WholeReplies<T>(JsonContract.For(_type, JsonUse.Reply), isStrict);
+
+    public ISerializer<T> With(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read) =>
+        new Functions(write, read);
 
     /// <summary>System.Text.Json skips fields silently, which would lose them from commands and snapshots.</summary>
     private static void RequireNoSkippedFields(JsonSerializerContext json, Type? type, HashSet<Type> seen)
@@ -66,14 +88,12 @@ internal sealed class JsonFormat<T> : ISerializer<T>
         PropertyInfo[] properties = type.GetProperties(Own);
         foreach (FieldInfo field in type.GetFields(Own))
         {
-            string name = field.Name.Split('>')[0].TrimStart('<');
-            string stem = name.StartsWith("m_", StringComparison.Ordinal) ? name[2..] : name;
             bool isStored = field.IsPublic ? includesFields : !RuntimeFeature.IsDynamicCodeSupported || properties.Any(
-                property => property.Name.Trim('_').Equals(stem.Trim('_'), StringComparison.OrdinalIgnoreCase)
+                property => JsonMember.Stores(field, property)
                     && (property.GetMethod is { IsPublic: true } || IsMarked(property)));
             if (!isStored && !IsMarked(field))
             {
-                return name;
+                return JsonMember.NameOf(field);
             }
         }
 
@@ -91,4 +111,12 @@ internal sealed class JsonFormat<T> : ISerializer<T>
             .Select(static property => property.PropertyType),
         .. (contract.PolymorphismOptions?.DerivedTypes ?? []).Select(static derived => derived.DerivedType),
     ];
+
+    private sealed class Functions(Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read)
+        : ISerializer<T>
+    {
+        public void Serialize(T value, IBufferWriter<byte> writer) => write(value, writer);
+
+        public T Deserialize(ReadOnlySpan<byte> bytes) => (T)read(bytes)!;
+    }
 }

@@ -1,6 +1,8 @@
 using System;
+using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
@@ -15,7 +17,7 @@ namespace CoreEngine;
 [SuppressMessage("ApiDesign", "RS0022", Justification = "the base class has no protected members")]
 public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine<TCommand, TReply>, IStateMachine
 {
-    private readonly ISerializer<TState> _states;
+    private readonly StateSnapshots<TState> _snapshots;
 
     /// <summary>Uses source-generated JSON.</summary>
     /// <param name="initial">The state before the first command.</param>
@@ -33,7 +35,7 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     {
         ArgumentNullException.ThrowIfNull(states);
         State = initial;
-        _states = states;
+        _snapshots = new(states, initial);
     }
 
     /// <summary>The whole replicated state. Use it only in <see cref="Apply"/> and in queries.</summary>
@@ -49,6 +51,11 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
     /// replicas compare only which commands they rejected.</summary>
     protected virtual ulong StateHash => 0;
 
+    /// <summary>Converts the JSON of snapshots that earlier releases wrote. Only ever append to the list.</summary>
+    /// <remarks>A snapshot records how many migrations it has had, and restoring it runs the rest in order. Each must
+    /// be deterministic. A release refuses a snapshot that has had more migrations than it has.</remarks>
+    protected virtual IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations => [];
+
     void IStateMachine.Apply(in CommittedBatch batch, ref ReplyWriter replies)
     {
         foreach (CommittedEntry entry in batch)
@@ -57,11 +64,11 @@ public abstract class StateMachine<TState, TCommand, TReply> : TypedStateMachine
         }
     }
 
-    ISnapshot IStateMachine.Capture() => new StateSnapshot<TState>(State, RejectionDigest, _states);
+    ISnapshot IStateMachine.Capture() => _snapshots.Capture(State, RejectionDigest, Rules, StateMigrations.Count);
 
     async ValueTask IStateMachine.RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
         (State, RejectionDigest) =
-            await StateSnapshot<TState>.ReadAsync(reader, _states, cancellationToken).ConfigureAwait(false);
+            await _snapshots.ReadAsync(reader, StateMigrations, cancellationToken).ConfigureAwait(false);
 
     /// <summary>Applies a committed command to <see cref="State"/>, deterministically, and returns its reply.</summary>
     /// <exception cref="CommandRejectedException">Fails this command only. Throw it before changing the state, which

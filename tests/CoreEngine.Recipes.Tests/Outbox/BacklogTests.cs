@@ -54,7 +54,7 @@ public class BacklogTests
         Assert.True(log.Apply(Commands[0]));
         byte[] snapshot = log.Backlog.ToBytes();
         var command = new ArrayBufferWriter<byte>();
-        new CommandFormat<int>(new JsonFormat<int>(MailerJson.Default), new()).Serialize(7, command);
+        new CommandFormat<int>(Serializers.Json<int>(MailerJson.Default), new()).Serialize(7, command);
 
         Assert.Equal(
             "01010300" + "01" + "01020001620262310101780100" + "020000000000" + "00000000000000" + "01"

@@ -1,0 +1,172 @@
+using System;
+using System.Collections;
+using System.Collections.Generic;
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+
+namespace CoreEngine.Typed.Json;
+
+/// <summary>Finds what JSON drops when it writes a value, which no comparison of JSON with JSON can show.</summary>
+/// <param name="checksText">Also visits strings, and so cannot skip any type.</param>
+/// <param name="comparers">If given, comparers are collected here instead of being reported.</param>
+internal struct Inspector(
+    JsonContract contract, bool checksText, Dictionary<(Type, string), KeyComparer>? comparers = null)
+{
+    /// <summary>The objects seen so far, and whether each can be changed through the member that held it.</summary>
+    private Dictionary<object, bool>? _seen;
+    private (object? Value, bool IsMutable) _first;
+
+    /// <summary>A reply only has to keep its data, since no command will change it or look up its keys.</summary>
+    private readonly bool IsReply => contract.Use == JsonUse.Reply;
+
+    /// <summary>Returns the path of the first part that would come back different, with the remedy.</summary>
+    /// <param name="json">The value as it was written. The writer replaces an unpaired surrogate with U+FFFD.</param>
+    internal static string? FindLoss<T>(T value, JsonContract contract, ReadOnlySpan<byte> json)
+    {
+        bool checksText = contract.Use != JsonUse.Reply && json.IndexOf("\\uFFFD"u8) >= 0;
+        return contract.Root.IsSafe && !checksText ? null : new Inspector(contract, checksText).Inspect(value);
+    }
+
+    internal string? Inspect(object? root) =>
+        (VisitComparer(root, contract.Root, contract.Comparer, (contract.Reading.Type, ""))
+            ?? Visit(root, contract.Root, isRoot: true)) is { } loss ? contract.Root.Type?.Name + loss : null;
+
+    private string? Visit(object? value, Shape shape, bool isRoot = false)
+    {
+        if (value is null || (shape.IsSafe && !checksText))
+        {
+            return null;
+        }
+
+        if (shape.Kind != Shape.Object && !shape.IsCollection)
+        {
+            return VisitScalar(value, shape);
+        }
+
+        RuntimeHelpers.EnsureSufficientExecutionStack();
+        if ((value.GetType() == shape.Type ? shape : FindDerived(value, shape)) is not { } actual)
+        {
+            return $" holds a {value.GetType().Name}, which JSON would read as {shape.Type!.Name}. "
+                + "Declare the exact type, or add a [JsonDerivedType] with a discriminator to the base type.";
+        }
+
+        if (!isRoot && IsSeenAgain(value, actual))
+        {
+            return contract.KeepsReferences ? null
+                : " holds a mutable object that another member holds too, and JSON would make two of it. Store a copy "
+                + "or an ID, use read-only types, or set ReferenceHandler to Preserve in the JSON context.";
+        }
+
+        return actual.IsCollection ? VisitItems(value, actual) : VisitMembers(value, actual);
+    }
+
+    private readonly string? VisitScalar(object value, Shape shape) =>
+        shape.Type == typeof(object) && value is not JsonElement && !IsReply
+            ? $" is declared as object, so its {value.GetType().Name} would come back as a JsonElement. "
+                + "Declare the exact type, or JsonElement."
+        : value is string text && Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text)) != text && shape != Shape.Any
+            ? " has an unpaired surrogate, which JSON would replace. Do not cut a string inside a character."
+        : null;
+
+    private readonly Shape? FindDerived(object value, Shape shape)
+    {
+        if (shape.IsCollection)
+        {
+            // JSON reads an ICollection as a list, which would accept duplicates.
+            bool losesSet = contract.Use == JsonUse.State && shape is { Kind: Shape.List, IsMutable: true }
+                && Shape.IsSet(value.GetType());
+            return (shape.Type!.IsInterface || value is Array) && !losesSet ? shape : null;
+        }
+
+        foreach (Shape derived in shape.Cases.Values)
+        {
+            if (derived.Type == value.GetType())
+            {
+                return derived;
+            }
+        }
+
+        return null;
+    }
+
+    private bool IsSeenAgain(object value, Shape shape)
+    {
+        bool isTracked = IsReply ? contract.KeepsReferences : shape.IsMutable || shape.IsCollection;
+        if (!isTracked || value is ValueType or Array { Length: 0 })
+        {
+            return false;
+        }
+
+        if (_first.Value is null)
+        {
+            _first = (value, shape.IsMutable);
+            return false;
+        }
+
+        _seen ??= new(ReferenceEqualityComparer.Instance) { [_first.Value] = _first.IsMutable };
+        return !_seen.TryAdd(value, shape.IsMutable) && (shape.IsMutable || _seen[value]);
+    }
+
+    private string? VisitMembers(object owner, Shape shape)
+    {
+        foreach ((string name, ShapeMember member) in shape.Members)
+        {
+            if ((member.Shape.IsSafe && !checksText)
+                || member.Source is not { Get: { } get } source || source is { Set: null, Parameter: null })
+            {
+                continue;
+            }
+
+            object? value = get(owner);
+            if ((VisitComparer(value, member.Shape, source.Comparer, (shape.Type!, name))
+                ?? Visit(value, member.Shape)) is { } loss)
+            {
+                return $".{name}{loss}";
+            }
+        }
+
+        return null;
+    }
+
+    private string? VisitItems(object collection, Shape shape)
+    {
+        var map = collection as IDictionary;
+        IEnumerable? items = shape.Kind == Shape.Map ? map?.Values : collection as IEnumerable;
+        return VisitEach(map?.Keys, shape.Key) ?? VisitEach(items, shape.Item);
+    }
+
+    private string? VisitEach(IEnumerable? items, Shape shape)
+    {
+        if (items is null || (shape.IsSafe && !checksText))
+        {
+            return null;
+        }
+
+        foreach (object? item in items)
+        {
+            if ((VisitComparer(item, shape, null, default) ?? Visit(item, shape)) is { } loss)
+            {
+                return "[]" + loss;
+            }
+        }
+
+        return null;
+    }
+
+    private readonly string? VisitComparer(object? value, Shape shape, KeyComparer? restored, (Type, string) member)
+    {
+        if (value is null || shape.Kind is not (Shape.Map or Shape.Set) || IsReply)
+        {
+            return null;
+        }
+
+        var actual = KeyComparer.Of(value, shape.Type!);
+        bool isCollected = actual is not null && !KeyComparer.AreSame(actual, restored)
+            && comparers?.TryAdd(member, actual) is not null;
+        return isCollected || KeyComparer.AreSame(actual, restored)
+            ? null
+            : " would come back with another comparer. Use the default one, or the one that the property has in its "
+                + "initializer or in the initial state.";
+    }
+}

@@ -1,0 +1,55 @@
+using System;
+using System.Buffers;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+
+namespace CoreEngine.Typed.Json;
+
+/// <summary>Writes JSON with one writer for each thread.</summary>
+internal static class JsonOutput
+{
+    /// <summary>Keeps an idle writer from holding on to a large buffer. Nothing is written to it.</summary>
+    private static readonly ArrayBufferWriter<byte> _idle = new();
+
+    [ThreadStatic]
+    private static Utf8JsonWriter? _writer;
+
+    internal static void Write<T>(IBufferWriter<byte> output, T value, JsonTypeInfo type) =>
+        Write(output, (value, type), static (writer, what) =>
+        {
+            if (what.type is JsonTypeInfo<T> typed)
+            {
+                JsonSerializer.Serialize(writer, what.value, typed);
+                return;
+            }
+
+            JsonSerializer.Serialize(writer, what.value, what.type);
+        });
+
+    internal static void Write<T>(IBufferWriter<byte> output, T value, Action<Utf8JsonWriter, T> write)
+    {
+        Utf8JsonWriter writer = _writer ?? new(output);
+        _writer = null;
+        writer.Reset(output);
+        write(writer, value);
+        writer.Flush();
+        writer.Reset(_idle);
+        _writer = writer;
+    }
+
+    /// <summary>Writes a value, and returns the first part of it that the JSON does not have, with the remedy.
+    /// </summary>
+    internal static string? WriteAndInspect<T>(
+        IBufferWriter<byte> output, T value, JsonTypeInfo type, JsonContract contract)
+    {
+        ArrayBufferWriter<byte> buffer = output as ArrayBufferWriter<byte> ?? new();
+        int start = buffer.WrittenCount;
+        Write(buffer, value, type);
+        if (buffer != output)
+        {
+            output.Write(buffer.WrittenSpan);
+        }
+
+        return Inspector.FindLoss(value, contract, buffer.WrittenSpan[start..]);
+    }
+}

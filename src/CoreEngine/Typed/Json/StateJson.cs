@@ -1,0 +1,236 @@
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.IO;
+using System.Linq;
+using System.Runtime.InteropServices;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
+
+namespace CoreEngine.Typed.Json;
+
+/// <summary>Checks and sorts the JSON of a state, and reads the JSON that another release wrote.</summary>
+internal sealed class StateJson
+{
+    private readonly Dictionary<(Type, string), KeyComparer> _comparers = [];
+    private readonly JsonElement _initial;
+
+    internal StateJson(JsonTypeInfo type, object? initial)
+    {
+        Contract = JsonContract.For(type, JsonUse.State);
+        byte[]? json = JsonContract.Attempt(() =>
+        {
+            _ = new Inspector(Contract, checksText: false, _comparers).Inspect(initial);
+            return JsonSerializer.SerializeToUtf8Bytes(initial, Contract.Writing);
+        });
+        _initial = json is null ? default : JsonElement.Parse(json, JsonTree.Deep);
+        Contract = _comparers.Count == 0 ? Contract : new(type, JsonUse.State, _comparers);
+        ShapeBytes = Contract.Shape.ToBytes();
+        Defaults = HashInitialNames(_initial, Contract.Shape);
+        foreach ((string name, ShapeMember member) in
+            Contract.Shape.Reachable().Keys.SelectMany(static shape => shape.Members))
+        {
+            bool counts = member.Source!.HasInitializer && member.Initial is not (null or ['{', ..])
+                && !JsonTree.IsEmpty(member.Initial);
+            Defaults = unchecked(Defaults + (counts ? JsonTree.Hash(name + member.Initial) : 0));
+        }
+    }
+
+    internal JsonContract Contract { get; }
+
+    internal byte[] ShapeBytes { get; }
+
+    /// <summary>A hash of the initial values that are not empty, or zero. The hash of a state depends on them.
+    /// </summary>
+    internal ulong Defaults { get; }
+
+    internal static string SortedText(JsonElement value, Shape shape)
+    {
+        var text = new ArrayBufferWriter<byte>();
+        JsonOutput.Write(text, value, (writer, root) => WriteSorted(writer, root, shape));
+        return Encoding.UTF8.GetString(text.WrittenSpan);
+    }
+
+    internal void WriteSorted(object? state, IBufferWriter<byte> output)
+    {
+        var json = new ArrayBufferWriter<byte>();
+        JsonOutput.Write(json, state, Contract.Reading);
+        using var document = JsonDocument.Parse(json.WrittenMemory, JsonTree.Deep);
+        JsonOutput.Write(output, document.RootElement, (writer, root) => WriteSorted(writer, root, Contract.Shape));
+    }
+
+    /// <param name="isOld">It must also survive on a replica that runs 0.2.0.</param>
+    internal object? ReadBack(ReadOnlySpan<byte> json, bool isOld)
+    {
+        object? copy = isOld ? JsonSerializer.Deserialize(json, Contract.Original) : Contract.Read<object?>(json);
+        string? loss = JsonTree.FindLoss(json, copy, Contract, isOld)
+            ?? (isOld ? null : Inspector.FindLoss(copy, Contract, []));
+        return loss is null ? copy : throw new InvalidDataException(loss);
+    }
+
+    /// <param name="shape">The writer's shape, which is empty for 0.2.0.</param>
+    internal object? Restore(ReadOnlySpan<byte> json, byte[] shape, Func<JsonNode?, JsonNode?>[] migrations)
+    {
+        if (migrations is [] && shape.AsSpan().SequenceEqual(ShapeBytes))
+        {
+            return Contract.Read<object?>(json);
+        }
+
+        if (migrations is not [])
+        {
+            JsonNode? state = migrations.Aggregate(
+                JsonNode.Parse(json, null, JsonTree.Deep), static (node, migrate) => migrate(node));
+            json = Encoding.UTF8.GetBytes(state?.ToJsonString(new() { MaxDepth = JsonTree.Deep.MaxDepth }) ?? "null");
+        }
+
+        JsonContract contract = shape is [] ? new(Contract.Original, JsonUse.OldState, _comparers) : Contract;
+        var adapted = new ArrayBufferWriter<byte>(json.Length + 256);
+        JsonOutput.Write(adapted, JsonElement.Parse(json, JsonTree.Deep), (writer, root) =>
+            new Adapter(writer, shape is []).Write(root, contract.Shape, Shape.Parse(shape) ?? Shape.Any, _initial));
+        try
+        {
+            return contract.Read<object?>(adapted.WrittenSpan);
+        }
+        catch (JsonException error)
+        {
+            throw new InvalidDataException(
+                $"The snapshot does not fit this release's state at {error.Path}: {error.Message} "
+                + "Run the release that wrote it, or add a migration to StateMigrations.", error);
+        }
+    }
+
+    private static ulong HashInitialNames(JsonElement initial, Shape shape) =>
+        initial.ValueKind != JsonValueKind.Object || shape.Kind != Shape.Object ? 0 : initial.EnumerateObject()
+            .Where(member => new JsonTree().Hash(member, shape) != 0)
+            .Aggregate(0UL, (hash, member) => hash ^ JsonTree.Mix(JsonTree.Hash(member.Name), HashInitialNames(
+                member.Value, shape.Members.GetValueOrDefault(member.Name)?.Shape ?? Shape.Any)));
+
+    private static void WriteSorted(Utf8JsonWriter writer, JsonElement value, Shape shape)
+    {
+        if (value.ValueKind == JsonValueKind.Object && shape.Kind != Shape.Opaque)
+        {
+            (string tag, shape) = (shape.Discriminator, shape.CaseOf(value) ?? Shape.Any);
+            bool keepsOrder = shape.Type?.Name == typeof(OrderedDictionary<,>).Name;
+            writer.WriteStartObject();
+            foreach (JsonProperty property in value.EnumerateObject()
+                .OrderBy(each => keepsOrder || each.NameEquals(tag) ? "" : each.Name, StringComparer.Ordinal))
+            {
+                if (shape.Members.GetValueOrDefault(property.Name) is var member and not { IsComputed: true })
+                {
+                    writer.WritePropertyName(property.Name);
+                    WriteSorted(writer, property.Value, member?.Shape ?? shape.Item);
+                }
+            }
+
+            writer.WriteEndObject();
+        }
+        else if (value.ValueKind == JsonValueKind.Array && shape.IsCollection)
+        {
+            writer.WriteStartArray();
+            IEnumerable<JsonElement> items = value.EnumerateArray();
+            foreach (JsonElement item in shape.Kind == Shape.List ? items : items.OrderBy(
+                each => JsonTree.IsComposite(each) ? SortedText(each, shape.Item) : each.GetRawText(),
+                StringComparer.Ordinal))
+            {
+                WriteSorted(writer, item, shape.Item);
+            }
+
+            writer.WriteEndArray();
+        }
+        else
+        {
+            writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
+        }
+    }
+
+    /// <summary>Drops the unknown members that hold no data, and takes missing ones from the initial state.</summary>
+    /// <param name="isOld">0.2.0 wrote the JSON, and may have omitted null and default values.</param>
+    private sealed class Adapter(Utf8JsonWriter writer, bool isOld)
+    {
+        private readonly Stack<string> _path = [];
+
+        internal void Write(JsonElement value, Shape own, Shape stored, JsonElement initial)
+        {
+            if (value.ValueKind == JsonValueKind.Object && own.Kind is Shape.Object or Shape.Map
+                && own.CaseOf(value) is { } actual)
+            {
+                bool isSame = initial.ValueKind == JsonValueKind.Object && own.CaseOf(initial) == actual;
+                stored = stored.CaseOf(value) ?? Shape.Any;
+                writer.WriteStartObject();
+                WriteMembers(value, actual, stored, isSame ? initial : null, own.Discriminator);
+                writer.WriteEndObject();
+            }
+            else if (value.ValueKind == JsonValueKind.Array && own.IsCollection)
+            {
+                writer.WriteStartArray();
+                foreach (JsonElement item in value.EnumerateArray())
+                {
+                    Write(item, own.Item, stored.Item, default);
+                }
+
+                writer.WriteEndArray();
+            }
+            else
+            {
+                writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(value), skipInputValidation: true);
+            }
+        }
+
+        private void WriteMembers(JsonElement value, Shape own, Shape stored, JsonElement? initial, string tag)
+        {
+            Dictionary<string, JsonElement>? missing = own.Kind == Shape.Map ? null : initial?.EnumerateObject()
+                .ToDictionary(static each => each.Name, static each => each.Value, own.Members.Comparer);
+            foreach (JsonProperty property in value.EnumerateObject())
+            {
+                string name = property.Name;
+                ShapeMember? member = own.Members.GetValueOrDefault(name), old = stored.Members.GetValueOrDefault(name);
+                JsonElement first = default;
+                _ = missing?.Remove(name, out first);
+                _path.Push(own.Kind == Shape.Map ? "[]" : "." + name);
+                if (own.Kind == Shape.Map || name == tag || (member is null ? own.IsOpen : !member.IsComputed))
+                {
+                    writer.WritePropertyName(name);
+                    Write(property.Value, member?.Shape ?? own.Item, old?.Shape ?? stored.Item, first);
+                }
+                else if (member is null || old is not null)
+                {
+                    RequireUnused(property.Value, old);
+                }
+
+                _ = _path.Pop();
+            }
+
+            WriteMissing(missing ?? [], own);
+        }
+
+        private void WriteMissing(Dictionary<string, JsonElement> missing, Shape own)
+        {
+            foreach ((string name, JsonElement first) in missing)
+            {
+                if (own.Members.GetValueOrDefault(name)?.Source is { IsComputed: false, IsRandom: false } member
+                    && !(isOld && member.IsOmittable))
+                {
+                    writer.WritePropertyName(name);
+                    first.WriteTo(writer);
+                }
+            }
+        }
+
+        private void RequireUnused(JsonElement value, ShapeMember? old)
+        {
+            bool isEmpty = new JsonTree().Hash(value, old?.Shape ?? Shape.Any) == 0;
+            bool isUnused = old is null ? isEmpty : old.IsComputed || SortedText(value, old.Shape) == old.Initial
+                || (isEmpty && JsonTree.IsComposite(value)
+                    && (old.Initial is "null" || old.Shape.Kind == Shape.Object));
+            if (!isUnused)
+            {
+                throw new InvalidDataException(
+                    $"The snapshot has data in ${string.Concat(_path.Reverse())}, and this release's state has no "
+                    + "such member. Keep the stored name with [JsonPropertyName], add a migration to StateMigrations, "
+                    + "or run the release that wrote it.");
+            }
+        }
+    }
+}

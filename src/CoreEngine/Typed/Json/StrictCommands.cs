@@ -1,0 +1,87 @@
+using System;
+using System.Buffers;
+using System.Linq;
+using System.Text.Json;
+using CoreEngine.Model;
+
+namespace CoreEngine.Typed.Json;
+
+/// <summary>Reads a command whole or throws, and writes only what all replicas read whole.</summary>
+internal sealed class StrictCommands<T> : ISerializer<T>
+{
+    private readonly JsonContract _contract;
+    private readonly Shape? _baseline;
+    private readonly (uint Replica, Shape Shape)[] _peers;
+
+    internal StrictCommands(JsonContract contract, CommandReaders readers)
+    {
+        byte[] own = contract.Shape.ToBytes();
+        Shape? Other(byte[] shape) => shape.AsSpan().SequenceEqual(own) ? null : Shape.Parse(shape);
+        _contract = contract;
+        _peers =
+        [
+            .. readers.Members.Select(member => (member.Replica, Shape: Other(member.Shape)!))
+                .Where(static peer => peer.Shape is not null),
+        ];
+        _baseline = Other(readers.Baseline) ?? (_peers is [] ? null : contract.Shape);
+    }
+
+    public void Serialize(T value, IBufferWriter<byte> writer)
+    {
+        if (_baseline is null && !_contract.NeedsReadBack)
+        {
+            Refuse(JsonOutput.WriteAndInspect(writer, value, _contract.Writing, _contract));
+            return;
+        }
+
+        var whole = new ArrayBufferWriter<byte>();
+        Refuse(JsonOutput.WriteAndInspect(whole, value, _contract.Writing, _contract));
+        ArrayBufferWriter<byte> fitted = _baseline is null ? whole : Fit(whole.WrittenMemory);
+        if (_contract.NeedsReadBack || (_contract.HasUncertainInitializers && fitted.WrittenCount < whole.WrittenCount))
+        {
+            T copy = Deserialize(fitted.WrittenSpan);
+            Refuse(JsonTree.FindLoss(whole.WrittenSpan, copy, _contract) ?? Inspector.FindLoss(copy, _contract, []));
+        }
+
+        writer.Write(fitted.WrittenSpan);
+    }
+
+    public T Deserialize(ReadOnlySpan<byte> bytes) => _contract.Read<T>(bytes);
+
+    private static void Refuse(string? loss)
+    {
+        if (loss is not null)
+        {
+            throw new CommandRefusedException(new Refusal(RefusalCode.NotSerializable), loss);
+        }
+    }
+
+    private ArrayBufferWriter<byte> Fit(ReadOnlyMemory<byte> json)
+    {
+        using var document = JsonDocument.Parse(json, JsonTree.Deep);
+        var fitted = new ArrayBufferWriter<byte>();
+        JsonOutput.Write(fitted, document.RootElement, (writer, root) =>
+            new CommandFitter(writer).Write(root, "command", _contract.Shape, _baseline!, _peers));
+        return fitted;
+    }
+}
+
+/// <summary>Writes replies as 0.2.0 did, and reads all of their members. Unknown members are skipped, because a cached
+/// reply may come from another release.</summary>
+/// <param name="isStrict">Whether a reply that would lose data may fail, which changes the cached reply.</param>
+internal sealed class WholeReplies<T>(JsonContract contract, Func<bool> isStrict) : ISerializer<T>
+{
+    public void Serialize(T value, IBufferWriter<byte> writer)
+    {
+        if (!isStrict())
+        {
+            JsonOutput.Write(writer, value, contract.Original);
+        }
+        else if (JsonOutput.WriteAndInspect(writer, value, contract.Original, contract) is { } loss)
+        {
+            throw new NotSupportedException(loss);
+        }
+    }
+
+    public T Deserialize(ReadOnlySpan<byte> bytes) => contract.Read<T>(bytes);
+}

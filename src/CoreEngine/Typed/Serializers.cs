@@ -1,0 +1,49 @@
+using System;
+using System.Buffers;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+using CoreEngine.Typed;
+
+namespace CoreEngine;
+
+/// <summary>Builds serializers that keep the engine's checks of JSON commands, replies and state.</summary>
+public static class Serializers
+{
+    /// <summary>Returns the serializer that a typed state machine makes from a JSON context.</summary>
+    /// <exception cref="ArgumentException">The type is missing, or has fields that JSON would skip.</exception>
+    public static ISerializer<T> Json<T>(JsonSerializerContext json) => new JsonFormat<T>(json);
+
+    /// <summary>Puts a format around a serializer, such as a header or compression.</summary>
+    /// <param name="inner">If it comes from this class, the result has the same checks.</param>
+    /// <param name="wrap">Makes the outer serializer. The engine calls it, on any thread, for each variant of
+    /// <paramref name="inner"/> that it needs.</param>
+    public static ISerializer<TOuter> Wrap<TInner, TOuter>(
+        ISerializer<TInner> inner, Func<ISerializer<TInner>, ISerializer<TOuter>> wrap)
+    {
+        ArgumentNullException.ThrowIfNull(inner);
+        ArgumentNullException.ThrowIfNull(wrap);
+        return inner is IJsonFormat<TInner> json ? new Wrapped<TInner, TOuter>(json, wrap) : wrap(inner);
+    }
+
+    private sealed class Wrapped<TInner, TOuter>(
+        IJsonFormat<TInner> inner, Func<ISerializer<TInner>, ISerializer<TOuter>> wrap) : IJsonFormat<TOuter>
+    {
+        private readonly ISerializer<TOuter> _outer = wrap(inner);
+
+        public byte[] Shape => inner.Shape;
+
+        public JsonTypeInfo Type => inner.Type;
+
+        public void Serialize(TOuter value, IBufferWriter<byte> writer) => _outer.Serialize(value, writer);
+
+        public TOuter Deserialize(ReadOnlySpan<byte> bytes) => _outer.Deserialize(bytes);
+
+        public ISerializer<TOuter> Strict(CommandReaders readers) => wrap(inner.Strict(readers));
+
+        public ISerializer<TOuter> ForReplies(Func<bool> isStrict) => wrap(inner.ForReplies(isStrict));
+
+        public ISerializer<TOuter> With(
+            Action<object?, IBufferWriter<byte>> write, Func<ReadOnlySpan<byte>, object?> read) =>
+            wrap(inner.With(write, read));
+    }
+}

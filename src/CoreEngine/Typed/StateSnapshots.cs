@@ -1,0 +1,169 @@
+using System;
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Collections.Generic;
+using System.IO;
+using System.IO.Pipelines;
+using System.Linq;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Typed.Json;
+
+namespace CoreEngine.Typed;
+
+/// <summary>Captures and restores an in-memory state.</summary>
+/// <remarks>A snapshot is a tag, the state's length, the rejection digest and the state. TSM2 has the number of
+/// migrations, the shape's length and the shape before the state.</remarks>
+internal sealed class StateSnapshots<TState>
+{
+    private const int HeaderBytes = 16;
+    private const int ExtensionBytes = 8;
+    private const int ChunkBytes = 64 * 1024;
+
+    private readonly ISerializer<TState> _serializer;
+    private readonly IJsonFormat<TState>? _format;
+    private readonly StateJson? _json;
+
+    /// <summary>The initial value of the part that is JSON.</summary>
+    private object? _initial;
+    private int _lastBytes;
+
+    internal StateSnapshots(ISerializer<TState> serializer, TState initial)
+    {
+        (_serializer, _format) = (serializer, serializer as IJsonFormat<TState>);
+        if (_format is not null)
+        {
+            _format.With((value, _) => _initial = value, _ => null).Serialize(initial, new ArrayBufferWriter<byte>());
+            _json = new(_format.Type, _initial);
+        }
+    }
+
+    internal IComparableState Capture(TState state, ulong digest, ApplyRules rules = default, int migrations = 0)
+    {
+        // TSM1 cannot record migrations, so they would run again.
+        bool isOld = migrations == 0 && (!rules.IsStrict || _json is null);
+        var bytes = new ArrayBufferWriter<byte>((int)long.Min(_lastBytes * 9L / 8 + 256, Array.MaxLength));
+        string? loss = null;
+        void Write(object? value, IBufferWriter<byte> writer)
+        {
+            JsonContract contract = _json!.Contract;
+            string? found = JsonOutput.WriteAndInspect(
+                writer, value, isOld ? contract.Original : contract.Writing, contract);
+            loss ??= found;
+        }
+
+        (_format?.With(Write, _ => null) ?? _serializer).Serialize(state, bytes);
+        _lastBytes = bytes.WrittenCount;
+        return new View(this, bytes.WrittenMemory, digest, migrations, isOld, rules.NeedsEqualSnapshots, loss);
+    }
+
+    internal async Task<(TState State, ulong Digest)> ReadAsync(
+        PipeReader reader, IReadOnlyList<Func<JsonNode?, JsonNode?>> migrations, CancellationToken cancellationToken)
+    {
+        using Stream stream = reader.AsStream(leaveOpen: true);
+        async Task<byte[]> NextAsync(int length)
+        {
+            byte[] bytes = new byte[length];
+            await stream.ReadExactlyAsync(bytes, cancellationToken).ConfigureAwait(false);
+            return bytes;
+        }
+
+        byte[] header = new byte[HeaderBytes];
+        int read = await stream.ReadAtLeastAsync(header, HeaderBytes, false, cancellationToken).ConfigureAwait(false);
+        if (read < HeaderBytes || header is not [(byte)'T', (byte)'S', (byte)'M', (byte)'1' or (byte)'2', ..])
+        {
+            throw new InvalidDataException(
+                "The snapshot was written by another kind of state machine. Open the group with that one.");
+        }
+
+        byte[] more = new byte[ExtensionBytes];
+        await stream.ReadExactlyAsync(header[3] == '1' ? default : more.AsMemory(), cancellationToken)
+            .ConfigureAwait(false);
+        int done = BinaryPrimitives.ReadInt32LittleEndian(more);
+        if (done > migrations.Count || (done < migrations.Count && _json is null))
+        {
+            throw new InvalidDataException(
+                $"The snapshot has had {done} state migrations, and this release has {migrations.Count}. "
+                + (done > migrations.Count
+                    ? "Run a release that has them all, and never remove one from StateMigrations."
+                    : "StateMigrations needs a JSON context. Convert old state in your serializer instead."));
+        }
+
+        byte[] shape = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(more.AsSpan(4))).ConfigureAwait(false);
+        byte[] state = await NextAsync(BinaryPrimitives.ReadInt32LittleEndian(header.AsSpan(4))).ConfigureAwait(false);
+        ISerializer<TState> serializer = _format?.With(
+            (_, _) => { }, json => _json!.Restore(json, shape, [.. migrations.Skip(done)])) ?? _serializer;
+        return (serializer.Deserialize(state), BinaryPrimitives.ReadUInt64LittleEndian(header.AsSpan(8)));
+    }
+
+    /// <param name="loss">What the inspection found. It fails the snapshot, but not a comparison.</param>
+    private sealed class View(
+        StateSnapshots<TState> owner, ReadOnlyMemory<byte> state, ulong digest, int migrations, bool isOld,
+        bool needsEqualBytes, string? loss) : IComparableState
+    {
+        public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
+        {
+            ReadOnlyMemory<byte> rest = loss is null ? ReadBack() : throw new InvalidDataException(loss);
+            byte[] shape = isOld ? [] : owner._json?.ShapeBytes ?? [];
+            byte[] header = [.. isOld ? "TSM1"u8 : "TSM2"u8, .. new byte[HeaderBytes + ExtensionBytes - 4], .. shape];
+            BinaryPrimitives.WriteInt32LittleEndian(header.AsSpan(4), rest.Length);
+            BinaryPrimitives.WriteUInt64LittleEndian(header.AsSpan(8), digest);
+            BinaryPrimitives.WriteInt32LittleEndian(header.AsSpan(HeaderBytes), migrations);
+            BinaryPrimitives.WriteInt32LittleEndian(header.AsSpan(HeaderBytes + 4), shape.Length);
+            writer.Write(header.AsSpan(0, isOld ? HeaderBytes : header.Length));
+            while (!rest.IsEmpty)
+            {
+                int length = int.Min(rest.Length, ChunkBytes);
+                _ = await writer.WriteAsync(rest[..length], cancellationToken).ConfigureAwait(false);
+                rest = rest[length..];
+            }
+        }
+
+        public StateSummary Hash(CancellationToken cancellationToken)
+        {
+            if (owner._json is not { } json)
+            {
+                return new(JsonTree.Hash(state.Span), state.Length, migrations, IsConclusive: false);
+            }
+
+            // What an outer format writes without the JSON, such as an outbox's backlog, is hashed as bytes.
+            var tree = new JsonTree(cancellationToken: cancellationToken);
+            ulong hash = 0;
+            ISerializer<TState> hasher = owner._format!.With((_, _) => { }, bytes =>
+            {
+                hash = unchecked(hash + tree.Hash(JsonElement.Parse(bytes, JsonTree.Deep), json.Contract.Shape));
+                return owner._initial;
+            });
+            var outer = new ArrayBufferWriter<byte>();
+            hasher.Serialize(hasher.Deserialize(state.Span), outer);
+            return new(
+                JsonTree.Mix(hash, JsonTree.Hash(outer.WrittenSpan)), state.Length,
+                migrations ^ (int)(json.Defaults >> 41 << 8),
+                tree.IsConclusive && loss is null && !json.Contract.KeepsReferences);
+        }
+
+        /// <summary>The log is trimmed after a snapshot, so whatever cannot be read back would be lost for good.
+        /// </summary>
+        private ReadOnlyMemory<byte> ReadBack()
+        {
+            ISerializer<TState> serializer =
+                owner._format?.With(owner._json!.WriteSorted, json => owner._json!.ReadBack(json, isOld))
+                ?? owner._serializer;
+            TState copy = serializer.Deserialize(state.Span);
+            if (owner._json is not null && (isOld || !needsEqualBytes))
+            {
+                return state;
+            }
+
+            var again = new ArrayBufferWriter<byte>();
+            serializer.Serialize(copy, again);
+            return owner._json is not null || again.WrittenSpan.SequenceEqual(state.Span)
+                ? again.WrittenMemory
+                : throw new InvalidDataException(
+                    $"{typeof(TState).Name} changes when it is serialized and read back. Make the serializer read all "
+                    + "that it writes, and use collections that keep their order.");
+        }
+    }
+}

@@ -23,6 +23,7 @@ internal static class AllTargets
         .. HotStuffTargets.List,
         HotStuffCoreTarget.Create(),
         HotStuffPeerTarget.Target,
+        ShapeTarget.Target,
         BackupTarget.Target,
         ServerTarget.Create(),
         ApiTarget.Target,

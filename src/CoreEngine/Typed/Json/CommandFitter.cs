@@ -14,7 +14,7 @@ namespace CoreEngine.Typed.Json;
 internal readonly struct CommandFitter(Utf8JsonWriter writer)
 {
     /// <summary>The baseline of a part that was added later.</summary>
-    private static readonly Shape _added = new(Shape.Object);
+    private static readonly Shape Added = new(Shape.Object);
 
     internal void Write(JsonElement value, string name, Shape own, Shape baseline, Reader[] peers)
     {
@@ -32,7 +32,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         }
         else if (value.ValueKind != JsonValueKind.Null && own.IsCollection)
         {
-            WriteItems(value, name, own, baseline == _added ? _added : baseline.Item, peers);
+            WriteItems(value, name, own, baseline == Added ? Added : baseline.Item, peers);
         }
         else
         {
@@ -80,7 +80,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
             Shape? Derived(Shape shape) => shape.Kind == Shape.Opaque ? shape
                 : shape.Discriminator == tag ? shape.Cases.GetValueOrDefault(name) : null;
             peers = Map(peers, peer => Derived(peer.Shape) ?? throw Refuse(peer, $"the kind '{name}'"));
-            (own, baseline) = (own.Cases[name], Derived(baseline) ?? _added);
+            (own, baseline) = (own.Cases[name], Derived(baseline) ?? Added);
             writer.WritePropertyName(tag);
             writer.WriteRawValue(JsonMarshal.GetRawUtf8Value(kind), skipInputValidation: true);
         }
@@ -127,7 +127,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         }
 
         writer.WritePropertyName(lacking is { } peer ? throw Refuse(peer, $"the member '{name}'") : name);
-        Shape older = first?.Shape ?? (baseline.Kind == Shape.Opaque ? Shape.Any : _added);
+        Shape older = first?.Shape ?? (baseline.Kind == Shape.Opaque ? Shape.Any : Added);
         Write(value, name, own?.Shape ?? Shape.Any, older, inner);
     }
 

@@ -53,7 +53,7 @@ internal struct Inspector(
 
         if (!isRoot && IsSeenAgain(value, actual))
         {
-            return contract.KeepsReferences ? null
+            return contract.KeepsReferences || IsReply ? null
                 : " holds a mutable object that another member holds too, and JSON would make two of it. Store a copy "
                 + "or an ID, use read-only types, or set ReferenceHandler to Preserve in the JSON context.";
         }
@@ -92,7 +92,9 @@ internal struct Inspector(
 
     private bool IsSeenAgain(object value, Shape shape)
     {
-        bool isTracked = IsReply ? contract.KeepsReferences : shape.IsMutable || shape.IsCollection;
+        bool isTracked = IsReply
+            ? contract.Original.Options.ReferenceHandler is not null
+            : shape.IsMutable || shape.IsCollection;
         if (!isTracked || value is ValueType or Array { Length: 0 })
         {
             return false;

@@ -23,7 +23,7 @@ internal enum JsonUse
 /// <summary>The application's JSON contract for a type, changed so that it reads back all that it writes.</summary>
 internal sealed class JsonContract
 {
-    private static readonly ConditionalWeakTable<JsonTypeInfo, JsonContract?[]> _cache = [];
+    private static readonly ConditionalWeakTable<JsonTypeInfo, JsonContract?[]> Cache = [];
 
     private readonly JsonSerializerOptions _original;
     private readonly Dictionary<(Type, string), KeyComparer> _comparers;
@@ -85,7 +85,7 @@ internal sealed class JsonContract
     internal bool HasUncertainInitializers { get; private set; }
 
     internal static JsonContract For(JsonTypeInfo original, JsonUse use) =>
-        _cache.GetValue(original, static _ => new JsonContract?[4])[(int)use] ??= new(original, use, []);
+        Cache.GetValue(original, static _ => new JsonContract?[4])[(int)use] ??= new(original, use, []);
 
     /// <summary>Runs the application's code on made-up values, which it may refuse.</summary>
     internal static T? Attempt<T>(Func<T?> function)

@@ -109,12 +109,13 @@ internal sealed class JsonMember
         bool isConstant = first == Render(JsonContract.Attempt(() => Get(samples[1])));
         IsRandom = !isConstant && value is ValueType or string;
         HasInitializer = first != zero;
-
-        // Two samples cannot tell today's date from a constant.
-        bool isDate = HasInitializer && value is DateTime or DateTimeOffset or DateOnly;
-        Initial = IsRandom ? zero : isConstant && !isDate ? first : null;
+        Initial = HasInitializer && MayBeNow(value) ? null : IsRandom ? zero : isConstant ? first : null;
         Comparer = Shape.HasKeys(type) ? KeyComparer.Of(value, type) : null;
     }
+
+    /// <summary>Two samples cannot tell today's date or the Unix time from a constant.</summary>
+    private static bool MayBeNow(object? value) =>
+        value is DateTime or DateTimeOffset or DateOnly or > 1_700_000_000L and < long.MaxValue;
 
     private void FindStorage()
     {

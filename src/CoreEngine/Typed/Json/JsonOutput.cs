@@ -9,7 +9,7 @@ namespace CoreEngine.Typed.Json;
 internal static class JsonOutput
 {
     /// <summary>Keeps an idle writer from holding on to a large buffer. Nothing is written to it.</summary>
-    private static readonly ArrayBufferWriter<byte> _idle = new();
+    private static readonly ArrayBufferWriter<byte> Idle = new();
 
     [ThreadStatic]
     private static Utf8JsonWriter? _writer;
@@ -33,7 +33,7 @@ internal static class JsonOutput
         writer.Reset(output);
         write(writer, value);
         writer.Flush();
-        writer.Reset(_idle);
+        writer.Reset(Idle);
         _writer = writer;
     }
 

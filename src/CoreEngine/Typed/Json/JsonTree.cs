@@ -58,12 +58,19 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
     }
 
     /// <summary>Says which part of a value's JSON differs from that of its copy, if any.</summary>
+    /// <param name="isOld">The bytes must be equal, since 0.2.0 may omit a value that is not the initial one.</param>
     internal static string? FindLoss(ReadOnlySpan<byte> json, object? copy, JsonContract contract, bool isOld = false)
     {
         var again = new ArrayBufferWriter<byte>(json.Length + 256);
         JsonOutput.Write(again, copy, isOld ? contract.Original : contract.Writing);
-        return json.SequenceEqual(again.WrittenSpan) || new JsonTree(contract.Use == JsonUse.State).FindDifference(
-            JsonElement.Parse(json, Deep), JsonElement.Parse(again.WrittenSpan, Deep), contract.Shape) is not { } path
+        if (json.SequenceEqual(again.WrittenSpan))
+        {
+            return null;
+        }
+
+        string? path = new JsonTree(contract.Use == JsonUse.State).FindDifference(
+            JsonElement.Parse(json, Deep), JsonElement.Parse(again.WrittenSpan, Deep), contract.Shape);
+        return path is null && !isOld
             ? null
             : $"{contract.Root.Type?.Name}{path} changes when it is serialized and read back. Give it a public setter "
                 + "or a constructor parameter that keeps the value, and use a list instead of a stack.";

@@ -17,7 +17,7 @@ internal sealed record KeyComparer(Type Collection, Type Interface, object Compa
     private const DynamicallyAccessedMemberTypes Used =
         DynamicallyAccessedMemberTypes.PublicProperties | DynamicallyAccessedMemberTypes.PublicConstructors;
 
-    private static readonly ConcurrentDictionary<Type, PropertyInfo?> _properties = new();
+    private static readonly ConcurrentDictionary<Type, PropertyInfo?> Properties = new();
 
     [DynamicDependency(Used, typeof(Dictionary<,>))]
     [DynamicDependency(Used, typeof(HashSet<>))]
@@ -25,7 +25,7 @@ internal sealed record KeyComparer(Type Collection, Type Interface, object Compa
     [DynamicDependency(Used, typeof(SortedSet<>))]
     internal static KeyComparer? Of(object? collection, Type declared)
     {
-        PropertyInfo? property = collection is not IEnumerable ? null : _properties.GetOrAdd(
+        PropertyInfo? property = collection is not IEnumerable ? null : Properties.GetOrAdd(
             collection.GetType(), static type => type.GetProperty("Comparer") ?? type.GetProperty("KeyComparer"));
         if (property?.GetValue(collection) is not { } comparer)
         {

@@ -68,6 +68,21 @@ public class BacklogTests
     }
 
     [Fact]
+    public void A_decoded_command_is_written_back_with_its_own_limits()
+    {
+        var format = new CommandFormat<int>(Serializers.Json<int>(MailerJson.Default), new());
+        var proposed = new ArrayBufferWriter<byte>();
+        new CommandFormat<int>(Serializers.Json<int>(MailerJson.Default), Small).Serialize(7, proposed);
+
+        Assert.All([proposed.WrittenSpan.ToArray(), Commands[0].ToBytes()], bytes =>
+        {
+            var again = new ArrayBufferWriter<byte>();
+            format.Serialize(format.Deserialize(bytes), again);
+            Assert.Equal(bytes, again.WrittenSpan.ToArray());
+        });
+    }
+
+    [Fact]
     public void An_acknowledgement_from_another_term_or_before_a_rewind_is_ignored()
     {
         var log = new LocalLog();

@@ -74,7 +74,7 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
     {
         writer.WriteStartObject();
         string? tag = null;
-        if (own.Discriminator != "" && value.TryGetProperty(own.Discriminator, out JsonElement kind))
+        if (own.Discriminator.Length > 0 && value.TryGetProperty(own.Discriminator, out JsonElement kind))
         {
             (tag, string name) = (own.Discriminator, kind.ToString());
             Shape? Derived(Shape shape) => shape.Kind == Shape.Opaque ? shape
@@ -127,9 +127,11 @@ internal readonly struct CommandFitter(Utf8JsonWriter writer)
         }
 
         writer.WritePropertyName(lacking is { } peer ? throw Refuse(peer, $"the member '{name}'") : name);
-        Shape older = first?.Shape ?? (baseline.Kind == Shape.Opaque ? Shape.Any : Added);
-        Write(value, name, own?.Shape ?? Shape.Any, older, inner);
+        Write(value, name, own?.Shape ?? Shape.Any, BaselineOf(first, baseline), inner);
     }
+
+    private static Shape BaselineOf(ShapeMember? member, Shape owner) =>
+        member?.Shape ?? (owner.Kind == Shape.Opaque ? Shape.Any : Added);
 
     private static bool Lacks(Shape reader, ShapeMember? theirs, ShapeMember? own) => theirs is null
         ? reader.Kind != Shape.Opaque && (own is not null || !reader.IsOpen)

@@ -113,7 +113,7 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
             return 0;
         }
 
-        ulong hash = Hash(property.Value, member?.Shape ?? owner.Item);
+        ulong hash = Hash(property.Value, owner.ValueOf(member));
         bool isUnused = member is not null && (IsComposite(property.Value)
             ? hash == 0
             : HasText(property.Value, member.Initial) || (hash == 0 && IsEmpty(member.Initial)));
@@ -144,7 +144,7 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
             inner = left.EnumerateObject().Where(member => !kept.Contains(Hash(member, shape))).Select(member =>
                 (shape.Kind == Shape.Map ? "[]" : "." + member.Name)
                 + (right.TryGetProperty(member.Name, out JsonElement other) ? FindDifference(
-                    member.Value, other, shape.Members.GetValueOrDefault(member.Name)?.Shape ?? shape.Item) : ""));
+                    member.Value, other, shape.ValueOf(shape.Members.GetValueOrDefault(member.Name))) : ""));
         }
         else if (left.ValueKind == JsonValueKind.Array && right.ValueKind == JsonValueKind.Array)
         {

@@ -68,9 +68,12 @@ internal static class ObjectBuilder
         {
             _ = _pending!.Remove(instance, out List<(JsonMember Member, object? Value)>? read);
             object?[] arguments = [.. defaults];
-            foreach ((JsonMember member, object? value) in read!.Where(static at => at.Member.Parameter is not null))
+            foreach ((JsonMember member, object? value) in read!)
             {
-                arguments[member.Parameter!.Position] = member.Comparer?.Apply(value) ?? value;
+                if (member.Parameter is { } parameter)
+                {
+                    arguments[parameter.Position] = member.Comparer?.Apply(value) ?? value;
+                }
             }
 
             _ = Construct(instance, arguments);

@@ -135,9 +135,12 @@ internal sealed class Shape(string kind, Type? declared = null)
     /// <summary>Returns the derived type that an object names, this if it names none, or null if it is unknown.
     /// </summary>
     internal Shape? CaseOf(JsonElement value) =>
-        Discriminator != "" && value.TryGetProperty(Discriminator, out JsonElement name)
+        Discriminator.Length > 0 && value.TryGetProperty(Discriminator, out JsonElement name)
             ? Cases.GetValueOrDefault(name.ToString())
             : this;
+
+    /// <summary>The shape of a member's value, or of a dictionary's.</summary>
+    internal Shape ValueOf(ShapeMember? member) => member?.Shape ?? Item;
 
     /// <summary>As a dictionary's key, an enum is written by name even if its values are numbers.</summary>
     internal Shape AsKey() => kind == Choice && Cases.Keys.All(static value => long.TryParse(value, out _))

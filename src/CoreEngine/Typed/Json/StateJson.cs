@@ -120,7 +120,7 @@ internal sealed class StateJson
                 if (shape.Members.GetValueOrDefault(property.Name) is var member and not { IsComputed: true })
                 {
                     writer.WritePropertyName(property.Name);
-                    WriteSorted(writer, property.Value, member?.Shape ?? shape.Item);
+                    WriteSorted(writer, property.Value, shape.ValueOf(member));
                 }
             }
 
@@ -192,7 +192,7 @@ internal sealed class StateJson
                 if (own.Kind == Shape.Map || name == tag || (member is null ? own.IsOpen : !member.IsComputed))
                 {
                     writer.WritePropertyName(name);
-                    Write(property.Value, member?.Shape ?? own.Item, old?.Shape ?? stored.Item, first);
+                    Write(property.Value, own.ValueOf(member), stored.ValueOf(old), first);
                 }
                 else if (member is null || old is not null)
                 {

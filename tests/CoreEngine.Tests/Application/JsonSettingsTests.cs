@@ -1,0 +1,191 @@
+// Goal: the checks accept what a JSON context's settings carry. Method: send one rich value down every path.
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Collections.Immutable;
+using System.Collections.ObjectModel;
+using System.IO;
+using System.IO.Pipelines;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Threading.Tasks;
+using CoreEngine.Typed;
+using Xunit;
+
+namespace CoreEngine.Tests.Application;
+
+public sealed partial class JsonSettingsTests
+{
+    private static readonly JsonSerializerContext[] Contexts = [PlainJson.Default, TerseJson.Default];
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void A_command_survives_with_and_without_a_baseline(int context)
+    {
+        var format = new JsonFormat<Rich>(Contexts[context]);
+        byte[] older = new JsonFormat<Point>(Contexts[context]).Shape;
+
+        Assert.All([CommandReaders.Any, new(older, [])], readers =>
+        {
+            var bytes = new ArrayBufferWriter<byte>();
+            format.Strict(readers).Serialize(Sample(), bytes);
+            AssertWhole(format.Strict(readers).Deserialize(bytes.WrittenSpan));
+        });
+    }
+
+    [Theory]
+    [InlineData(0, false, false)]
+    [InlineData(0, true, true)]
+    [InlineData(1, false, false)]
+    [InlineData(1, true, false)]
+    [InlineData(1, true, true)]
+    public async Task A_state_survives(int context, bool isStrict, bool isSigned)
+    {
+        var snapshots = new StateSnapshots<Rich>(new JsonFormat<Rich>(Contexts[context]), new() { Name = "" });
+
+        Rich copy = await CopyAsync(snapshots, Sample(), new(isStrict, 0, isSigned));
+
+        AssertWhole(copy);
+        Assert.Equal(
+            snapshots.Capture(Sample(), 0, new(true, 0, false)).Hash(default).Hash,
+            snapshots.Capture(copy, 0, new(true, 0, false)).Hash(default).Hash);
+    }
+
+    [Fact]
+    public async Task A_context_that_preserves_references_carries_shared_objects()
+    {
+        var snapshots = new StateSnapshots<List<List<int>>>(new JsonFormat<List<List<int>>>(SharingJson.Default), []);
+        List<int> shared = [1];
+
+        List<List<int>> copy = await CopyAsync(snapshots, [shared, shared], new(true, 0, true));
+
+        Assert.Same(copy[0], copy[1]);
+    }
+
+    [Fact]
+    public async Task A_wrapped_state_is_checked_and_its_outer_part_is_hashed()
+    {
+        ISerializer<(byte, HashSet<int>)> format =
+            Serializers.Wrap(Serializers.Json<HashSet<int>>(PlainJson.Default), inner => new Tagged(inner));
+        var snapshots = new StateSnapshots<(byte, HashSet<int>)>(format, (0, []));
+        StateSummary Hash(byte tag, HashSet<int> set) => snapshots.Capture((tag, set), 0).Hash(default);
+
+        (byte tag, HashSet<int> set) = await CopyAsync(snapshots, ((byte)7, [2, 1]), new(true, 0, true));
+
+        Assert.Equal((7, "1,2"), (tag, string.Join(',', set)));
+        Assert.Equal(Hash(7, [1, 2]), Hash(7, [2, 1]));
+        Assert.NotEqual(Hash(7, [1, 2]).Hash, Hash(8, [1, 2]).Hash);
+    }
+
+    private static async Task<T> CopyAsync<T>(StateSnapshots<T> snapshots, T state, ApplyRules rules)
+    {
+        using var bytes = new MemoryStream();
+        await snapshots.Capture(state, 0, rules).WriteAsync(PipeWriter.Create(bytes), default);
+        bytes.Position = 0;
+        return (await snapshots.ReadAsync(PipeReader.Create(bytes), [], default)).State;
+    }
+
+    private static Rich Sample() => new()
+    {
+        Name = "n",
+        At = new(1, 2) { Zoom = 0 },
+        Access = FileAccess.ReadWrite,
+        Day = DayOfWeek.Friday,
+        Code = new(5),
+        Times = new() { [new DateTime(2026, 1, 2, 3, 4, 5, DateTimeKind.Local)] = [new(3, 4)] },
+        Children = [new() { Name = "child" }],
+        Pairs = [new("k", [1, 2])],
+        Checked = new("x"),
+        Rest = new() { ["other"] = JsonElement.Parse("[1]") },
+    };
+
+    private static void AssertWhole(Rich copy)
+    {
+        // Whether a zero offset is written as Z depends on the machine's zone.
+        Rich sample = Sample();
+        Assert.Equal(sample.Times!.Keys, copy.Times!.Keys);
+        Assert.Equal([new(3, 4)], Assert.Single(copy.Times.Values));
+        (sample.Times, copy.Times) = (null, null);
+        Assert.Equal(
+            JsonSerializer.Serialize(sample, PlainJson.Default.Rich),
+            JsonSerializer.Serialize(copy, PlainJson.Default.Rich));
+    }
+
+    internal readonly record struct Point(int X, int Y)
+    {
+        public int Zoom { get; init; } = 1;
+    }
+
+    [JsonConverter(typeof(CodeConverter))]
+    internal sealed record Code(int Number);
+
+    internal sealed class Checked(string text)
+    {
+        public string Text { get; } = text ?? throw new ArgumentNullException(nameof(text));
+    }
+
+    internal sealed class Rich
+    {
+        public required string Name { get; set; }
+
+        public Point? At { get; set; }
+
+        public FileAccess Access { get; set; }
+
+        [JsonConverter(typeof(JsonStringEnumConverter<DayOfWeek>))]
+        public DayOfWeek? Day { get; set; }
+
+        public Code? Code { get; set; }
+
+        public Dictionary<DateTime, Point[]>? Times { get; set; }
+
+        public IReadOnlyList<Rich> Children { get; set; } = [];
+
+        public ImmutableArray<KeyValuePair<string, byte[]>> Pairs { get; set; } = [];
+
+        public Checked? Checked { get; set; }
+
+        public ReadOnlyCollection<int> Fixed { get; } = new([1]);
+
+        [JsonIgnore]
+        public int Cache { get; set; }
+
+        [JsonExtensionData]
+        public Dictionary<string, JsonElement>? Rest { get; set; }
+    }
+
+    internal sealed class CodeConverter : JsonConverter<Code>
+    {
+        public override Code Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            new(reader.GetInt32());
+
+        public override void Write(Utf8JsonWriter writer, Code value, JsonSerializerOptions options) =>
+            writer.WriteNumberValue(value.Number);
+    }
+
+    [JsonSerializable(typeof(Rich))]
+    [JsonSerializable(typeof(HashSet<int>))]
+    internal sealed partial class PlainJson : JsonSerializerContext;
+
+    [JsonSourceGenerationOptions(
+        JsonSerializerDefaults.Web, GenerationMode = JsonSourceGenerationMode.Metadata, WriteIndented = true,
+        DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault, UseStringEnumConverter = true)]
+    [JsonSerializable(typeof(Rich))]
+    internal sealed partial class TerseJson : JsonSerializerContext;
+
+    [JsonSourceGenerationOptions(ReferenceHandler = JsonKnownReferenceHandler.Preserve)]
+    [JsonSerializable(typeof(List<List<int>>))]
+    internal sealed partial class SharingJson : JsonSerializerContext;
+
+    private sealed class Tagged(ISerializer<HashSet<int>> inner) : ISerializer<(byte, HashSet<int>)>
+    {
+        public void Serialize((byte, HashSet<int>) value, IBufferWriter<byte> writer)
+        {
+            writer.Write([value.Item1]);
+            inner.Serialize(value.Item2, writer);
+        }
+
+        public (byte, HashSet<int>) Deserialize(ReadOnlySpan<byte> bytes) => (bytes[0], inner.Deserialize(bytes[1..]));
+    }
+}

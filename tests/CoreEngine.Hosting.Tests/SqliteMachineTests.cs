@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Generic;
 using System.IO;
 using System.IO.Pipelines;
 using System.Linq;
@@ -86,6 +87,35 @@ public class SqliteMachineTests
         await Assert.ThrowsAsync<InvalidOperationException>(async () => await machine.OpenAsync(default));
     }
 
+    [Fact]
+    public async Task A_migration_runs_on_all_replicas_and_a_rebuilt_one_gets_the_same_rows()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<SqlNotes>("sql"));
+        await cluster.StartAllAsync();
+        const string Insert = "INSERT INTO notes VALUES (hex(randomblob(8)) || ' tea ' || datetime('now', 'subsec'))";
+        await UntilAsync(() => cluster.Group<SqlNotes>().Machine.ActiveApplicationVersion == 1);
+        Assert.Null((await HostCluster.CommitAsync(cluster.Group<SqlNotes>(), Insert)).Error);
+        string first = await NotesAsync(cluster, 3);
+        Assert.True((await cluster.Group<SqlNotes>(3).Group.SnapshotAsync()).IsTaken);
+        await cluster.StopAsync(3);
+        File.Delete(Path.Combine(cluster.DirectoryOf(3), "notes.db"));
+        Assert.Null((await HostCluster.CommitAsync(cluster.Group<SqlNotes>(), Insert)).Error);
+        await cluster.StartAsync(3);
+
+        string[] all = await Task.WhenAll(Enumerable.Range(1, 3).Select(replica => NotesAsync(cluster, replica)));
+        Assert.Matches($"^{first}[|][0-9A-F]{{16}} tea 20", Assert.Single(all.Distinct()));
+        await Assert.ThrowsAsync<InvalidOperationException>(
+            async () => await cluster.Group<SqlNotes>(3).QueryAsync(static notes => notes.Run("DELETE FROM notes")));
+    }
+
+    private static async Task<string> NotesAsync(HostCluster cluster, int replica)
+    {
+        string? rows = null;
+        await UntilAsync(async () => (rows = (await cluster.Group<SqlNotes>(replica)
+            .QueryAsync(static notes => notes.Run("SELECT * FROM notes('tea')"))).Value) is not null);
+        return rows!;
+    }
+
     private static async Task RestoreAsync(SqlRunner machine, byte[] bytes) =>
         await machine.RestoreAsync(PipeReader.Create(new System.Buffers.ReadOnlySequence<byte>(bytes)), default);
 
@@ -96,6 +126,19 @@ public class SqliteMachineTests
         await view.WriteAsync(PipeWriter.Create(bytes), default);
         return bytes.ToArray();
     }
+}
+
+internal sealed class SqlNotes(EngineOptions options) : SqliteStateMachine<string, string>(
+    () => new SqliteConnection($"Data Source={options.Directory}/notes.db"), TallyJson.Default)
+{
+    protected override string Schema => "CREATE TABLE notes (text)";
+
+    protected override IReadOnlyDictionary<int, string> SchemaMigrations { get; } =
+        new Dictionary<int, string> { [1] = "DROP TABLE notes; CREATE VIRTUAL TABLE notes USING fts5 (text)" };
+
+    internal string Run(string sql) => string.Join('|', Query(sql, static row => row[0]));
+
+    protected override string Apply(string command, CommandContext context) => $"{Execute(command)}";
 }
 
 /// <summary>Runs each command as SQL and replies with the first column.</summary>

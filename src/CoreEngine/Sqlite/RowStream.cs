@@ -34,6 +34,15 @@ internal static class RowStream
     internal static async ValueTask WriteAsync(
         IEnumerable<object[]> rows, PipeWriter writer, CancellationToken cancellationToken)
     {
+        foreach (ReadOnlyMemory<byte> chunk in Encode(rows))
+        {
+            _ = await writer.WriteAsync(chunk, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    /// <returns>Chunks, each valid until the next.</returns>
+    internal static IEnumerable<ReadOnlyMemory<byte>> Encode(IEnumerable<object[]> rows)
+    {
         var chunk = new ArrayBufferWriter<byte>();
         chunk.Write(Tag);
         foreach (object[] row in rows)
@@ -46,13 +55,13 @@ internal static class RowStream
             Write(chunk, Kind.EndOfRow);
             if (chunk.WrittenCount >= FlushBytes)
             {
-                _ = await writer.WriteAsync(chunk.WrittenMemory, cancellationToken).ConfigureAwait(false);
+                yield return chunk.WrittenMemory;
                 chunk.ResetWrittenCount();
             }
         }
 
         Write(chunk, Kind.EndOfStream);
-        _ = await writer.WriteAsync(chunk.WrittenMemory, cancellationToken).ConfigureAwait(false);
+        yield return chunk.WrittenMemory;
     }
 
     internal static async IAsyncEnumerable<object[]> ReadAsync(

@@ -8,6 +8,8 @@ namespace CoreEngine.Sqlite;
 /// <summary>Runs SQL with the parameters $1, $2 and so on. SQLite has no asynchronous I/O.</summary>
 internal static class SqlCommands
 {
+    internal const string EndTransaction = "SAVEPOINT last; ROLLBACK";
+
     [SuppressMessage("Security", "CA2100", Justification = "values are passed as parameters")]
     internal static DbCommand Command(this DbConnection connection, string sql, params ReadOnlySpan<object?> values)
     {
@@ -24,30 +26,49 @@ internal static class SqlCommands
         return command;
     }
 
-    internal static int Execute(this DbConnection connection, string sql, params ReadOnlySpan<object?> values)
-    {
-        using DbCommand command = connection.Command(sql, values);
-        return command.ExecuteNonQuery();
-    }
+    internal static int Execute(this DbConnection connection, string sql, params ReadOnlySpan<object?> values) =>
+        connection.Run(sql, values, null, isStrict: true);
 
     internal static List<T> Query<T>(
         this DbConnection connection, string sql, Func<DbDataReader, T> map, params ReadOnlySpan<object?> values)
     {
-        using DbCommand command = connection.Command(sql, values);
-        using DbDataReader reader = command.ExecuteReader();
         List<T> rows = [];
-        while (reader.Read())
-        {
-            rows.Add(map(reader));
-        }
-
+        _ = connection.Run(sql, values, row => rows.Add(map(row)), isStrict: true);
         return rows;
     }
+
+    /// <summary>Passes on each row of the first result, and returns the number of changed rows.</summary>
+    /// <remarks>Unless it is strict, the driver discards errors after the first result, as it did in 0.2.0.</remarks>
+    internal static int Run(
+        this DbConnection db, string sql, ReadOnlySpan<object?> values, Action<DbDataReader>? row, bool isStrict)
+    {
+        using DbCommand command = db.Command(sql, values);
+        if (row is null && !isStrict)
+        {
+            return command.ExecuteNonQuery();
+        }
+
+        using DbDataReader reader = command.ExecuteReader();
+        while (row is not null && reader.Read())
+        {
+            row(reader);
+        }
+
+        while (isStrict && reader.NextResult())
+        {
+            // Each call runs the statements up to the next one that has a result.
+        }
+
+        return reader.RecordsAffected;
+    }
+
+    internal static bool HasTable(this DbConnection connection, string name) =>
+        connection.Column<long>("SELECT 1 FROM sqlite_schema WHERE name = $1", name) is not [];
 
     internal static List<T> Column<T>(this DbConnection connection, string sql, params ReadOnlySpan<object?> values) =>
         connection.Query(sql, static row => row.GetFieldValue<T>(0), values);
 
-    /// <summary>Ends any transaction, so that a pooled connection keeps no lock.</summary>
+    /// <summary>Ends any transaction, so that the connection keeps no lock.</summary>
     /// <remarks>The savepoint starts one if there is none, as after an error that SQLite rolled back itself.</remarks>
-    internal static void RollBack(this DbConnection connection) => connection.Execute("SAVEPOINT last; ROLLBACK");
+    internal static void RollBack(this DbConnection connection) => connection.Execute(EndTransaction);
 }

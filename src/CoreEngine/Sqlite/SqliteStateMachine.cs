@@ -1,8 +1,9 @@
 using System;
 using System.Collections.Generic;
-using System.Data;
+using System.Collections.ObjectModel;
 using System.Data.Common;
 using System.IO.Pipelines;
+using System.Linq;
 using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
@@ -18,7 +19,12 @@ namespace CoreEngine;
 public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMachine<TCommand, TReply>, IDisposable
 {
     private readonly Func<DbConnection> _connect;
-    private DbConnection? _connection;
+    private CommandRunner? _runner;
+    private SchemaRecord? _record;
+    private bool _isRecorded;
+
+    /// <summary>Whether the connection was reset after the last open, restore or lenient batch.</summary>
+    private bool _isReset;
 
     /// <summary>Uses source-generated JSON.</summary>
     /// <param name="connect">Creates a new connection to the file on each call.</param>
@@ -37,22 +43,45 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
         _connect = connect;
     }
 
-    /// <summary>A hash of which commands were rejected. It does not cover the tables.</summary>
+    /// <summary>A hash of which commands were rejected. The engine compares the tables separately.</summary>
     public override ulong StateDigest => RejectionDigest;
 
-    /// <summary>The open connection, for <see cref="Apply"/> and queries. Do not start or end transactions.</summary>
-    protected DbConnection Connection =>
-        _connection ?? throw new InvalidOperationException("The database is not open. Use it in Apply or a query.");
+    /// <summary>The open connection, for <see cref="Apply"/> and queries. Do not close it.</summary>
+    protected DbConnection Connection => Runner.Connection;
 
-    /// <summary>The SQL that initializes a new database. Make later changes to the schema with commands, so that all
-    /// replicas make them at the same index.</summary>
+    /// <summary>The SQL that initializes a new database. Never edit it: add to <see cref="SchemaMigrations"/>.
+    /// </summary>
     protected abstract string Schema { get; }
+
+    /// <summary>The SQL that changes the schema, by application version from 1. Never edit one that has run.</summary>
+    /// <remarks>Each runs once, at the index where the group reaches its version, with foreign keys off.</remarks>
+    protected virtual IReadOnlyDictionary<int, string> SchemaMigrations => ReadOnlyDictionary<int, string>.Empty;
+
+    /// <summary>The highest version that this release implements. The default is that of the last migration.</summary>
+    protected override int ApplicationVersion => SchemaMigrations.Keys.Append(0).Max();
+
+    private CommandRunner Runner =>
+        _runner ?? throw new InvalidOperationException("The database is not open. Use it in Apply or a query.");
+
+    private SchemaRecord Record => _record ??= new(Schema, SchemaMigrations);
 
     /// <inheritdoc/>
     public sealed override ValueTask<ulong> OpenAsync(CancellationToken cancellationToken)
     {
-        _connection ??= Connect();
-        bool isNew = Connection.Column<long>("SELECT 1 FROM sqlite_schema WHERE name = 'coreengine_progress'") is [];
+        if (SchemaMigrations.Keys.Any(version => version > ApplicationVersion))
+        {
+            throw new InvalidOperationException(
+                $"A migration's version is above ApplicationVersion, {ApplicationVersion}. Raise ApplicationVersion");
+        }
+
+        _runner ??= new(SqlConnections.Open(_connect, null), () => Rules.IsStrict);
+        using CommandRunner.EngineScope scope = Runner.Enter();
+        if (Runner.FindLimitation() is { } limitation)
+        {
+            LogWarning(limitation);
+        }
+
+        bool isNew = !Connection.HasTable("coreengine_progress");
         if (isNew && Connection.Column<long>("SELECT 1 FROM sqlite_schema") is not [])
         {
             throw new InvalidOperationException(
@@ -66,20 +95,13 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
         }
 
         // A power loss may undo the latest transactions, which the engine then applies again from its log.
-        _ = Execute("PRAGMA synchronous = NORMAL");
+        _ = Connection.Execute("PRAGMA synchronous = NORMAL");
         if (isNew)
         {
-            _ = Execute($"""
-                BEGIN IMMEDIATE;
-                CREATE TABLE coreengine_progress (idx INTEGER PRIMARY KEY, record BLOB NOT NULL);
-                CREATE TABLE coreengine_state (digest INTEGER NOT NULL);
-                INSERT INTO coreengine_state VALUES (0);
-                {Schema}
-                ;COMMIT
-                """);
+            Create();
         }
 
-        LoadDigest();
+        Load();
         return new((ulong)Connection.Column<long>("SELECT coalesce(max(idx), 0) FROM coreengine_progress")[0]);
     }
 
@@ -91,15 +113,21 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     /// <inheritdoc/>
     public sealed override async ValueTask ApplyAsync(PersistentBatch batch, CancellationToken cancellationToken)
     {
-        _ = Execute("BEGIN IMMEDIATE");
+        ArgumentNullException.ThrowIfNull(batch);
+        using CommandRunner.EngineScope scope = Runner.Enter();
+        PrepareConnection();
         try
         {
-            await ApplyCommandsAsync(batch, (command, context) =>
+            if (batch.Rise is { } rise)
             {
-                cancellationToken.ThrowIfCancellationRequested();
-                return new(ApplyAtomically(command, context));
-            }).ConfigureAwait(false);
-            _ = Execute(
+                await MigrateAsync(batch, rise).ConfigureAwait(false);
+            }
+            else
+            {
+                await ApplyBatchAsync(batch, cancellationToken).ConfigureAwait(false);
+            }
+
+            Runner.ExecutePrepared(
                 """
                 REPLACE INTO coreengine_progress VALUES ($1, $2);
                 DELETE FROM coreengine_progress WHERE idx < $3;
@@ -113,18 +141,28 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
         }
         finally
         {
-            Connection.RollBack();
+            Runner.ExecutePrepared(SqlCommands.EndTransaction);
         }
+
+        // Queries must not see what the last command has left on the connection.
+        PrepareConnection();
     }
 
     /// <inheritdoc/>
-    public sealed override ISnapshot Capture() => new SqliteSnapshot(Connect);
+    public sealed override ISnapshot Capture()
+    {
+        using CommandRunner.EngineScope scope = Runner.Enter();
+        PrepareConnection();
+        return new SqliteSnapshot(SqlConnections.Open(_connect, Connection), Rules);
+    }
 
     /// <inheritdoc/>
     public sealed override async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
-        await SqliteSnapshot.RestoreAsync(Connection, reader, cancellationToken).ConfigureAwait(false);
-        LoadDigest();
+        using CommandRunner.EngineScope scope = Runner.Enter();
+        await SqliteSnapshot.RestoreAsync(Connection, reader, () => Record.Verify(Connection), cancellationToken)
+            .ConfigureAwait(false);
+        Load();
     }
 
     /// <summary>Closes the database.</summary>
@@ -139,68 +177,164 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     {
         if (disposing)
         {
-            _connection?.RollBack();
-            _connection?.Dispose();
-            _connection = null;
+            _runner?.Dispose();
+            _runner = null;
         }
     }
 
-    /// <summary>Applies a committed command and returns its reply. Use no <c>random()</c> or current time.</summary>
-    /// <exception cref="CommandRejectedException">Rolls back and fails this command only, as does a violated
-    /// constraint. Any other exception stops the group.</exception>
+    /// <summary>Applies a committed command and returns its reply. Change nothing but the database: it can run again
+    /// if its transaction is rolled back.</summary>
+    /// <exception cref="CommandRejectedException">Rolls back and fails this command only, as does a SQL error that
+    /// its input causes. Any other exception stops the group.</exception>
     protected abstract TReply Apply(TCommand command, CommandContext context);
 
     /// <summary>Runs SQL with the values as $1, $2 and so on, and returns the number of changed rows.</summary>
-    protected int Execute(string sql, params ReadOnlySpan<object?> values) => Connection.Execute(sql, values);
+    protected int Execute(string sql, params ReadOnlySpan<object?> values) => Run(sql, values, null);
 
     /// <summary>Runs SQL with the values as $1, $2 and so on, and maps each row of the result.</summary>
-    protected IReadOnlyList<T> Query<T>(string sql, Func<DbDataReader, T> map, params ReadOnlySpan<object?> values) =>
-        Connection.Query(sql, map, values);
+    protected IReadOnlyList<T> Query<T>(string sql, Func<DbDataReader, T> map, params ReadOnlySpan<object?> values)
+    {
+        List<T> rows = [];
+        _ = Run(sql, values, row => rows.Add(map(row)));
+        return rows;
+    }
 
     private protected sealed override IComparableState? CaptureComparable() => Capture() as IComparableState;
 
-    private TReply ApplyAtomically(TCommand command, CommandContext context)
+    private int Run(string sql, ReadOnlySpan<object?> values, Action<DbDataReader>? row)
     {
-        const string Undo = "ROLLBACK TO coreengine_command; RELEASE coreengine_command";
-        _ = Execute("SAVEPOINT coreengine_command");
         try
         {
-            TReply reply = Apply(command, context);
-            _ = Execute("RELEASE coreengine_command");
-            return reply;
+            return Connection.Run(sql, values, row, Rules.IsStrict);
         }
-        catch (CommandRejectedException)
+        catch (DbException error) when (Runner.TakeDenial() is { } denial)
         {
-            _ = Execute(Undo);
-            throw;
-        }
-        catch (DbException error) when (IsConstraintViolation(error))
-        {
-            _ = Execute(Undo);
-            throw new CommandRejectedException(error.Message, error);
+            throw new InvalidOperationException(denial, error);
         }
     }
 
-    /// <summary>SQLITE_CONSTRAINT is 19. Through DbException, Microsoft's driver shows it only in the text.</summary>
-    private static bool IsConstraintViolation(DbException error) =>
-        error.ErrorCode == 19 || error.Message.StartsWith("SQLite Error 19:", StringComparison.Ordinal);
-
-    private void LoadDigest() =>
-        RejectionDigest = unchecked((ulong)Connection.Column<long>("SELECT digest FROM coreengine_state")[0]);
-
-    private DbConnection Connect()
+    private void Create()
     {
-        DbConnection connection = _connect();
-        if (connection == _connection)
+        try
         {
-            throw new InvalidOperationException("The connection factory must create a new connection on each call.");
+            _ = Connection.Execute("""
+                BEGIN IMMEDIATE;
+                CREATE TABLE coreengine_progress (idx INTEGER PRIMARY KEY, record BLOB NOT NULL);
+                CREATE TABLE coreengine_state (digest INTEGER NOT NULL);
+                INSERT INTO coreengine_state VALUES (0);
+                """);
+            _ = Runner.Run(SqlScope.Schema, default, () => Connection.Execute($"{Schema};"));
+            Record.Create(Connection, Runner.FactorySettings);
+            _ = Connection.Execute("COMMIT");
+        }
+        finally
+        {
+            Connection.RollBack();
+        }
+    }
+
+    private void Load()
+    {
+        RejectionDigest = unchecked((ulong)Connection.Column<long>("SELECT digest FROM coreengine_state")[0]);
+        string[]? settings = Record.Verify(Connection);
+        (Runner.Settings, _isRecorded, _isReset) = (settings ?? Runner.FactorySettings, settings is not null, false);
+        if (Runner.Settings.Except(Runner.FactorySettings).ToArray() is [_, ..] kept)
+        {
+            LogWarning($"overrides its connection's settings with those of the database: {string.Join("; ", kept)}");
+        }
+    }
+
+    /// <summary>A database of 0.2.0 gets its record here, so that all replicas have one from the same index.</summary>
+    private void PrepareConnection()
+    {
+        if (Rules.IsStrict && !_isRecorded)
+        {
+            _ = Connection.Execute("BEGIN IMMEDIATE");
+            Record.Create(Connection, Runner.Settings);
+            _ = Connection.Execute("COMMIT");
+            _isRecorded = true;
         }
 
-        if (connection.State != ConnectionState.Open)
+        if (Rules.IsStrict)
         {
-            connection.Open();
+            Runner.Reset(always: !_isReset);
         }
 
-        return connection;
+        _isReset = Rules.IsStrict;
+    }
+
+    /// <summary>A ROLLBACK constraint undoes the whole batch. It then starts again without that command.</summary>
+    private async ValueTask ApplyBatchAsync(PersistentBatch batch, CancellationToken cancellationToken)
+    {
+        SqlScope scope = Rules.IsStrict ? SqlScope.Command : SqlScope.Lenient;
+        (ulong digest, Dictionary<ulong, CommandRejectedException> rejections) = (RejectionDigest, []);
+        for (bool isLost = true; isLost;)
+        {
+            (isLost, RejectionDigest) = (false, digest);
+            Runner.ExecutePrepared("BEGIN IMMEDIATE");
+            try
+            {
+                await ApplyCommandsAsync(batch, (command, context) =>
+                {
+                    cancellationToken.ThrowIfCancellationRequested();
+                    try
+                    {
+                        return rejections.TryGetValue(context.Index, out CommandRejectedException? known)
+                            ? throw new CommandRejectedException(known.Message)
+                            : new(Runner.Run(scope, context, () => Apply(command, context)));
+                    }
+                    catch (CommandRejectedException rejection) when (Runner.TakeRollback())
+                    {
+                        (isLost, rejections[context.Index]) = (true, rejection);
+                        throw new OperationCanceledException();
+                    }
+                }).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (isLost)
+            {
+                Connection.RollBack();
+            }
+        }
+    }
+
+    private async ValueTask MigrateAsync(PersistentBatch batch, VersionRise rise)
+    {
+        int version = rise.Context.ApplicationVersion;
+        List<KeyValuePair<int, string>> migrations = Record.Migrations(rise.PreviousVersion, version);
+        bool checksKeys = migrations is not [] && Connection.Column<long>("PRAGMA foreign_keys") is [1];
+        _isReset = false;
+        _ = Connection.Execute(checksKeys ? "PRAGMA foreign_keys = 0; BEGIN IMMEDIATE" : "BEGIN IMMEDIATE");
+        string step = "";
+        try
+        {
+            foreach ((int number, string sql) in migrations)
+            {
+                step = $"Migration {number}";
+                _ = Runner.Run(SqlScope.Command, rise.Context, () => Connection.Execute(sql));
+                Record.Add(Connection, number);
+                CheckForeignKeys(checksKeys);
+            }
+
+            // The batch has no commands, so this only calls OnVersionRaised.
+            step = $"OnVersionRaised for version {version}";
+            Task CallHook() => ApplyCommandsAsync(batch, static (_, _) => default).AsTask();
+            await Runner.Run(SqlScope.Command, rise.Context, CallHook).ConfigureAwait(false);
+            Record.Add(Connection, version);
+            CheckForeignKeys(checksKeys);
+        }
+        catch (Exception error) when (error is DbException or CommandRejectedException or InvalidOperationException)
+        {
+            throw new InvalidOperationException(
+                $"{step} failed and changed nothing: {error.Message} Deploy a release that corrects it.", error);
+        }
+    }
+
+    private void CheckForeignKeys(bool isEnabled)
+    {
+        const string Orphans = "SELECT * FROM pragma_foreign_key_check LIMIT 1";
+        if (isEnabled && Connection.Query(Orphans, static row => (row[0], row[2])) is [var (child, parent)])
+        {
+            throw new InvalidOperationException($"A row of {child} refers to a missing row of {parent}.");
+        }
     }
 }

@@ -159,6 +159,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         or TypeInitializationException or MissingMemberException or System.IO.FileNotFoundException
         or System.IO.FileLoadException;
 
+    private protected void LogWarning(string text) => _warn?.Invoke(text);
+
     private void Warn(string what, Exception error)
     {
         long count = Interlocked.Increment(ref _serializerErrors);

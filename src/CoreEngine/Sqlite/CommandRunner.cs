@@ -1,0 +1,251 @@
+using System;
+using System.Collections.Generic;
+using System.Data;
+using System.Data.Common;
+using System.Linq;
+using System.Runtime.ExceptionServices;
+using System.Threading;
+
+namespace CoreEngine.Sqlite;
+
+/// <summary>Runs each command atomically, on a connection that keeps no trace of what ran before.</summary>
+internal sealed class CommandRunner : IDisposable
+{
+    private readonly Dictionary<string, DbCommand> _prepared = [];
+    private readonly SqlErrors _errors;
+    private readonly SqlHooks? _hooks;
+
+    /// <summary>The temporary tables, views and triggers that the connection factory created.</summary>
+    private readonly List<string> _factoryObjects;
+    private bool _wasClosed;
+    private bool _isRolledBack;
+
+    internal CommandRunner(DbConnection connection, Func<bool> isStrict)
+    {
+        Connection = connection;
+        Settings = FactorySettings = SchemaRecord.ReadSettings(connection);
+        _factoryObjects = DropTemporaryObjects();
+        _errors = new(error => _hooks?.OnError(error));
+        connection.StateChange += (_, change) => _wasClosed |= change.CurrentState == ConnectionState.Closed;
+        if (Sqlite3.HandleOf(connection) is { } handle)
+        {
+            const string BuiltIn = "SELECT name FROM pragma_function_list GROUP BY name HAVING min(builtin)";
+            _hooks = new(handle, connection.Column<string>(BuiltIn), isStrict);
+        }
+    }
+
+    internal DbConnection Connection { get; }
+
+    internal string[] FactorySettings { get; }
+
+    /// <summary>The settings with which each command starts.</summary>
+    internal string[] Settings { get; set; }
+
+    private static bool HasStackTraces =>
+        !AppContext.TryGetSwitch("System.Diagnostics.StackTrace.IsSupported", out bool isSupported) || isSupported;
+
+    /// <summary>What cannot be enforced with this driver or build, or null.</summary>
+    internal string? FindLimitation() => (_hooks, HasStackTraces) switch
+    {
+        (null, _) => $"cannot reach the SQLite library behind {Connection.GetType()}, so nothing keeps SQL from using "
+            + "the clock, random(), pragmas or the connection's history, or a query from writing, and a deferred or "
+            + "ROLLBACK constraint stops the group. Use Microsoft.Data.Sqlite with a dynamically linked library",
+        (_, false) => "cannot see the SQL errors that the driver discards, or tell invalid SQL from invalid input, "
+            + "because this build has no stack traces. Do not set StackTraceSupport to false",
+        _ => null,
+    };
+
+    /// <summary>Until the result is disposed, SQL is the engine's. At other times it is a query's.</summary>
+    internal EngineScope Enter()
+    {
+        _hooks?.Scope = SqlScope.Engine;
+        return _wasClosed
+            ? throw new InvalidOperationException("The application closed Connection. Leave it open, and restart.")
+            : new(_hooks);
+    }
+
+    /// <summary>Runs one of the engine's constant statements, which is compiled only once.</summary>
+    internal void ExecutePrepared(string sql, params ReadOnlySpan<object?> values)
+    {
+        if (!_prepared.TryGetValue(sql, out DbCommand? command))
+        {
+            _prepared[sql] = command = Connection.Command(sql, values);
+        }
+
+        for (int i = 0; i < values.Length; i++)
+        {
+            command.Parameters[i].Value = values[i];
+        }
+
+        _ = command.ExecuteNonQuery();
+    }
+
+    /// <summary>Gives the reason if a query's statement failed because it was refused.</summary>
+    internal string? TakeDenial()
+    {
+        string? denial = _hooks is { Scope: SqlScope.Query } ? _hooks.Denial : null;
+        _hooks?.Denial = denial is null ? _hooks.Denial : null;
+        return denial;
+    }
+
+    /// <summary>Removes what a restart or a rebuild would lose. The foreign_keys setting needs no open transaction.
+    /// </summary>
+    internal void Reset(bool always = false)
+    {
+        if (!always && _hooks is not { IsDirty: true })
+        {
+            return;
+        }
+
+        DropTemporaryObjects().Except(_factoryObjects).Concat(Settings.Except(SchemaRecord.ReadSettings(Connection)))
+            .Append("PRAGMA defer_foreign_keys = 0").ToList().ForEach(sql => Connection.Execute(sql));
+        if (Connection.HasTable("sqlite_stat1"))
+        {
+            // Statistics change query plans, and so the order of rows.
+            _ = Connection.Execute(
+                "DROP TABLE sqlite_stat1; DROP TABLE IF EXISTS sqlite_stat4; PRAGMA writable_schema = RESET");
+        }
+
+        ReadStoredExpressions();
+    }
+
+    /// <summary>Runs the application's code inside the batch's transaction.</summary>
+    /// <exception cref="CommandRejectedException">Its changes are undone. See also <see cref="TakeRollback"/>.
+    /// </exception>
+    internal T Run<T>(SqlScope scope, CommandContext context, Func<T> apply)
+    {
+        if (scope == SqlScope.Command)
+        {
+            Reset();
+        }
+        else if (_hooks is { IsDirty: true })
+        {
+            ReadStoredExpressions();
+        }
+
+        // The DELETE sets changes() to 0.
+        ExecutePrepared("SAVEPOINT coreengine_command; DELETE FROM coreengine_state WHERE 0");
+        try
+        {
+            T result = Watch(scope, context, apply);
+            if ((_errors.LocalFailure ?? _hooks?.Rollback ?? Discarded(scope)) is { } hidden)
+            {
+                ExceptionDispatchInfo.Throw(hidden);
+            }
+
+            CheckResult();
+            ExecutePrepared("RELEASE coreengine_command");
+            return result;
+        }
+        catch (Exception error)
+        {
+            Exception cause = _errors.LocalFailure ?? _hooks?.Rollback ?? Discarded(scope) ?? error;
+            ExceptionDispatchInfo.Throw(Undo(cause));
+            throw;
+        }
+    }
+
+    /// <summary>Whether SQLite rolled back the whole batch with the last rejection. True only once.</summary>
+    internal bool TakeRollback() => Interlocked.Exchange(ref _isRolledBack, false);
+
+    public void Dispose()
+    {
+        Connection.Dispose();
+        _hooks?.Dispose();
+    }
+
+    private List<string> DropTemporaryObjects() => Connection.Query(
+        "SELECT type, name FROM sqlite_temp_schema WHERE name NOT GLOB 'sqlite_*' ORDER BY rowid",
+        static row => $"DROP {row.GetString(0)} IF EXISTS temp.{SqlText.Quote(row.GetString(1))}");
+
+    private void ReadStoredExpressions()
+    {
+        _hooks?.IsDirty = false;
+        _hooks?.Functions.StoredExpressions = [.. Connection
+            .Column<string>("SELECT sql FROM sqlite_schema WHERE type IN ('table', 'index') AND sql NOT NULL")
+            .SelectMany(SqlText.StoredExpressions)];
+    }
+
+    private T Watch<T>(SqlScope scope, CommandContext context, Func<T> apply)
+    {
+        _hooks?.BeginCommand(scope, context);
+        _errors.Start();
+        try
+        {
+            return apply();
+        }
+        finally
+        {
+            SqlErrors.Stop();
+            _hooks?.EndCommand();
+        }
+    }
+
+    private Exception? Discarded(SqlScope scope) => scope == SqlScope.Lenient ? null : _errors.Discarded;
+
+    private void CheckResult()
+    {
+        const string Cascades = """
+            SELECT t.name FROM sqlite_schema t, pragma_foreign_key_list(t.name) k, pragma_foreign_keys
+            WHERE foreign_keys AND t.type = 'table' AND k."table" = $1 COLLATE NOCASE
+                AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT') ORDER BY t.name
+            """;
+        if (_hooks is null)
+        {
+            return;
+        }
+
+        if (_hooks.TransactionError != 0)
+        {
+            throw new InvalidOperationException(
+                $"BEGIN, COMMIT or ROLLBACK failed with SQLite error {_hooks.TransactionError}. In Apply, each COMMIT "
+                + "and ROLLBACK needs its own BEGIN.");
+        }
+
+        foreach (string table in _hooks.DroppedTables)
+        {
+            if (Connection.Column<string>(Cascades, table) is [var child, ..])
+            {
+                throw new CommandRejectedException(
+                    $"Dropping {table} would delete or change the rows of {child} that refer to it. Rebuild the table "
+                    + "in SchemaMigrations, which run with foreign keys off.");
+            }
+        }
+
+        if ((_hooks.Violation ?? (_hooks.HasDeferredViolations ? "A deferred FOREIGN KEY constraint failed." : null))
+            is { } violation)
+        {
+            throw new CommandRejectedException(violation);
+        }
+    }
+
+    /// <returns>A rejection, or the error that stops the replica.</returns>
+    private Exception Undo(Exception error)
+    {
+        if (error is not CommandRejectedException && SqlErrors.FindInputError(error) is { } input)
+        {
+            string? denial = SqlErrors.CodeOf(input) == 23 ? _hooks?.Denial : null;
+            error = new CommandRejectedException(denial ?? input.Message, error);
+        }
+
+        if (error is CommandRejectedException && _hooks?.Rollback is not null)
+        {
+            (_isRolledBack, _hooks.IsDirty) = (true, true);
+        }
+        else if (error is CommandRejectedException)
+        {
+            ExecutePrepared("ROLLBACK TO coreengine_command; RELEASE coreengine_command");
+        }
+
+        return error;
+    }
+
+    internal readonly struct EngineScope(SqlHooks? hooks) : IDisposable
+    {
+        public void Dispose()
+        {
+            hooks?.Scope = SqlScope.Query;
+            hooks?.Denial = null;
+        }
+    }
+}

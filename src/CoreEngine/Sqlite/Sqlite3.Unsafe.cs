@@ -1,0 +1,128 @@
+using System;
+using System.Data.Common;
+using System.Runtime.InteropServices;
+
+namespace CoreEngine.Sqlite;
+
+/// <summary>The C functions of the SQLite library that Microsoft.Data.Sqlite has loaded.</summary>
+/// <remarks>The package references no driver, so it finds the driver by name. Trimming and NativeAOT keep members
+/// that are named by constants. A process has one such library.</remarks>
+internal static unsafe class Sqlite3
+{
+    private const string Driver = "Microsoft.Data.Sqlite.SqliteConnection, Microsoft.Data.Sqlite";
+
+    private static nint _library;
+
+    internal static bool IsMicrosoftDriver(DbConnection connection) =>
+        Type.GetType(Driver)?.IsInstanceOfType(connection) == true;
+
+    /// <summary>Keeps an open connection of Microsoft's driver from returning to its pool.</summary>
+    internal static void ClearPool(DbConnection connection) =>
+        Type.GetType(Driver)!.GetMethod("ClearPool")!.Invoke(null, [connection]);
+
+    /// <summary>An open connection's sqlite3 pointer, or null if <see cref="Api"/> cannot be used with it.</summary>
+    internal static SafeHandle? HandleOf(DbConnection connection)
+    {
+        // A copy of the library that the driver does not use has allocated no memory.
+        bool isLoaded = IsMicrosoftDriver(connection)
+            && Type.GetType("SQLitePCL.raw, SQLitePCLRaw.core")?.GetMethod("GetNativeLibraryName")?.Invoke(null, null)
+                is string name
+            && NativeLibrary.TryLoad(name, Type.GetType(Driver)!.Assembly, null, out nint library)
+            && ((delegate* unmanaged<long>)NativeLibrary.GetExport(_library = library, "sqlite3_memory_used"))() > 0;
+        return isLoaded ? Type.GetType(Driver)!.GetProperty("Handle")!.GetValue(connection) as SafeHandle : null;
+    }
+
+    /// <summary>SQLite's strings end with a zero byte, and are valid during the callback that receives them.</summary>
+    internal static ReadOnlySpan<byte> Bytes(nint text) =>
+        MemoryMarshal.CreateReadOnlySpanFromNullTerminated((byte*)text);
+
+    internal static string Text(nint text) => Marshal.PtrToStringUTF8(text) ?? "";
+
+    /// <summary>Each member calls the function of the same name: https://sqlite.org/c3ref/funclist.html.</summary>
+    internal static class Api
+    {
+        internal static readonly delegate* unmanaged<nint, int> GetAutocommit = Unary("get_autocommit");
+        internal static readonly delegate* unmanaged<nint, int> TotalChanges = Unary("total_changes");
+        internal static readonly delegate* unmanaged<nint, int> StmtReadonly = Unary("stmt_readonly");
+        internal static readonly delegate* unmanaged<nint, int> ColumnCount = Unary("column_count");
+        internal static readonly delegate* unmanaged<nint, int> Step = Unary("step");
+        internal static readonly delegate* unmanaged<nint, int> Reset = Unary("reset");
+        internal static readonly delegate* unmanaged<nint, int> FinalizeStatement = Unary("finalize");
+        internal static readonly delegate* unmanaged<nint, int> Close = Unary("close");
+        internal static readonly delegate* unmanaged<nint, int> ValueType = Unary("value_type");
+        internal static readonly delegate* unmanaged<nint, int> ValueFrombind = Unary("value_frombind");
+
+        internal static readonly delegate* unmanaged<nint, nint> UserData =
+            (delegate* unmanaged<nint, nint>)Find("user_data");
+
+        internal static readonly delegate* unmanaged<nint, nint> ValueText =
+            (delegate* unmanaged<nint, nint>)Find("value_text");
+
+        internal static readonly delegate* unmanaged<nint, long> ValueInt64 =
+            (delegate* unmanaged<nint, long>)Find("value_int64");
+
+        internal static readonly delegate* unmanaged<nint, nint> Sql = (delegate* unmanaged<nint, nint>)Find("sql");
+
+        internal static readonly delegate* unmanaged<nint, byte*, int> TxnState =
+            (delegate* unmanaged<nint, byte*, int>)Find("txn_state");
+
+        internal static readonly delegate* unmanaged<nint, int, int*, int*, int, int> DbStatus =
+            (delegate* unmanaged<nint, int, int*, int*, int, int>)Find("db_status");
+
+        internal static readonly delegate* unmanaged<nint, long, void> SetLastInsertRowid =
+            (delegate* unmanaged<nint, long, void>)Find("set_last_insert_rowid");
+
+        internal static readonly delegate* unmanaged<nint, void*, nint, int> SetAuthorizer =
+            (delegate* unmanaged<nint, void*, nint, int>)Find("set_authorizer");
+
+        internal static readonly delegate* unmanaged<nint, void*, nint, nint> CommitHook =
+            (delegate* unmanaged<nint, void*, nint, nint>)Find("commit_hook");
+
+        internal static readonly delegate* unmanaged<nint, void*, nint, nint> UpdateHook =
+            (delegate* unmanaged<nint, void*, nint, nint>)Find("update_hook");
+
+        internal static readonly delegate* unmanaged<nint, uint, void*, nint, int> TraceV2 =
+            (delegate* unmanaged<nint, uint, void*, nint, int>)Find("trace_v2");
+
+        internal static readonly delegate* unmanaged<nint, byte*, nint, nint, nint, int> Exec =
+            (delegate* unmanaged<nint, byte*, nint, nint, nint, int>)Find("exec");
+
+        internal static readonly delegate* unmanaged<byte*, nint*, int> Open =
+            (delegate* unmanaged<byte*, nint*, int>)Find("open");
+
+        internal static readonly delegate* unmanaged<nint, char*, int, nint*, nint, int> Prepare16V2 =
+            (delegate* unmanaged<nint, char*, int, nint*, nint, int>)Find("prepare16_v2");
+
+        internal static readonly delegate* unmanaged<nint, int, nint, int> BindValue =
+            (delegate* unmanaged<nint, int, nint, int>)Find("bind_value");
+
+        internal static readonly delegate* unmanaged<nint, int, char*, int, nint, int> BindText16 =
+            (delegate* unmanaged<nint, int, char*, int, nint, int>)Find("bind_text16");
+
+        internal static readonly delegate* unmanaged<nint, int, nint> ColumnValue =
+            (delegate* unmanaged<nint, int, nint>)Find("column_value");
+
+        internal static readonly delegate* unmanaged<nint, char*, int, int, nint, void*, nint, nint, int>
+            CreateFunction16 =
+                (delegate* unmanaged<nint, char*, int, int, nint, void*, nint, nint, int>)Find("create_function16");
+
+        internal static readonly delegate* unmanaged<nint, long, void> ResultInt64 =
+            (delegate* unmanaged<nint, long, void>)Find("result_int64");
+
+        internal static readonly delegate* unmanaged<nint, nint, void> ResultValue =
+            (delegate* unmanaged<nint, nint, void>)Find("result_value");
+
+        internal static readonly delegate* unmanaged<nint, void*, int, nint, void> ResultBlob =
+            (delegate* unmanaged<nint, void*, int, nint, void>)Find("result_blob");
+
+        internal static readonly delegate* unmanaged<nint, char*, int, void> ResultError16 =
+            (delegate* unmanaged<nint, char*, int, void>)Find("result_error16");
+
+        internal static readonly delegate* unmanaged<nint, int, void> ResultErrorCode =
+            (delegate* unmanaged<nint, int, void>)Find("result_error_code");
+
+        private static nint Find(string name) => NativeLibrary.GetExport(_library, $"sqlite3_{name}");
+
+        private static delegate* unmanaged<nint, int> Unary(string name) => (delegate* unmanaged<nint, int>)Find(name);
+    }
+}

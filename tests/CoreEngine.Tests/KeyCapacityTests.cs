@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
@@ -93,6 +94,28 @@ public class KeyCapacityTests
         Assert.Equal(0UL, cluster[4].Frontiers.Applied);
     }
 
+    [Fact]
+    public async Task Typed_HotStuff_group_outgrows_the_smallest_table_by_default_and_certifies_its_snapshot()
+    {
+        await using var cluster = new SignedCluster { Machine = static () => new KeyedSum() };
+        await cluster.StartAsync(1, 2, 3, 4);
+        var retention = TimeSpan.FromHours(1);
+        Task<CommandResult<long>> AddAsync(uint replica, int id) => cluster.RetryAsync(
+            () => cluster[replica].As<KeyedSum>().ProposeAsync(1L, new IdempotencyKey(1, (ulong)id, retention)),
+            static result => result.Status == CommandStatus.Applied
+                || result.Receipt.Refusal.Code == RefusalCode.SessionsFull);
+        long first = (await AddAsync(1, 0)).Reply;
+        CommandResult<long>[] results = await Task.WhenAll(Enumerable.Range(1, 10_000).Select(id => AddAsync(1, id)));
+        Assert.All(results, static result => Assert.Equal(CommandStatus.Applied, result.Status));
+
+        _ = await cluster.RetryAsync(() => cluster[2].SnapshotAsync(), static snapshot => snapshot.IsTaken);
+        await cluster.StopAsync(2);
+        await cluster.StartAsync(2);
+        CommandResult<long> repeat = await AddAsync(2, 0);
+        Assert.Equal((true, first), (repeat.Receipt.IsRepeat, repeat.Reply));
+        Assert.Equal(4_194_304 - 10_001, cluster[2].Runtime.Sessions.Keys!.Free);
+    }
+
     [Theory]
     [InlineData(int.MinValue)]
     [InlineData(16_383)]
@@ -171,3 +194,11 @@ public class KeyCapacityTests
         return receipt;
     }
 }
+
+internal sealed class KeyedSum() : StateMachine<long[], long, long>([0], KeyedSumJson.Default)
+{
+    protected override long Apply(long command, CommandContext context) => State[0] += command;
+}
+
+[JsonSerializable(typeof(long[]))]
+internal sealed partial class KeyedSumJson : JsonSerializerContext;

@@ -24,6 +24,7 @@ internal sealed class KeyRows(LocalCluster cluster, Action<string> print)
     private long _applied;
     private long _failed;
     private TimeSpan _longest;
+    private TimeSpan _longestSinceReport;
     private string? _firstFailure;
 
     internal static async Task RunAsync(FeatureRun run, CancellationToken cancellationToken)
@@ -85,19 +86,22 @@ internal sealed class KeyRows(LocalCluster cluster, Action<string> print)
             (_applied, _failed) = isApplied ? (_applied + 1, _failed) : (_applied, _failed + 1);
             _firstFailure ??= isApplied ? null : $"{result.Status}: {result.Error}";
             _longest = latency > _longest ? latency : _longest;
+            _longestSinceReport = latency > _longestSinceReport ? latency : _longestSinceReport;
         }
     }
 
-    /// <summary>Figures are since the start. Memory is that of all three replicas.</summary>
+    /// <summary>Counts and the rate are since the start. Memory is that of all three replicas.</summary>
     private void Report(TimeSpan elapsed)
     {
         Loop.GroupRuntime first = cluster.Groups[0].Runtime;
         lock (_lock)
         {
             print($"{elapsed.TotalSeconds,5:F0} s: {_applied / elapsed.TotalSeconds:N0} writes/s, {_failed:N0} refused "
-                + $"or unknown, {first.Sessions.Keys?.Count:N0} live keys, longest {_longest.TotalMilliseconds:N0} ms, "
+                + $"or unknown, {first.Sessions.Keys?.Count:N0} live keys, longest {_longest.TotalMilliseconds:N0} ms "
+                + $"({_longestSinceReport.TotalMilliseconds:N0} since the last line), "
                 + $"{first.Snapshots.Taken} snapshots, heap {GC.GetTotalMemory(false) >> 20:N0} MiB, "
                 + $"resident {Environment.WorkingSet >> 20:N0} MiB");
+            _longestSinceReport = default;
         }
     }
 }

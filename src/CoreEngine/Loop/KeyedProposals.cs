@@ -18,10 +18,10 @@ internal static class KeyedProposals
     internal static ValueTask<Receipt> ProposeAsync(
         GroupRuntime group, ReadOnlySpan<byte> command, IdempotencyKey key, Memory<byte> reply, CancellationToken token)
     {
-        int level = group.Configuration.Level;
-        return level < FeatureLevels.KeyExpiry && group.Options is { Byzantine: null, KeyScale: not 0 }
+        ProposalTerms terms = TermsOf(group, key);
+        return terms.Identity.KeyScale == 0 && group.Options is { Byzantine: null, KeyScale: not 0 }
             ? ProposeWhileLevelRisesAsync(group, command.ToArray(), key, reply, token)
-            : ProposeAtAsync(level, group, command, key, reply, token);
+            : group.Inbox.ProposeAsync(command, reply, terms, out _, token);
     }
 
     /// <summary>A burst can fill the smallest table before the level rises. A refused entry has no effect, so it is
@@ -31,32 +31,24 @@ internal static class KeyedProposals
     {
         for (int attempt = 0; ; attempt++)
         {
-            int level = group.Configuration.Level;
-            Receipt receipt = await ProposeAtAsync(level, group, command, key, reply, token).ConfigureAwait(false);
-            if (receipt.Refusal.Code != RefusalCode.SessionsFull || level >= FeatureLevels.KeyExpiry
-                || attempt == Retries)
+            ProposalTerms terms = TermsOf(group, key);
+            Receipt receipt = await group.Inbox.ProposeAsync(command, reply, terms, out _, token).ConfigureAwait(false);
+            if (receipt.Refusal.Code != RefusalCode.SessionsFull || terms.Identity.KeyScale > 0 || attempt == Retries)
             {
                 return receipt;
             }
         }
     }
 
-    private static ValueTask<Receipt> ProposeAtAsync(
-        int level,
-        GroupRuntime group,
-        ReadOnlySpan<byte> command,
-        IdempotencyKey key,
-        Memory<byte> reply,
-        CancellationToken token)
+    private static ProposalTerms TermsOf(GroupRuntime group, IdempotencyKey key)
     {
         var identity = EntryIdentity.OfKey(key.High, key.Low, key.RetentionSeconds, key.RetentionEntries);
         int scale = group.Options.KeyScale ?? KeyCapacity.DefaultScale;
-        identity = level switch
+        return new ProposalTerms(group.Configuration.Level switch
         {
             >= FeatureLevels.Releases => identity.WithKeyScale(scale, prefersEarly: true),
             FeatureLevels.KeyExpiry => identity.WithKeyScale(int.Min(scale, KeyCapacity.DefaultScale)),
             _ => identity,
-        };
-        return group.Inbox.ProposeAsync(command, reply, new ProposalTerms(identity), out _, token);
+        });
     }
 }

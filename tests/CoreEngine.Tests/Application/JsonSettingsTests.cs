@@ -46,10 +46,10 @@ public sealed partial class JsonSettingsTests
 
         Rich copy = await CopyAsync(snapshots, Sample(), new(isStrict, 0, isSigned));
 
-        AssertWhole(copy);
         Assert.Equal(
             snapshots.Capture(Sample(), 0, new(true, 0, false)).Hash(default).Hash,
             snapshots.Capture(copy, 0, new(true, 0, false)).Hash(default).Hash);
+        AssertWhole(copy);
     }
 
     [Fact]

@@ -131,7 +131,7 @@ internal sealed class KeyQueue
 
     /// <summary>A copy without an index, which another thread may read by place while this queue changes.</summary>
     internal KeyQueue Share() =>
-        new() { _slots = _slots.Share(), _signers = [.. _signers], _head = _head, Count = Count };
+        new() { _slots = _slots.Share(), _signers = _signers[..], _head = _head, Count = Count };
 
     /// <summary>Links change in shared pages too, since copies do not read them.</summary>
     private ref Slot At(int place) => ref _slots.From(_head + place)[0];

@@ -133,6 +133,7 @@ public sealed class Engine : IAsyncDisposable
 
         options = options with { SkipCommands = [.. options.SkipCommands] };
         OptionsCheck.Verify(machine, options);
+        (machine as Typed.IReleasedMachine)?.VerifyRelease();
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }
 

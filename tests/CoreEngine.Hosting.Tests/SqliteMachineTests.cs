@@ -108,6 +108,23 @@ public class SqliteMachineTests
             async () => await cluster.Group<SqlNotes>(3).QueryAsync(static notes => notes.Run("DELETE FROM notes")));
     }
 
+    [Fact]
+    public async Task A_release_with_an_edited_schema_does_not_start()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<SqlNotes>("sql"));
+        string directory = cluster.DirectoryOf(1);
+        await cluster.StartAllAsync();
+        await cluster.StopAsync(1);
+        using (var other = new SqlRunner(new() { Replica = 1, Directory = directory, Listen = new(0, 0) }))
+        {
+            _ = await other.OpenAsync(default);
+        }
+
+        File.Move(Path.Combine(directory, "state.db"), Path.Combine(directory, "notes.db"), overwrite: true);
+        Exception error = await Assert.ThrowsAsync<InvalidOperationException>(() => cluster.StartAsync(1));
+        Assert.StartsWith("Schema was edited", error.Message, StringComparison.Ordinal);
+    }
+
     private static async Task<string> NotesAsync(HostCluster cluster, int replica)
     {
         string? rows = null;

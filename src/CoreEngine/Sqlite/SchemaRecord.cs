@@ -54,7 +54,7 @@ internal sealed class SchemaRecord
 
     /// <summary>Throws unless this release would have made the same database.</summary>
     /// <returns>The recorded settings, or null if there is no record.</returns>
-    internal string[]? Verify(DbConnection connection)
+    internal string[]? Verify(DbConnection connection, int upTo = int.MaxValue)
     {
         if (!Exists(connection))
         {
@@ -64,7 +64,8 @@ internal sealed class SchemaRecord
         var rows = connection
             .Query("SELECT * FROM coreengine_schema", static row => (row.GetInt32(0), row.GetString(1))).ToDictionary();
         int current = rows.Keys.Max();
-        foreach (int version in rows.Keys.Union(_scripts.Keys).Where(key => key >= 0 && key <= current).Order())
+        upTo = int.Min(upTo, current);
+        foreach (int version in rows.Keys.Union(_scripts.Keys).Where(key => key >= 0 && key <= upTo).Order())
         {
             string recorded = rows.GetValueOrDefault(version, "");
             if (recorded != HashOf(version))

@@ -201,6 +201,20 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
 
     private protected sealed override IComparableState? CaptureComparable() => Capture() as IComparableState;
 
+    /// <summary>Fails the application's start, so that a deployment with an edited schema goes no further.</summary>
+    private protected sealed override void VerifyRelease()
+    {
+        try
+        {
+            using DbConnection connection = SqlConnections.Open(_connect, _runner?.Connection);
+            _ = Record.Verify(connection, ApplicationVersion);
+        }
+        catch (DbException)
+        {
+            // OpenAsync tries again, and reports a database that cannot be read as the group's fault.
+        }
+    }
+
     private int Run(string sql, ReadOnlySpan<object?> values, Action<DbDataReader>? row)
     {
         try

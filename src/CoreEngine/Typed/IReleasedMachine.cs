@@ -18,6 +18,9 @@ internal interface IReleasedMachine
     /// <summary>The command that was being applied when the state machine threw, if it was.</summary>
     CommandContext? Failed { get; }
 
+    /// <summary>On the thread that opens the group. Throws if this release contradicts the stored data.</summary>
+    void VerifyRelease();
+
     /// <summary>Joins the state machine to its group, before any other call.</summary>
     CommandGate Attach(Action<string> warn, IReadOnlyList<string> skipped, int waitingMax);
 

@@ -70,6 +70,8 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         return Gate = new(CommandSerializer, Warn, waitingMax);
     }
 
+    void IReleasedMachine.VerifyRelease() => VerifyRelease();
+
     void IReleasedMachine.Raise(in VersionRise rise) => Raise(rise);
 
     IComparableState? IReleasedMachine.CaptureComparable() => CaptureComparable();
@@ -84,6 +86,10 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 
     private protected virtual IComparableState? CaptureComparable() =>
         ((IStateMachine)this).Capture() as IComparableState;
+
+    private protected virtual void VerifyRelease()
+    {
+    }
 
     private protected void Raise(in VersionRise rise) => OnVersionRaised(rise.PreviousVersion, rise.Context);
 

@@ -216,12 +216,13 @@ internal sealed class GroupReleases : IReleaseStage
 
     /// <summary>HotStuff: a committed entry can make replicas pause, so it needs the votes of a quorum that would not.
     /// </summary>
+    /// <remarks>A replica that has paused already cannot tell, and leaves the check to the other voters.</remarks>
     /// <param name="payload">The identity that <paramref name="kind"/> calls for, then the command.</param>
     internal bool MayVoteFor(EntryFlags kind, ReadOnlySpan<byte> payload)
     {
         ReadOnlySpan<byte> body = payload[EntryIdentity.BytesOf(kind)..];
         return kind != EntryFlags.SessionControl
-            ? Gate.CanRead(body)
+            ? _group.Pause is not null || Gate.CanRead(body)
             : EntryIdentity.Read(kind, payload) != ReleaseEntry.Identity
                 || ReleaseEntry.Read(body) is not { Action: ReleaseAction.Raise } raise
                 || raise.Value <= _negotiation.Version;

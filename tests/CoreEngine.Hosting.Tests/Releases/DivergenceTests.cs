@@ -1,0 +1,92 @@
+// Goal: replicas compare their real state, a verdict outlasts restarts, and a rebuild from a peer clears it.
+// Method: one or more replicas compute another balance without rejecting anything, so only the state shows it.
+using System.Threading.Tasks;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Releases;
+
+public class DivergenceTests
+{
+    private static readonly Deposit Nothing = new(0);
+
+    [Theory]
+    [MemberData(nameof(ReleaseTests.Kinds), MemberType = typeof(ReleaseTests))]
+    public async Task A_diverged_replica_stays_stopped_until_it_is_rebuilt(Storage storage, bool isByzantine)
+    {
+        await using Deployment service = await StartAsync(storage, isByzantine);
+        await DriftAsync(service, (3, 7));
+        await service.KeepBusyAsync(1, Nothing, () => service[3].Fault is not null);
+        Assert.Matches("diverged.*Rebuild", service[3].Fault!.Reason);
+
+        await service.DeployAsync<Change>(new(), 3);
+        Assert.Matches("diverged", await service.FaultAsync(3));
+
+        await service.DeployAsync<Change>(new() { Rebuilds = true }, 3);
+        await service.ExpectAsync(10);
+        await service.DeployAsync<Change>(new(), 3);
+        Assert.Equal("11", (await service.SendAsync(3, new Deposit(1))).Reply);
+        await service.ExpectAsync(11);
+    }
+
+    [Fact]
+    public async Task Without_a_majority_nobody_stops_and_a_rebuild_takes_the_leaders_state()
+    {
+        await using Deployment service = await StartAsync(Storage.Sqlite, isByzantine: false);
+        await DriftAsync(service, (2, 7), (3, 8));
+        await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
+        await service.ExpectAsync(17, 2);
+
+        foreach (uint replica in (uint[])[2, 3])
+        {
+            await UntilAsync(async () =>
+                (await service[1].TransferLeadershipAsync(1, System.TimeSpan.FromSeconds(5))).Refusal == default);
+            await service.DeployAsync<Change>(new() { Rebuilds = true }, replica);
+            await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(replica, "was rebuilt"));
+        }
+
+        await service.ExpectAsync(10);
+    }
+
+    [Fact]
+    public async Task A_release_that_replays_the_log_differently_stops_at_its_first_replica()
+    {
+        await using Deployment service = await StartAsync(Storage.Memory, isByzantine: false);
+        await service.DeployAsync<Change>(new() { Fee = 1 }, 2);
+        Assert.Matches("diverged", await service.FaultAsync(2));
+        await service.ExpectAsync(10, 1, 3);
+    }
+
+    [Fact]
+    public async Task A_majority_on_a_newer_release_does_not_stop_the_replica_that_kept_its_own()
+    {
+        await using Deployment service = await StartAsync(Storage.Sqlite, isByzantine: false);
+        await service.DeployAsync<OldChange>(new() { Fee = 1 }, 2, 3);
+        Assert.Equal("14", (await service.SendAsync(2, new OldDeposit(5))).Reply);
+        await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
+        await service.ExpectAsync(15, 1);
+    }
+
+    private static async Task<Deployment> StartAsync(Storage storage, bool isByzantine)
+    {
+        Deployment service = await Deployment.StartAsync<Change>(storage, isByzantine, new());
+        Assert.Equal("10", (await service.SendAsync(1, new Deposit(10))).Reply);
+        await service.ExpectAsync(10);
+        return service;
+    }
+
+    private static async Task DriftAsync(Deployment service, params (uint Replica, long By)[] drifts)
+    {
+        foreach ((uint replica, long by) in drifts)
+        {
+            service.MachineOf(replica).Drift = by;
+        }
+
+        Assert.Equal("10", (await service.SendAsync(1, Nothing)).Reply);
+        foreach ((uint replica, long by) in drifts)
+        {
+            await UntilAsync(async () =>
+                service[replica].Fault is not null || (await service.ReadAsync(replica)).Value == 10 + by);
+            service.MachineOf(replica).Drift = 0;
+        }
+    }
+}

@@ -1,0 +1,164 @@
+// Goal: any two releases can run side by side, forward or back, and every replica that serves has the same state.
+// Method: replicas of each kind of typed state machine restart with other classes, on Raft and on HotStuff.
+using System;
+using System.Linq;
+using System.Text.RegularExpressions;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Releases;
+
+public partial class ReleaseTests
+{
+    public static TheoryData<Storage, bool> Kinds { get; } = new()
+    {
+        { Storage.Memory, false }, { Storage.Sqlite, false }, { Storage.Outbox, false },
+        { Storage.Memory, true }, { Storage.Sqlite, true }, { Storage.Outbox, true },
+    };
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public async Task A_compatible_release_fails_only_calls_that_use_it_too_early(Storage storage, bool isByzantine)
+    {
+        await using Deployment service = await Deployment.StartAsync<OldChange>(storage, isByzantine, new());
+        var request = Guid.NewGuid();
+        Assert.Equal("100", (await service.SendAsync(1, new OldDeposit(100), request)).Reply);
+
+        var next = new Release(Unit: " EUR");
+        await service.DeployAsync<Change>(next, 3);
+        Assert.True((await service.SendAsync(3, new Deposit(100), request)).Receipt.IsRepeat);
+        Assert.Equal("110 EUR", (await service.SendAsync(3, new Deposit(10))).Reply);
+        foreach (Change early in (Change[])[new Deposit(1, Bonus: 5), new Withdrawal(1)])
+        {
+            CommandResult<string> result = await service.SendAsync(3, early);
+            Assert.Equal(RefusalCode.NotDeployed, result.Receipt.Refusal.Code);
+            Assert.Matches("Bonus|ithdrawal", result.Error);
+        }
+
+        await service.DeployAsync<Change>(next, [.. service.Replicas.Except([3u])]);
+        await UntilAsync(async () => (await service.SendAsync(3, new Deposit(1, 5))).Status == CommandStatus.Applied);
+        Assert.Equal("86 EUR", (await service.SendAsync(3, new Withdrawal(30))).Reply);
+        Assert.True((await service.SendAsync(2, new Deposit(100), request)).Receipt.IsRepeat);
+        await service.ExpectAsync(86);
+        await UntilAsync(async () => (await service[1].SnapshotAsync()).IsTaken);
+    }
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public async Task A_replica_that_cannot_read_a_command_pauses_and_keeps_voting(Storage storage, bool isByzantine)
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(storage, isByzantine, new());
+        Assert.Equal("100", (await service.SendAsync(3, new Deposit(100))).Reply);
+        await service.StopAsync(3);
+        Assert.Equal("70", (await service.SendAsync(1, new Withdrawal(30))).Reply);
+
+        await service.DeployAsync<OldChange>(new(), 3);
+        await service.UntilPausedAsync(3);
+        Assert.Equal(RefusalCode.ReplicaPaused, (await service.SendAsync(3, new OldDeposit(1))).Receipt.Refusal.Code);
+        await UntilAsync(() => service.HasLogged(3, "cannot read the command at index"));
+        await service.StopAsync(2);
+        Assert.Equal("75", (await service.SendAsync(1, new Deposit(5))).Reply);
+
+        await service.DeployAsync<Change>(new(), 2, 3);
+        await service.ExpectAsync(75);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_rollback_past_a_used_feature_continues_from_a_peers_snapshot(bool isByzantine)
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(Storage.Memory, isByzantine, new());
+        Assert.Equal("12", (await service.SendAsync(3, new Deposit(10, Bonus: 2))).Reply);
+        await service.DeployAsync<OldChange>(new() { Rebuilds = true }, 3);
+        await service.ExpectAsync(12);
+        Assert.Equal("15", (await service.SendAsync(3, new OldDeposit(3))).Reply);
+    }
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public async Task The_version_rises_at_one_index_once_all_support_it_and_none_holds_it(
+        Storage storage, bool isByzantine)
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(storage, isByzantine, new());
+        Assert.Equal("1", (await service.SendAsync(1, new Deposit(1))).Reply);
+        await service.DeployAsync<Change>(new(Version: 1), service.Replicas[1..]);
+        Assert.Equal("2", (await service.SendAsync(2, new Deposit(1))).Reply);
+        await service.DeployAsync<Change>(new(Version: 1) { HeldAt = 0 }, 1);
+        Assert.Equal("3", (await service.SendAsync(1, new Deposit(1))).Reply);
+
+        await service.DeployAsync<Change>(new(Version: 1), 1);
+        await UntilAsync(() => service.MachineOf(1).ActiveApplicationVersion == 1);
+        Assert.Equal("1005", (await service.SendAsync(1, new Deposit(1))).Reply);
+        await service.ExpectAsync(1005);
+
+        // Once from the log and once from a snapshot.
+        foreach (bool isSnapshotted in (bool[])[false, true])
+        {
+            await UntilAsync(async () => !isSnapshotted || (await service[2].SnapshotAsync()).IsTaken);
+            await service.DeployAsync<Change>(new(), 2);
+            await service.UntilPausedAsync(2);
+            await service.DeployAsync<Change>(new(Version: 1), 2);
+            await service.ExpectAsync(1005, 2);
+        }
+
+        Assert.True(service.HasLogged(2, "declares at least 1"));
+    }
+
+    [Fact]
+    public async Task A_new_group_enters_its_version_before_the_first_command()
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(Storage.Sqlite, false, new(Version: 1));
+        Assert.Equal("1002", (await service.SendAsync(2, new Deposit(1))).Reply);
+    }
+
+    [Theory]
+    [MemberData(nameof(Kinds))]
+    public async Task An_operator_skips_a_command_that_throws_by_the_token_in_the_fault(
+        Storage storage, bool isByzantine)
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(storage, isByzantine, new());
+        Assert.Equal("5", (await service.SendAsync(1, new Deposit(5))).Reply);
+        var request = Guid.NewGuid();
+        var poison = new Deposit(Release.Poison);
+        Assert.NotEqual(CommandStatus.Applied, (await service.SendAsync(1, poison, request)).Status);
+        Match fault = TokenPattern().Match(await service.FaultAsync(1));
+        Assert.True(fault.Success, service[1].Fault!.Reason);
+
+        await service.DeployAsync<Change>(new() { Skips = $"{fault.Groups[1]}-00000000" }, service.Replicas);
+        Assert.Equal(fault.Value, TokenPattern().Match(await service.FaultAsync(service.Replicas)).Value);
+
+        await service.DeployAsync<Change>(new() { Skips = fault.Groups[2].Value }, service.Replicas);
+        Assert.Equal(CommandStatus.Rejected, (await service.SendAsync(2, poison, request)).Status);
+        await service.ExpectAsync(5);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Raw_bytes_that_are_no_command_or_have_extra_members_pause_nobody(bool isByzantine)
+    {
+        await using Deployment service = await Deployment.StartAsync<Change>(Storage.Memory, isByzantine, new());
+        Assert.Equal("1", (await service.SendAsync(1, new Deposit(1))).Reply);
+        (string Bytes, CommandStatus Status)[] commands =
+        [
+            ("{", CommandStatus.Rejected),
+            ("""{"$type":"refund","Amount":1}""", CommandStatus.Rejected),
+            ("""{"$type":"deposit","Amount":2,"Colour":"red"}""", CommandStatus.Applied),
+        ];
+        foreach ((string bytes, CommandStatus status) in commands)
+        {
+            byte[] reply = new byte[1];
+            var key = IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromHours(1));
+            await UntilAsync(async () => (await service[1].ProposeAsync(
+                System.Text.Encoding.UTF8.GetBytes(bytes), key, reply)).Outcome == Outcome.Committed);
+            Assert.Equal(status, (CommandStatus)reply[0]);
+        }
+
+        await service.ExpectAsync(3);
+    }
+
+    [GeneratedRegex("""threw at index (\d+): unlucky.*"(\1-[0-9a-f]{8})".*SkipCommands""")]
+    private static partial Regex TokenPattern();
+}

@@ -14,7 +14,8 @@ namespace CoreEngine.Load.Features;
 
 /// <summary>Compares optional layers with the plain span API, on three replicas in this process.</summary>
 /// <remarks>Variants take turns in short rounds, and the result is the median of the rounds' ratios, which cancels the
-/// machine's drift. Each variant adds a 16-byte command to a sum and replies with 8 bytes.</remarks>
+/// machine's drift. The first three add a 16-byte command to a sum and reply with 8 bytes. The
+/// last two are <see cref="JsonOrders"/>.</remarks>
 internal static class OverheadRows
 {
     private const int WarmUpRounds = 10;
@@ -26,6 +27,10 @@ internal static class OverheadRows
         await using var typed = new LocalCluster();
         await spans.OpenAsync(static () => new SpanSum());
         await typed.OpenAsync(static () => new TypedSum());
+        await using var plainJson = new LocalCluster();
+        await using var typedJson = new LocalCluster();
+        await plainJson.OpenAsync(static () => new JsonOrders.Unchecked());
+        await typedJson.OpenAsync(static () => new JsonOrders.Checked());
         (long metrics, long traced) = (0, 0);
         Variant[] variants =
         [
@@ -35,6 +40,11 @@ internal static class OverheadRows
                 "metrics, 1% tracing",
                 stop => CallAsync(spans.Leader, stop),
                 () => new OpenTelemetryScope(count => metrics += count, count => traced += count)),
+            new("JSON, no checks", stop => JsonOrders.CallAsync(plainJson.Leader, stop), Baseline: 3),
+            new(
+                "typed, JSON",
+                stop => JsonOrders.CallAsync(typedJson.Leader.As<JsonOrders.Checked>(), stop),
+                Baseline: 3),
         ];
         int rounds = int.Max(1, (int)(run.Seconds / RoundSeconds));
         double[][] rates = [.. variants.Select(_ => new double[rounds])];
@@ -50,7 +60,8 @@ internal static class OverheadRows
 
         foreach ((Variant variant, double[] own) in variants.Zip(rates))
         {
-            double[] ratios = [.. own.Zip(rates[0], static (rate, baseline) => rate / baseline).Order()];
+            double[] ratios =
+                [.. own.Zip(rates[variant.Baseline], static (rate, baseline) => rate / baseline).Order()];
             run.Print($"  {variant.Name,-24} {own.Order().ElementAt(rounds / 2),12:N0}/s  "
                 + $"ratio {ratios[rounds / 2]:F3} (quartiles {ratios[rounds / 4]:F3} to {ratios[3 * rounds / 4]:F3})");
         }
@@ -98,8 +109,9 @@ internal static class OverheadRows
 
     /// <param name="Call">One caller's loop, which returns how many commands it committed.</param>
     /// <param name="Enter">Sets up whatever must be active only during this variant's rounds.</param>
+    /// <param name="Baseline">The position of the variant that its ratio refers to.</param>
     private sealed record Variant(
-        string Name, Func<CancellationToken, Task<long>> Call, Func<IDisposable>? Enter = null);
+        string Name, Func<CancellationToken, Task<long>> Call, Func<IDisposable>? Enter = null, int Baseline = 0);
 
     internal sealed class SpanSum : IStateMachine
     {

@@ -27,8 +27,11 @@ internal enum ReleaseAction : byte
     /// <summary>A paused replica needs a snapshot that includes the basis.</summary>
     Rebuild,
 
-    /// <summary>No quorum wrote equal snapshots, so the next ones omit the replies that older releases gave.</summary>
+    /// <summary>HotStuff snapshots differed, so the next ones omit the replies that older releases gave.</summary>
     OmitReplies,
+
+    /// <summary>Snapshots still differ, so the next ones sort dictionaries and sets.</summary>
+    Sort,
 }
 
 /// <summary>The payload of session control 7. Builds that do not know it ignore it.</summary>
@@ -53,7 +56,7 @@ internal sealed record ReleaseEntry(ReleaseAction Action, uint Replica, ulong Ba
     internal static ReleaseEntry? Read(ReadOnlySpan<byte> payload)
     {
         var reader = new FieldReader(payload);
-        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.OmitReplies);
+        var action = (ReleaseAction)reader.Number((ulong)ReleaseAction.Sort);
         var entry = new ReleaseEntry(
             action, (uint)reader.Number(uint.MaxValue), reader.Number(), (int)reader.Number(int.MaxValue))
         {

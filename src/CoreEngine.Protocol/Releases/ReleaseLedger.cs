@@ -47,6 +47,15 @@ internal sealed class ReleaseLedger
     /// </summary>
     internal ulong RepliesKeptAfter { get; private set; }
 
+    /// <summary>Snapshots sort dictionaries and sets. Until that is needed, they keep the order of insertion.</summary>
+    internal bool IsSorted { get; private set; }
+
+    /// <summary>The next step that could make differing snapshots equal, or null if none is left.</summary>
+    internal ReleaseAction? SnapshotRemedy => !IsStrict ? null
+        : RepliesKeptAfter < ChangedAt ? ReleaseAction.OmitReplies
+        : IsSorted ? null
+        : ReleaseAction.Sort;
+
     /// <summary>The first command shape that was announced in strict mode.</summary>
     internal byte[] Baseline { get; private set; } = [];
 
@@ -67,6 +76,7 @@ internal sealed class ReleaseLedger
         {
             IsStrict = true,
             IsUnverified = reader.Flag(),
+            IsSorted = reader.Flag(),
             Version = (int)reader.Number(int.MaxValue),
             RaisedAt = reader.Number(),
             ComparedAt = reader.Number(),
@@ -96,7 +106,7 @@ internal sealed class ReleaseLedger
         ReleaseAction.Raise => IsStrict && entry.Basis == RaisedAt && entry.Value > Version,
         ReleaseAction.Compare => IsStrict && entry.Basis == ComparedAt,
         ReleaseAction.Report => entry.Basis == ComparedAt && ComparedAt != 0 && Find(entry.Replica) is { Report: null },
-        ReleaseAction.OmitReplies => IsStrict && RepliesKeptAfter < ChangedAt,
+        ReleaseAction.OmitReplies or ReleaseAction.Sort => entry.Action == SnapshotRemedy,
         _ => true,
     };
 
@@ -128,6 +138,9 @@ internal sealed class ReleaseLedger
             case ReleaseAction.OmitReplies:
                 RepliesKeptAfter = ChangedAt;
                 break;
+            case ReleaseAction.Sort:
+                IsSorted = true;
+                break;
             case ReleaseAction.Report:
                 _members[PositionOf(entry.Replica)] = Find(entry.Replica)! with { Report = entry.Report };
                 IsUnverified &= !IsUnanimous(entry.Report!, entry.Value);
@@ -149,7 +162,10 @@ internal sealed class ReleaseLedger
 
         var target = new ByteBuffer();
         ReadOnlySpan<ulong> fields =
-            [FormatVersion, IsUnverified ? 1UL : 0, (ulong)Version, RaisedAt, ComparedAt, ChangedAt, RepliesKeptAfter];
+        [
+            FormatVersion, IsUnverified ? 1UL : 0, IsSorted ? 1UL : 0, (ulong)Version,
+            RaisedAt, ComparedAt, ChangedAt, RepliesKeptAfter,
+        ];
         foreach (ulong field in fields)
         {
             target.Varint(field);

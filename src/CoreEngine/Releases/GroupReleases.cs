@@ -181,9 +181,10 @@ internal sealed class GroupReleases : IReleaseStage
             _comparison.Propose(_ledger, _negotiation.Members);
         }
 
-        if (Agreement is { ShouldOmitReplies: true } && _outbox.IsDue(ReleaseAction.OmitReplies, _ledger.ChangedAt))
+        Agreement?.HasMixedReleases = _negotiation.IsMixed;
+        if (Agreement is { NeedsRemedy: true, Remedy: { } remedy } && _outbox.IsDue(remedy, _ledger.ChangedAt))
         {
-            _outbox.Propose(new(ReleaseAction.OmitReplies, _group.Shard.Replica));
+            _outbox.Propose(new(remedy, _group.Shard.Replica));
         }
 
         if (_snapshotAfter != 0 && _negotiation.IsAnnounced && _group.Frontiers.Applied >= _snapshotAfter)
@@ -331,11 +332,10 @@ internal sealed class GroupReleases : IReleaseStage
     /// <summary>Passes the ledger's state on. No thread is inside the state machine.</summary>
     private void Publish()
     {
-        bool isByzantine = _group.Options.Byzantine is not null;
-        _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, isByzantine && _ledger.IsStrict);
+        _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, _ledger.IsSorted);
         _applier.Sessions.IsStrict = _ledger.IsStrict;
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;
-        Agreement?.CanOmitReplies = _ledger.Accepts(new(ReleaseAction.OmitReplies, 0));
+        Agreement?.Remedy = _ledger.SnapshotRemedy;
         _negotiation.LedgerChanged(_ledger);
         WakeUp();
     }

@@ -37,6 +37,9 @@ internal sealed class ReleaseNegotiation(
     /// <summary>The members that have a state machine.</summary>
     internal uint[] Members { get; private set; } = [];
 
+    /// <summary>Some member runs another build than this replica.</summary>
+    internal bool IsMixed { get; private set; }
+
     /// <summary>The highest version that this replica lets the group enter.</summary>
     internal int Version => _own.Version;
 
@@ -118,6 +121,7 @@ internal sealed class ReleaseNegotiation(
         _commonVersion = known.Length > 0 && known.Length == Members.Length
             ? known.Min(static member => member.Release.Version)
             : -1;
+        IsMixed = known.Any(member => member.Release.Build != _own.Build);
         gate.SetReaders(
             new(ledger.Baseline, [.. known.Select(static member => (member.Replica, member.Release.Shape))]),
             ledger.IsStrict);

@@ -18,7 +18,7 @@ internal sealed class ReleaseOutbox(GroupContext group, IReleaseDriver driver)
 
     private readonly ShardContext _shard = group.Shard;
     private readonly (ulong? Key, ulong Term, long RetryAtNs, long DelayNs)[] _sent =
-        new (ulong?, ulong, long, long)[(int)ReleaseAction.OmitReplies + 1];
+        new (ulong?, ulong, long, long)[(int)ReleaseAction.Sort + 1];
 
     private bool _mayAppend;
 

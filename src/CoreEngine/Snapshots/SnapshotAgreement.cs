@@ -2,6 +2,7 @@ using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Protocol.Releases;
 using CoreEngine.Typed;
 
 namespace CoreEngine.Snapshots;
@@ -41,18 +42,21 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
         : ledger.SnapshotRequests != 0 ? _pausedUntilNs
         : long.MaxValue;
 
-    /// <summary>The release has changed, so the replicas may have cached different replies.</summary>
-    internal bool CanOmitReplies
+    /// <summary>The entry that could make a typed group's differing snapshots equal, or null.</summary>
+    internal ReleaseAction? Remedy
     {
         get;
-        set => (field, ShouldOmitReplies) = (value, value && ShouldOmitReplies);
+        set => (NeedsRemedy, field) = (NeedsRemedy && value == field, value);
     }
 
-    /// <summary>The snapshots differed, and those replies may be the cause.</summary>
-    internal bool ShouldOmitReplies { get; private set; }
+    /// <summary>The snapshots have differed since <see cref="Remedy"/> last changed.</summary>
+    internal bool NeedsRemedy { get; private set; }
+
+    /// <summary>A deployment is in progress, so a minority's snapshots are expected to differ.</summary>
+    internal bool HasMixedReleases { get; set; }
 
     /// <summary>The round ended before it was certified, and another one may succeed.</summary>
-    internal bool IsSuperseded => _round is { Certificate: null } && (_round != ledger.SnapshotRound || _isRetried);
+    internal bool IsSuperseded => _isRetried || (_round is { Certificate: null } && _round != ledger.SnapshotRound);
 
     private long TimeoutNs => shard.ProposalTimeoutNs + (4 * _writeNs);
 
@@ -88,16 +92,19 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
             return round.Certificate;
         }
 
-        if (round.Certificate is not null)
+        bool isOver = round.IsSplit || shard.Now >= _startedNs + _writeNs + TimeoutNs;
+        bool differs = round.IsSplit || round.Votes >= round.Ring.Quorum;
+        if (Remedy is not null && (round.Certificate is null ? isOver && differs : !HasMixedReleases))
+        {
+            (_isRetried, NeedsRemedy) = (true, true);
+        }
+        else if (round.Certificate is not null)
         {
             refusal = Diverge(round.Own.Index);
         }
-        else if (round.IsSplit || shard.Now >= _startedNs + _writeNs + TimeoutNs)
+        else if (isOver)
         {
-            bool differs = round.IsSplit || round.Votes >= round.Ring.Quorum;
-            _isRetried = differs && CanOmitReplies;
-            ShouldOmitReplies |= _isRetried;
-            refusal = _isRetried ? default : Report(differs ? RefusalCode.SnapshotsDiffer : RefusalCode.NoCheckpointQuorum, round.Own.Index);
+            refusal = Report(differs ? RefusalCode.SnapshotsDiffer : RefusalCode.NoCheckpointQuorum, round.Own.Index);
         }
 
         return null;

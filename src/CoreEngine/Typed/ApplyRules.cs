@@ -4,7 +4,7 @@ namespace CoreEngine.Typed;
 /// <param name="IsStrict">No member runs 0.2.0 any more. Earlier entries must replay as they did there, and earlier
 /// snapshots must have the bytes that it writes.</param>
 /// <param name="Version">The group's application version.</param>
-/// <param name="NeedsEqualSnapshots">A quorum signs each snapshot, so equal states must give equal bytes.</param>
+/// <param name="NeedsEqualSnapshots">A quorum signs each snapshot, and the order of insertion has differed.</param>
 internal readonly record struct ApplyRules(bool IsStrict, int Version, bool NeedsEqualSnapshots);
 
 /// <summary>A log entry that raises the group's application version to the one in its context.</summary>

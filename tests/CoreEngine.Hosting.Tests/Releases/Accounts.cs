@@ -6,7 +6,7 @@ using Microsoft.Data.Sqlite;
 
 namespace CoreEngine.Hosting.Tests.Releases;
 
-public enum Storage
+public enum StateKind
 {
     Memory,
     Sqlite,

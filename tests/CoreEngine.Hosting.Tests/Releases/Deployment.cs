@@ -12,7 +12,7 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests.Releases;
 
 /// <summary>An account in an in-memory cluster, whose replicas can be restarted with another release.</summary>
-internal sealed class Deployment(Storage storage, IReadOnlyList<GroupKeys>? keys) : IAsyncDisposable
+internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys) : IAsyncDisposable
 {
     private readonly Dictionary<uint, (Group Group, IAccount Machine)> _running = [];
     private readonly string _root = Directory.CreateTempSubdirectory("coreengine-deployment-").FullName;
@@ -23,10 +23,10 @@ internal sealed class Deployment(Storage storage, IReadOnlyList<GroupKeys>? keys
 
     internal Group this[uint replica] => _running[replica].Group;
 
-    internal static async Task<Deployment> StartAsync<TCommand>(Storage storage, bool isByzantine, Release release)
+    internal static async Task<Deployment> StartAsync<TCommand>(StateKind kind, bool isByzantine, Release release)
         where TCommand : IChange
     {
-        var deployment = new Deployment(storage, isByzantine ? Ed25519Keys.Generate(1, 2, 3, 4) : null);
+        var deployment = new Deployment(kind, isByzantine ? Ed25519Keys.Generate(1, 2, 3, 4) : null);
         deployment._cluster = await InMemoryCluster.StartAsync(deployment.Replicas.Length, options => options with
         {
             Log = line => deployment._log.Enqueue($"{options.Replica}: {line}"),
@@ -121,10 +121,10 @@ internal sealed class Deployment(Storage storage, IReadOnlyList<GroupKeys>? keys
         GroupOptions options = keys is null
             ? GroupOptions.Raft()
             : GroupOptions.HotStuff(keys[(int)replica - 1], new() { AllowUnauthenticatedPeers = true });
-        IAccount machine = storage switch
+        IAccount machine = kind switch
         {
-            Storage.Memory => new MemoryAccount<TCommand>(release),
-            Storage.Outbox => new OutboxAccount<TCommand>(release),
+            StateKind.Memory => new MemoryAccount<TCommand>(release),
+            StateKind.Outbox => new OutboxAccount<TCommand>(release),
             _ => new SqlAccount<TCommand>(release, Path.Combine(_root, $"{replica}.db")),
         };
         options = options with

@@ -11,9 +11,9 @@ public class DivergenceTests
 
     [Theory]
     [MemberData(nameof(ReleaseTests.Kinds), MemberType = typeof(ReleaseTests))]
-    public async Task A_diverged_replica_stays_stopped_until_it_is_rebuilt(Storage storage, bool isByzantine)
+    public async Task A_diverged_replica_stays_stopped_until_it_is_rebuilt(StateKind kind, bool isByzantine)
     {
-        await using Deployment service = await StartAsync(storage, isByzantine);
+        await using Deployment service = await StartAsync(kind, isByzantine);
         await DriftAsync(service, (3, 7));
         await service.KeepBusyAsync(1, Nothing, () => service[3].Fault is not null);
         Assert.Matches("diverged.*Rebuild", service[3].Fault!.Reason);
@@ -31,7 +31,7 @@ public class DivergenceTests
     [Fact]
     public async Task Without_a_majority_nobody_stops_and_a_rebuild_takes_the_leaders_state()
     {
-        await using Deployment service = await StartAsync(Storage.Sqlite, isByzantine: false);
+        await using Deployment service = await StartAsync(StateKind.Sqlite, isByzantine: false);
         await DriftAsync(service, (2, 7), (3, 8));
         await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
         await service.ExpectAsync(17, 2);
@@ -50,7 +50,7 @@ public class DivergenceTests
     [Fact]
     public async Task A_release_that_replays_the_log_differently_stops_at_its_first_replica()
     {
-        await using Deployment service = await StartAsync(Storage.Memory, isByzantine: false);
+        await using Deployment service = await StartAsync(StateKind.Memory, isByzantine: false);
         await service.DeployAsync<Change>(new() { Fee = 1 }, 2);
         Assert.Matches("diverged", await service.FaultAsync(2));
         await service.ExpectAsync(10, 1, 3);
@@ -59,16 +59,16 @@ public class DivergenceTests
     [Fact]
     public async Task A_majority_on_a_newer_release_does_not_stop_the_replica_that_kept_its_own()
     {
-        await using Deployment service = await StartAsync(Storage.Sqlite, isByzantine: false);
+        await using Deployment service = await StartAsync(StateKind.Sqlite, isByzantine: false);
         await service.DeployAsync<OldChange>(new() { Fee = 1 }, 2, 3);
         Assert.Equal("14", (await service.SendAsync(2, new OldDeposit(5))).Reply);
         await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
         await service.ExpectAsync(15, 1);
     }
 
-    private static async Task<Deployment> StartAsync(Storage storage, bool isByzantine)
+    private static async Task<Deployment> StartAsync(StateKind kind, bool isByzantine)
     {
-        Deployment service = await Deployment.StartAsync<Change>(storage, isByzantine, new());
+        Deployment service = await Deployment.StartAsync<Change>(kind, isByzantine, new());
         Assert.Equal("10", (await service.SendAsync(1, new Deposit(10))).Reply);
         await service.ExpectAsync(10);
         return service;

@@ -11,17 +11,17 @@ namespace CoreEngine.Hosting.Tests.Releases;
 
 public partial class ReleaseTests
 {
-    public static TheoryData<Storage, bool> Kinds { get; } = new()
+    public static TheoryData<StateKind, bool> Kinds { get; } = new()
     {
-        { Storage.Memory, false }, { Storage.Sqlite, false }, { Storage.Outbox, false },
-        { Storage.Memory, true }, { Storage.Sqlite, true }, { Storage.Outbox, true },
+        { StateKind.Memory, false }, { StateKind.Sqlite, false }, { StateKind.Outbox, false },
+        { StateKind.Memory, true }, { StateKind.Sqlite, true }, { StateKind.Outbox, true },
     };
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task A_compatible_release_fails_only_calls_that_use_it_too_early(Storage storage, bool isByzantine)
+    public async Task A_compatible_release_fails_only_calls_that_use_it_too_early(StateKind kind, bool isByzantine)
     {
-        await using Deployment service = await Deployment.StartAsync<OldChange>(storage, isByzantine, new());
+        await using Deployment service = await Deployment.StartAsync<OldChange>(kind, isByzantine, new());
         var request = Guid.NewGuid();
         Assert.Equal("100", (await service.SendAsync(1, new OldDeposit(100), request)).Reply);
 
@@ -46,9 +46,9 @@ public partial class ReleaseTests
 
     [Theory]
     [MemberData(nameof(Kinds))]
-    public async Task A_replica_that_cannot_read_a_command_pauses_and_keeps_voting(Storage storage, bool isByzantine)
+    public async Task A_replica_that_cannot_read_a_command_pauses_and_keeps_voting(StateKind kind, bool isByzantine)
     {
-        await using Deployment service = await Deployment.StartAsync<Change>(storage, isByzantine, new());
+        await using Deployment service = await Deployment.StartAsync<Change>(kind, isByzantine, new());
         Assert.Equal("100", (await service.SendAsync(3, new Deposit(100))).Reply);
         await service.StopAsync(3);
         Assert.Equal("70", (await service.SendAsync(1, new Withdrawal(30))).Reply);
@@ -69,7 +69,7 @@ public partial class ReleaseTests
     [InlineData(true)]
     public async Task A_rollback_past_a_used_feature_continues_from_a_peers_snapshot(bool isByzantine)
     {
-        await using Deployment service = await Deployment.StartAsync<Change>(Storage.Memory, isByzantine, new());
+        await using Deployment service = await Deployment.StartAsync<Change>(StateKind.Memory, isByzantine, new());
         Assert.Equal("12", (await service.SendAsync(3, new Deposit(10, Bonus: 2))).Reply);
         await service.DeployAsync<OldChange>(new() { Rebuilds = true }, 3);
         await service.ExpectAsync(12);
@@ -79,9 +79,9 @@ public partial class ReleaseTests
     [Theory]
     [MemberData(nameof(Kinds))]
     public async Task The_version_rises_at_one_index_once_all_support_it_and_none_holds_it(
-        Storage storage, bool isByzantine)
+        StateKind kind, bool isByzantine)
     {
-        await using Deployment service = await Deployment.StartAsync<Change>(storage, isByzantine, new());
+        await using Deployment service = await Deployment.StartAsync<Change>(kind, isByzantine, new());
         Assert.Equal("1", (await service.SendAsync(1, new Deposit(1))).Reply);
         await service.DeployAsync<Change>(new(Version: 1), service.Replicas[1..]);
         Assert.Equal("2", (await service.SendAsync(2, new Deposit(1))).Reply);
@@ -109,16 +109,16 @@ public partial class ReleaseTests
     [Fact]
     public async Task A_new_group_enters_its_version_before_the_first_command()
     {
-        await using Deployment service = await Deployment.StartAsync<Change>(Storage.Sqlite, false, new(Version: 1));
+        await using Deployment service = await Deployment.StartAsync<Change>(StateKind.Sqlite, false, new(Version: 1));
         Assert.Equal("1002", (await service.SendAsync(2, new Deposit(1))).Reply);
     }
 
     [Theory]
     [MemberData(nameof(Kinds))]
     public async Task An_operator_skips_a_command_that_throws_by_the_token_in_the_fault(
-        Storage storage, bool isByzantine)
+        StateKind kind, bool isByzantine)
     {
-        await using Deployment service = await Deployment.StartAsync<Change>(storage, isByzantine, new());
+        await using Deployment service = await Deployment.StartAsync<Change>(kind, isByzantine, new());
         Assert.Equal("5", (await service.SendAsync(1, new Deposit(5))).Reply);
         var request = Guid.NewGuid();
         var poison = new Deposit(Release.Poison);
@@ -139,7 +139,7 @@ public partial class ReleaseTests
     [InlineData(true)]
     public async Task Raw_bytes_that_are_no_command_or_have_extra_members_pause_nobody(bool isByzantine)
     {
-        await using Deployment service = await Deployment.StartAsync<Change>(Storage.Memory, isByzantine, new());
+        await using Deployment service = await Deployment.StartAsync<Change>(StateKind.Memory, isByzantine, new());
         Assert.Equal("1", (await service.SendAsync(1, new Deposit(1))).Reply);
         (string Bytes, CommandStatus Status)[] commands =
         [

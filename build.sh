@@ -17,7 +17,7 @@
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
-#   ./build.sh acceptance       takes the Orders sample through crashes, new addresses and a restore; needs root
+#   ./build.sh acceptance       takes the Orders sample through releases, rollbacks, crashes and a restore; needs root
 #   ./build.sh postgres [--effects N] [--leader-changes N] [--database-kills N]
 #                               runs the tests that need PostgreSQL, then an outbox under faults, on a private server
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of each release to this build, one replica at a time
@@ -138,6 +138,25 @@ run_nemesis() {
         dotnet "$root/tests/CoreEngine.Nemesis/bin/$configuration/$framework/CoreEngine.Nemesis.dll" "$@"
 }
 
+# Builds the sample, and each later release of it from a patched copy, under out/acceptance.
+acceptance() {
+    local builds=$root/out/acceptance patches=$root/tests/CoreEngine.Nemesis/Acceptance/Releases release
+    local copy=$builds/samples/Orders
+    want_nemesis_tools
+    want "the releases cannot be built" patch:patch
+    rm -rf "$builds"
+    mkdir -p "$copy"
+    cp "$root"/src/samples/Directory.* "$builds/samples"
+    cp "$root"/src/samples/Orders/*.{cs,csproj,json} "$copy"
+    build_project src/CoreEngine.Hosting
+    for release in 0 1 2 3; do
+        [ "$release" = 0 ] || patch -s -p1 -d "$copy" <"$patches/$release.patch"
+        compile "$copy" --no-dependencies -p:CoreEngineSource="$root" || stop "release $release does not build"
+        cp -r "$copy/bin/$configuration/$framework" "$builds/$release"
+    done
+    run_nemesis acceptance "$builds"
+}
+
 # Builds the tool of a commit once, under out/releases, and upgrades a cluster from it.
 upgrade() {
     local commit tree tool
@@ -218,11 +237,7 @@ main() {
             want_nemesis_tools
             run_nemesis soak "$@"
             ;;
-        acceptance)
-            want_nemesis_tools
-            build_project src/samples/Orders
-            run_nemesis acceptance "$root/src/samples/Orders/bin/$configuration/$framework/Orders"
-            ;;
+        acceptance) acceptance ;;
         rdma)
             want "the guest cannot run" qemu-system-x86_64:qemu-system-x86 busybox:busybox-static xz:xz-utils \
                 rdma:iproute2 redis-cli:redis-tools /etc/libibverbs.d/rxe.driver:ibverbs-providers

@@ -30,9 +30,9 @@ internal static class Program
 
     internal static async Task<int> Main(string[] arguments)
     {
-        if (arguments is ["acceptance", string sample])
+        if (arguments is ["acceptance", string releases])
         {
-            return await ReportAsync(AcceptanceRun.RunAsync(sample, Say));
+            return await ReportAsync(AcceptanceRun.RunAsync(releases, Say));
         }
 
         if (arguments is ["upgrade", string releasedTool])

@@ -17,17 +17,18 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
     private const int OrdersPerStep = 300;
     private const int RepeatsPerCheck = 50;
 
-    [SuppressMessage("Reliability", "CA2000", Justification = "the analyzer misses the using declarations")]
-    internal static async Task<string> RunAsync(string program, Action<string> say)
-    {
-        if (Needs.Missing(Need.Network) is { } reason)
-        {
-            throw new NemesisException(reason);
-        }
+    /// <param name="releases">A directory with a build of each release, in folders named from 0.</param>
+    internal static async Task<string> RunAsync(string releases, Action<string> say) =>
+        Needs.Missing(Need.Network) is { } reason
+            ? throw new NemesisException(reason)
+            : $"{await ReleaseRun.RunAsync(releases, say)}; {await RunFaultsAsync(releases, say)}";
 
+    [SuppressMessage("Reliability", "CA2000", Justification = "the analyzer misses the using declarations")]
+    private static async Task<string> RunFaultsAsync(string releases, Action<string> say)
+    {
         using var scratch = new Scratch();
         using var network = new NetworkLab(scratch, 3, isPlain: true);
-        using var cluster = new OrdersCluster(scratch, network, program);
+        using var cluster = new OrdersCluster(scratch, network, releases);
         string backup = scratch.Sub("orders.backup");
         KeyValuePair<string, long>[] backedUp;
         await using (var load = new OrdersLoad(cluster, []))
@@ -52,7 +53,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
         return $"no order was lost or applied twice; {backedUp.Length} were acknowledged before the backup";
     }
 
-    private Task StartAllAsync(string step, params string[] settings)
+    internal Task StartAllAsync(string step, params string[] settings)
     {
         Array.ForEach(OrdersCluster.Replicas, replica => cluster.Start(replica, settings));
         return CheckAsync(step);
@@ -85,7 +86,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
     }
 
     /// <summary>Each replica must repeat earlier replies and have each acknowledged order exactly once.</summary>
-    private async Task CheckAsync(string step)
+    internal async Task CheckAsync(string step)
     {
         await AwaitOrdersAsync();
         foreach (uint replica in OrdersCluster.Replicas)
@@ -118,7 +119,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
         return UntilAsync("new orders", () => Task.FromResult(load.Acknowledged.Count >= target));
     }
 
-    private async Task<byte[]> GetAsync(uint replica, string path)
+    internal async Task<byte[]> GetAsync(uint replica, string path)
     {
         byte[] body = [];
         await UntilAsync($"GET {path} at replica {replica}", async () =>
@@ -136,7 +137,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
         return body;
     }
 
-    private async Task UntilAsync(string what, Func<Task<bool>> condition)
+    internal async Task UntilAsync(string what, Func<Task<bool>> condition)
     {
         long start = Stopwatch.GetTimestamp();
         while (!await condition())

@@ -1,4 +1,5 @@
 using System;
+using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
@@ -32,11 +33,11 @@ internal sealed class OrdersCluster : IDisposable
     private readonly NetworkLab _network;
     private readonly TrialFiles _certificates;
     private readonly SocketsHttpHandler _handler;
-    private readonly string _program;
+    private readonly string _builds;
 
-    internal OrdersCluster(Scratch scratch, NetworkLab network, string program)
+    internal OrdersCluster(Scratch scratch, NetworkLab network, string builds)
     {
-        (_scratch, _network, _program) = (scratch, network, program);
+        (_scratch, _network, _builds) = (scratch, network, builds);
         _certificates = new TrialFiles(scratch.Sub("certificates"));
         _certificates.EnsureAuthority(Id);
         Array.ForEach(Replicas, replica => _certificates.Issue(Id, replica, TimeSpan.FromDays(100)));
@@ -49,6 +50,9 @@ internal sealed class OrdersCluster : IDisposable
     }
 
     internal HttpClient Http { get; }
+
+    /// <summary>The release that each replica starts with.</summary>
+    internal ConcurrentDictionary<uint, int> Releases { get; } = new(Replicas.ToDictionary(id => id, _ => 0));
 
     internal string Logs => string.Concat(_running.Select(static p => $"\nreplica {p.Key}:\n{p.Value.Tail()}"));
 
@@ -64,6 +68,7 @@ internal sealed class OrdersCluster : IDisposable
     /// <param name="extra">More settings of the CoreEngine section, as <c>Key=value</c>.</param>
     internal void Start(uint replica, params string[] extra)
     {
+        string program = Path.Combine(_builds, $"{Releases[replica]}", "Orders");
         CredentialFiles tls = _certificates.Of(replica);
         string[] settings =
         [
@@ -76,10 +81,10 @@ internal sealed class OrdersCluster : IDisposable
         string[] through =
         [
             .. _network.Through(replica), "unshare", "--mount", "sh", "-c", Mounts, _scratch.Path, "env",
-            "ASPNETCORE_URLS=http://0.0.0.0:8080", $"ASPNETCORE_CONTENTROOT={Path.GetDirectoryName(_program)}",
+            "ASPNETCORE_URLS=http://0.0.0.0:8080", $"ASPNETCORE_CONTENTROOT={Path.GetDirectoryName(program)}",
             $"AdminPassword={_password}", .. settings.Select(static setting => $"CoreEngine__{setting}"),
         ];
-        _running[replica] = ToolProcess.Start([], _scratch.Sub($"{replica}.log"), static _ => { }, through, _program);
+        _running[replica] = ToolProcess.Start([], _scratch.Sub($"{replica}.log"), static _ => { }, through, program);
     }
 
     internal void Kill(params uint[] replicas)

@@ -19,7 +19,7 @@ internal sealed class OrdersLoad : IAsyncDisposable
 
     private readonly CancellationTokenSource _stop = new();
     private readonly OrdersCluster _cluster;
-    private readonly Task[] _clients;
+    private readonly List<Task> _clients;
     private int _retries;
 
     internal OrdersLoad(OrdersCluster cluster, KeyValuePair<string, long>[] acknowledged)
@@ -31,17 +31,30 @@ internal sealed class OrdersLoad : IAsyncDisposable
 
     internal ConcurrentDictionary<string, long> Acknowledged { get; }
 
+    internal LoadBalancer Balancer { get; } = new();
+
+    /// <summary>How long each client waits between requests.</summary>
+    internal TimeSpan Pause { get; init; }
+
     internal int Retries => Volatile.Read(ref _retries);
 
     internal bool HasFailed => _clients.Any(static client => client.IsFaulted);
 
-    /// <summary>Stops the clients and throws the first violation that one of them saw.</summary>
     public async ValueTask DisposeAsync()
+    {
+        await StopAsync();
+        _stop.Dispose();
+    }
+
+    /// <summary>Stops the clients and throws the first violation that one of them saw.</summary>
+    internal async Task StopAsync()
     {
         await _stop.CancelAsync();
         await Task.WhenAll(_clients);
-        _stop.Dispose();
     }
+
+    /// <summary>Includes another client in <see cref="HasFailed"/>.</summary>
+    internal void Watch(Task client) => _clients.Add(client);
 
     /// <returns>False if the request should be retried.</returns>
     internal async Task<bool> TryPlaceAsync(uint replica, string id)
@@ -51,12 +64,12 @@ internal sealed class OrdersLoad : IAsyncDisposable
             using var body = new StringContent("""{"item":"tea","quantity":2}""", Encoding.UTF8, "application/json");
             using HttpResponseMessage response =
                 await _cluster.Http.PutAsync(_cluster.Url(replica, $"/orders/{id}"), body, _stop.Token);
+            string text = await response.Content.ReadAsStringAsync();
             if (response.StatusCode == HttpStatusCode.ServiceUnavailable)
             {
-                return false;
+                return Fail(replica, text);
             }
 
-            string text = await response.Content.ReadAsStringAsync();
             long number = response.StatusCode == HttpStatusCode.OK
                 ? (long)JsonNode.Parse(text)!["number"]!
                 : throw new NemesisException($"replica {replica} replied {response.StatusCode} to order {id}: {text}");
@@ -66,8 +79,14 @@ internal sealed class OrdersLoad : IAsyncDisposable
         }
         catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
         {
-            return false;
+            return !_stop.IsCancellationRequested && Fail(replica, error.Message);
         }
+    }
+
+    private bool Fail(uint replica, string cause)
+    {
+        Balancer.Failures.Enqueue($"{DateTime.UtcNow:HH:mm:ss.f} replica {replica}: {cause}");
+        return false;
     }
 
     private async Task RunAsync()
@@ -75,7 +94,8 @@ internal sealed class OrdersLoad : IAsyncDisposable
         string id = Guid.NewGuid().ToString("N");
         while (!_stop.IsCancellationRequested)
         {
-            if (!await TryPlaceAsync((uint)Random.Shared.Next(1, 4), id))
+            await Task.Delay(Pause);
+            if (!await Balancer.SendAsync(replica => TryPlaceAsync(replica, id)))
             {
                 _ = Interlocked.Increment(ref _retries);
                 await Task.Delay(50);

@@ -51,6 +51,16 @@ public class ConfigurationTests
     }
 
     [Fact]
+    public void The_options_of_a_deployment_are_keys_of_their_group()
+    {
+        string[] keys = ["MaxApplicationVersion=0", "Rebuild=true", "SkipCommands:0=4711-9f3a21c0", "SkipCommands:1="];
+        GroupOptions options = Read(Valid, [.. keys.Select(static key => $"Groups:orders:{key}")]).Groups["orders"];
+        Assert.Equal(0, options.MaxApplicationVersion);
+        Assert.True(options.Rebuild);
+        Assert.Equal(["4711-9f3a21c0"], options.SkipCommands);
+    }
+
+    [Fact]
     public void All_mistakes_are_reported_at_once_with_their_keys()
     {
         string[] mistakes =
@@ -83,6 +93,7 @@ public class ConfigurationTests
     [InlineData(Valid, "FabricInterface=eth0", "FabricInterface")]
     [InlineData(Valid, "FormatIfEmpty=true", "Cluster")]
     [InlineData(Valid, "Documents:cart:Number=1191551670", "Documents:cart:Number")]
+    [InlineData(Valid, "Groups:orders:SkipCommands=4711-9f3a21c0", "Groups:orders:SkipCommands")]
     [InlineData(Valid, "Groups:orders:Keys=missing", "Groups:orders:Keys")]
     [InlineData(Valid, "Groups:orders:HotStuff:RoundsPerLeader=1", "Groups:orders:HotStuff")]
     [InlineData(

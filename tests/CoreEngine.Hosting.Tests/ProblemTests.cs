@@ -48,6 +48,31 @@ public sealed class ProblemTests
     }
 
     [Fact]
+    public async Task A_paused_replica_is_alive_but_not_ready_and_says_why()
+    {
+        int version = 1;
+        await using var cluster = new HostCluster(1, engine =>
+        {
+            engine.Services.AddKeyedSingleton("counter", new Versioned(version));
+            engine.AddGroup<Versioned>("counter");
+        });
+        await cluster.StartAllAsync();
+        _ = await HostCluster.CommitAsync(cluster.Group<Versioned>(), "a");
+        await cluster.StopAsync(1);
+
+        version = 0;
+        await cluster.StartAsync(1);
+        await cluster.UntilAsync(1, "live", HealthStatus.Degraded);
+
+        Group group = cluster.Group<Versioned>().Group;
+        string problem = Assert.Single(group.Problems);
+        HealthReportEntry ready = await cluster.CheckAsync(1, "ready");
+        Assert.Equal((HealthStatus.Unhealthy, $"counter: {problem}"), (ready.Status, ready.Description));
+        Assert.Contains("paused", problem, StringComparison.Ordinal);
+        Assert.Equal(problem, group.ExplainProgress().Statement);
+    }
+
+    [Fact]
     public async Task A_service_without_commands_is_backed_up_and_restored_twice()
     {
         await using var cluster = new HostCluster(1, static engine =>
@@ -85,6 +110,13 @@ public sealed class ProblemTests
         listener.Start();
         listener.RecordObservableInstruments();
         return values;
+    }
+
+    private sealed class Versioned(int version) : StateMachine<int, string, int>(0, TallyJson.Default)
+    {
+        protected override int ApplicationVersion => version;
+
+        protected override int Apply(string command, CommandContext context) => ++State;
     }
 
     private sealed class Unsavable : IStateMachine, ISnapshot

@@ -145,7 +145,7 @@ public sealed class InMemoryHostTests
             await host.StartAsync();
             return host;
         }
-        catch
+        catch (OptionsValidationException)
         {
             host.Dispose();
             throw;

@@ -9,6 +9,9 @@ internal enum StateVerdict : byte
     /// <summary>Too few replicas have reported.</summary>
     Open,
 
+    /// <summary>The states differ, and the voters that could decide have not reported. They may never do.</summary>
+    Undecided,
+
     /// <summary>A majority has this state, and any replica that differs has diverged.</summary>
     Confirmed,
 
@@ -36,7 +39,9 @@ internal static class VerdictRule
         List<LedgerMember> dissenters = reported.FindAll(other => other.Report!.DiffersFrom(own));
         if (Majority(reported, voters) is not { } majority)
         {
-            return reported.Count == voters && dissenters.Count > 0 ? StateVerdict.Disputed : StateVerdict.Open;
+            return dissenters.Count == 0 ? StateVerdict.Open
+                : reported.Count < voters ? StateVerdict.Undecided
+                : StateVerdict.Disputed;
         }
 
         if (majority[0].Report!.DiffersFrom(own))

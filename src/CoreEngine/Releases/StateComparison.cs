@@ -119,6 +119,15 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             return null;
         }
 
+        if (verdict == StateVerdict.Undecided)
+        {
+            group.SetProblem(
+                LogEvent.StateDiverged,
+                $"the state differs from that of replica {others}, and the other members must report to decide which "
+                + "is right. Start or rebuild those that are down, paused or stopped");
+            return null;
+        }
+
         if (verdict == StateVerdict.Diverged || (isCurrent && group.Options.Rebuild && DiffersFromSource(ledger, own)))
         {
             return $"its state has diverged from that of replica {others} at or before index {ledger.ComparedAt}";

@@ -6,6 +6,7 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Snapshots;
@@ -165,7 +166,8 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
     /// <summary>The members that rebuild their state and can use the newest snapshot, by member index.</summary>
     private ulong Rebuilding()
     {
-        if (group.Releases?.Rebuilds is not { Count: > 0 } requests || !group.IsLeader)
+        // The published role is that of the last turn, and a chunk would claim leadership of the current term.
+        if (group.Releases?.Rebuilds is not { Count: > 0 } requests || core.Status.Role != Role.Leader)
         {
             return 0;
         }

@@ -41,6 +41,9 @@ internal sealed class ReadBatch
 
     internal bool IsAsked { get; set; }
 
+    /// <summary>The term whose leader was asked, and need not be asked again.</summary>
+    internal ulong? AskedTerm { get; set; }
+
     /// <summary>When the batch was taken in. Monotonic nanoseconds.</summary>
     internal long WaitsSince { get; set; }
 
@@ -70,6 +73,7 @@ internal sealed class ReadBatch
         Class = kind;
         IsAnswered = false;
         IsAsked = false;
+        AskedTerm = null;
         WaitsSince = nowNs;
         AskedNs = nowNs;
         Index = 0;

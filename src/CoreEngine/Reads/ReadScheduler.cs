@@ -112,10 +112,10 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         for (int i = 0; i < _batches.Count; i++)
         {
             ReadBatch batch = _batches[i];
-            if (!batch.IsAsked && !batch.IsAnswered
-                && (group.Core.Status.Leader != 0 || batch.WaitsSince <= givenUpBefore))
+            if (!batch.IsAsked && !batch.IsAnswered && (HasLeaderFor(batch) || batch.WaitsSince <= givenUpBefore))
             {
                 batch.IsAsked = true;
+                batch.AskedTerm = group.Core.Status.Term;
                 batch.AskedNs = shard.Now;
                 group.Core.Read(batch.Id, group.Outputs, KindOf(batch.Class));
             }
@@ -128,7 +128,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         foreach (ref readonly ReadOutcome outcome in group.Outputs.Reads)
         {
             ReadBatch? batch = Find(outcome.ReadId);
-            if (batch is null)
+            if (batch is null || TryHoldAgain(batch, outcome.Refusal.Code))
             {
                 continue;
             }
@@ -256,6 +256,24 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         ReadClass.Key => ReadKind.Key,
         _ => ReadKind.Barrier,
     };
+
+    private bool HasLeaderFor(ReadBatch batch) =>
+        group.Core.Status is { Leader: not 0 } status && status.Term != batch.AskedTerm;
+
+    /// <summary>Reads that a change of leader has interrupted wait for the next leader, as new ones would.</summary>
+    private bool TryHoldAgain(ReadBatch batch, RefusalCode code)
+    {
+        bool isHeld = code is RefusalCode.NoLeader or RefusalCode.NotLeader
+            && batch.Class is not (ReadClass.Pump or ReadClass.Lease)
+            && shard.Now - batch.WaitsSince < shard.LeaderlessPatienceNs;
+        if (isHeld)
+        {
+            // The same leader may be heard again, unless it has said that it no longer leads.
+            (batch.IsAsked, batch.AskedTerm) = (false, code == RefusalCode.NotLeader ? batch.AskedTerm : null);
+        }
+
+        return isHeld;
+    }
 
     private ReadResult LeaseLost() =>
         ReadResult.Refused(new Refusal(RefusalCode.LeaseNotHeld, group.Core.Status.Leader));

@@ -35,12 +35,14 @@ internal sealed class TransferChecker(World world)
         // What is durable stays through crashes of the target, but not through harm of its disk.
         bool isKnown = target.IsRunning && !target.Disk.Mishaps.IsHarmed
             && target.Core.Incarnation == body.Incarnation && target.Core.Term <= header.Term;
+
+        // A leader that gives the transfer up appends an entry, perhaps in the turn that sends this message.
+        ulong last = from.Transfer.IsOpen ? from.LastIndex : body.LastIndex;
         world.Check(
             Monitor.TransferTarget,
-            !isKnown || (target.Core.LastIndex >= from.LastIndex
-                && target.Core.Log.TermAt(from.LastIndex) == from.Log.LastTerm),
+            !isKnown || (target.Core.LastIndex >= last && target.Core.Log.TermAt(last) == from.Log.TermAt(last)),
             $"replica {header.From} tells {header.To} to campaign, whose log ends at {target.Core.LastIndex}, "
-            + $"its own at {from.LastIndex}");
+            + $"its own at {last}");
     }
 
     /// <summary>A candidate asks for votes in the leader's name.</summary>

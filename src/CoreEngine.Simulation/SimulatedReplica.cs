@@ -62,6 +62,9 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     /// <summary>Set before a start to give the next life another machine.</summary>
     internal Func<JournalMachine> MachineMaker { get; set; } = static () => new JournalMachine();
 
+    /// <summary>Lets a test open further groups at each start.</summary>
+    internal Action<EngineLoop, GroupRecovery, GroupOptions, GroupMembership>? Opening { get; set; }
+
     /// <summary>What recovery reported at the last start.</summary>
     internal RecoveryReport? Report { get; private set; }
 
@@ -221,6 +224,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         Document = world.Options.Document is null
             ? null
             : DocumentPart.Open(world, Loop, recovery, GroupOptionsOf(), membership);
+        Opening?.Invoke(Loop, recovery, GroupOptionsOf(), membership);
         _ring.Ended = (token, result) =>
             world.Trace.Add(world.Now, TraceKind.Completed, number, token, unchecked((ulong)result));
         world.Trace.Add(world.Now, TraceKind.Started, number, (ulong)Life, _log.Identity.Incarnation);

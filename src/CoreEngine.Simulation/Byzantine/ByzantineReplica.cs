@@ -48,6 +48,9 @@ internal sealed class ByzantineReplica : IDisposable
 
     internal Func<JournalMachine> CreateMachine { get; set; }
 
+    /// <summary>Lets a test open further groups at each start.</summary>
+    internal Action<EngineLoop, GroupRecovery, GroupOptions, GroupMembership>? Opening { get; set; }
+
     internal bool IsRunning { get; private set; }
 
     // These describe the latest start and stay readable after a crash.
@@ -177,6 +180,7 @@ internal sealed class ByzantineReplica : IDisposable
             new GroupMembership(_world.InitialMembers, _random.Next(), Address));
         Loop.Add(runtime);
         Group = new Group(runtime);
+        Opening?.Invoke(Loop, recovery, CreateGroupOptions(), new(_world.InitialMembers, _random.Next(), Address));
     }
 
     private LogOptions CreateLogOptions() => new()

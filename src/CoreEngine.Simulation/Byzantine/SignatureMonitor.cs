@@ -7,7 +7,7 @@ namespace CoreEngine.Simulation.Byzantine;
 /// <summary>Checks on the wire, and across restarts, that an honest replica never equivocates.</summary>
 internal sealed class SignatureMonitor(ByzantineWorld world)
 {
-    private readonly Dictionary<(uint Replica, ulong Epoch, MessageType Type, View View), Statement> _signed = [];
+    private readonly Dictionary<(uint Replica, uint Group, ulong Epoch, MessageType, View), Statement> _signed = [];
 
     internal void Sent(ByzantineReplica replica, Frame frame)
     {
@@ -16,7 +16,8 @@ internal sealed class SignatureMonitor(ByzantineWorld world)
             return;
         }
 
-        (uint, ulong, MessageType, View) slot = (replica.Id, frame.Header.Term, frame.Type, statement.View);
+        (uint, uint, ulong, MessageType, View) slot =
+            (replica.Id, frame.Header.Group, frame.Header.Term, frame.Type, statement.View);
         world.Check(
             _signed.TryAdd(slot, statement) || _signed[slot] == statement,
             $"honest equivocation: {slot} was signed as {_signed[slot]} and as {statement}");

@@ -1,0 +1,71 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text.Json;
+using CoreEngine.Model;
+using Xunit;
+
+namespace CoreEngine.Simulation.Tests.Releases;
+
+/// <summary>Deploys and rolls back random releases of a typed application under faults.</summary>
+public sealed class ReleaseSimulationTests
+{
+    private static readonly string[] Events =
+    [
+        "Applied", "Rejected", "repeat", "read", "garbage rejected", "NotDeployed", "ReplicaPaused", "pause",
+        "rollback", "version rise", "snapshot refused", "corruption", "drifting release", "verdict",
+        "verdict after a restart", "rebuild", "converged with Raft", "converged with HotStuff",
+    ];
+
+    [Fact]
+    public void RandomDeployments_KeepTheReplicasEqual() => AssertPasses(first: 1, seeds: 16);
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public void ManyRandomDeployments_KeepTheReplicasEqual() => AssertPasses(first: 1000, seeds: 1000);
+
+    [Theory]
+    [InlineData(9UL)] // Two replicas differ while the third has stopped.
+    [InlineData(48UL)] // A read is in flight when the leader hands over.
+    [InlineData(191UL)] // A leader is deposed while it rebuilds a replica.
+    public void ASeedThatFoundAFault_PassesAndReplaysExactly(ulong seed)
+    {
+        using var memory = new SimulationMemory();
+        ReleaseResult result = ReleaseSimulation.Run(seed, memory);
+        Assert.True(result.Failure is null, result.Failure);
+        Assert.Equal(result.Hash, ReleaseSimulation.Run(seed, memory).Hash);
+    }
+
+    [Fact]
+    public void MachineSimulation_RunsATypedStateMachine()
+    {
+        var simulation = new MachineSimulation<Bank<State2, Command3, Reply2>>
+        {
+            Machine = static () => new(new BankSetup(Version: 0, IsInline: true, History: null)),
+            Command = static random => random.Chance(1, 20) ? [1, 2, 3] : DrawDeposit(random),
+            Seeds = 3,
+            Faults = TimeSpan.FromSeconds(3),
+        };
+        SimulationReport report = simulation.Run();
+        Assert.True(report is { IsSound: true, Acknowledged: > 100 }, report.ToString());
+
+        report = (simulation with { Invariant = static bank => bank.State.Balances.Count == 5 ? "five" : null }).Run();
+        Assert.Contains("five", report.Failure, StringComparison.Ordinal);
+    }
+
+    private static byte[] DrawDeposit(Prng random) => JsonSerializer.SerializeToUtf8Bytes(
+        new Deposit3(random.Between(1, 100), (int)random.Between(0, 5), 1), BankJson.Default.Command3);
+
+    private static void AssertPasses(int first, int seeds)
+    {
+        using var memory = new SimulationMemory();
+        List<ReleaseResult> results = [];
+        foreach (int seed in Enumerable.Range(first, seeds))
+        {
+            results.Add(ReleaseSimulation.Run((ulong)seed, memory));
+            Assert.True(results[^1].Failure is null, $"seed {seed}: {results[^1].Failure}");
+        }
+
+        Assert.All(Events, name => Assert.InRange(results.Count(result => result.Counts.ContainsKey(name)), 1, seeds));
+    }
+}

@@ -70,17 +70,20 @@ internal static class Founding
         if (!IsOpen(state))
         {
             Configuration agreed = state.Log.Configurations.At(state.CommitIndex);
+
+            // A requester that is not a member must learn that first, because any row of a later epoch ends its wait.
+            ulong known = agreed.Find(message.Header.From)?.Incarnation ?? 0;
+            if (agreed.Epoch != 0 && (known == 0 ? agreed.PlaceOf(message.Header.From) < 0 : known != body.Incarnation))
+            {
+                var excluded = new FoundReplyBody(agreed.Epoch, known, body.Plan, message.Header.From);
+                Fill(state, ref outputs.Send(), MessageType.FoundReply, message.Header.From, excluded);
+                return ReceiveResult.Accepted;
+            }
+
             foreach (ConfigurationMember member in agreed.Members)
             {
                 var row = new FoundReplyBody(agreed.Epoch, member.Incarnation, body.Plan, member.Replica);
                 Fill(state, ref outputs.Send(), MessageType.FoundReply, message.Header.From, row);
-            }
-
-            // Who is no member by now hears that, in place of a row of its own.
-            if (agreed.Epoch != 0 && agreed.PlaceOf(message.Header.From) < 0)
-            {
-                var none = new FoundReplyBody(agreed.Epoch, 0, body.Plan, message.Header.From);
-                Fill(state, ref outputs.Send(), MessageType.FoundReply, message.Header.From, none);
             }
 
             return ReceiveResult.Accepted;

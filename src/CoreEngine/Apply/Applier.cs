@@ -488,7 +488,8 @@ internal sealed class Applier(
 
         string where = Store is null ? "at" : "in the batch that starts at";
         group.Control.Fail(Store?.Fault ?? new EngineFault(
-            $"the state machine of group '{group.Name}' threw {where} index {_progress.Index}: {error.Message}; "
-            + "the group has stopped here to prevent divergence; fix the cause and restart", error));
+            $"the state machine of group '{group.Name}' threw {where} index {_progress.Index}: "
+            + $"{error.Message.TrimEnd('.')}; the group has stopped here to prevent divergence; fix the cause and "
+            + "restart", error));
     }
 }

@@ -24,5 +24,6 @@ internal interface IReleaseStage
     ReadOnlyMemory<byte> Capture();
 
     /// <summary>A snapshot has replaced the state. Returns false if its section is malformed.</summary>
-    bool TryRestore(ReadOnlySpan<byte> section, ulong index);
+    /// <param name="error">Set if the state machine could not read the snapshot, and is to be rebuilt.</param>
+    bool TryRestore(ReadOnlySpan<byte> section, ulong index, Exception? error);
 }

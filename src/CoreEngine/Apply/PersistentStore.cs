@@ -135,7 +135,8 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
         catch (Exception error)
         {
             Fault ??= new EngineFault(
-                $"the database of group '{group.Name}' cannot be opened: {error.Message}; fix the cause and restart",
+                $"the database of group '{group.Name}' cannot be opened: {error.Message.TrimEnd('.')}; "
+                + "fix the cause and restart",
                 error);
             throw;
         }

@@ -113,29 +113,36 @@ internal sealed class GroupReleases : IReleaseStage
             return false;
         }
 
-        string skip = $"add \"{SkipToken.Of(failed.Index, failed.Stamp)}\" to GroupOptions.SkipCommands";
+        string cause = error.Message.TrimEnd('.');
         if (error is UnreadableCommandException)
         {
             Pause(
                 failed.Index,
                 lastIndex,
-                $"{error.Message.TrimEnd('.')}. Deploy a release that can, or start this replica with "
-                + $"GroupOptions.Rebuild. If no release can, {skip} on every replica");
+                $"{cause}. Deploy a release that can, or start this replica with GroupOptions.Rebuild. If no release "
+                + $"can, {SkipAdvice(failed)}");
             return true;
         }
 
         string during = Rise is null ? "" : $" while it entered version {failed.ApplicationVersion}";
+        cause = $"the state machine of group '{_group.Name}' threw at index {failed.Index}{during}: {cause}";
+        string remedy = $"If every replica has this fault, fix the cause and restart, or {SkipAdvice(failed)}";
+        if (_group.Options.Rebuild)
+        {
+            Pause(failed.Index, lastIndex, $"{cause}; it waits for a peer's snapshot. {remedy}");
+            return true;
+        }
+
         _group.Control.Fail(new EngineFault(
-            $"the state machine of group '{_group.Name}' threw at index {failed.Index}{during}: {error.Message}; the "
-            + "group has stopped here to prevent divergence. Fix the cause and restart, or, if every replica has this "
-            + $"fault, {skip} on all of them",
+            $"{cause}; the group has stopped here to prevent divergence. {remedy}. If only this one has it, correct "
+            + "its release or its disk, or start it with GroupOptions.Rebuild",
             error));
         return true;
     }
 
     public ReadOnlyMemory<byte> Capture() => _ledger.Capture();
 
-    public bool TryRestore(ReadOnlySpan<byte> section, ulong index)
+    public bool TryRestore(ReadOnlySpan<byte> section, ulong index, Exception? error)
     {
         if (ReleaseLedger.Read(section) is not { } ledger)
         {
@@ -154,7 +161,15 @@ internal sealed class GroupReleases : IReleaseStage
         _ledger = ledger;
         _comparison.Restored();
         Publish();
-        _ = IsSupported(ledger.Version, ledger.RaisedAt, index + 1);
+        if (ledger.Version > _version)
+        {
+            Pause(ledger.RaisedAt, index + 1, Unsupported(ledger.Version, ledger.RaisedAt));
+        }
+        else if (error is not null)
+        {
+            Pause(index + 1, index + 1, $"its snapshot cannot be restored, so it waits for a peer's: {error.Message}");
+        }
+
         return true;
     }
 
@@ -187,7 +202,7 @@ internal sealed class GroupReleases : IReleaseStage
             _outbox.Propose(new(remedy, _group.Shard.Replica));
         }
 
-        if (_snapshotAfter != 0 && _negotiation.IsAnnounced && _group.Frontiers.Applied >= _snapshotAfter)
+        if (_snapshotAfter != 0 && Gate.IsOpen && _group.Frontiers.Applied >= _snapshotAfter)
         {
             _rebuilds.EnsureSnapshot(_snapshotAfter);
             _snapshotAfter = 0;
@@ -253,6 +268,9 @@ internal sealed class GroupReleases : IReleaseStage
                 // Replaying older entries with a later release would compare their replies' bytes.
                 _snapshotAfter = ulong.Max(_snapshotAfter, index);
                 break;
+            case ReleaseAction.Activate:
+                SnapshotDatabaseAfter(index);
+                break;
             case ReleaseAction.Compare:
                 _comparison.Begin(index, _negotiation.IsCaughtUp && index >= _applier.ResumeIndex);
                 break;
@@ -273,8 +291,17 @@ internal sealed class GroupReleases : IReleaseStage
         {
             _ledger.SkipRaise(context.Index);
         }
-        else if (IsSupported(entry.Value, context.Index, context.Index))
+        else if (entry.Value > _version)
         {
+            Pause(
+                context.Index,
+                context.Index,
+                $"{Unsupported(entry.Value, context.Index)}. Only if entering it failed on every replica, "
+                + SkipAdvice(context));
+        }
+        else
+        {
+            SnapshotDatabaseAfter(context.Index);
             Rise = new VersionRise(_ledger.Version, context);
             _ledger.Execute(entry, context.Index);
             _group.Report(LogEvent.ReleaseChanged, $"application version {entry.Value} from index {context.Index} on");
@@ -284,20 +311,17 @@ internal sealed class GroupReleases : IReleaseStage
         return _group.Pause is null;
     }
 
-    /// <summary>Pauses the replica if its release does not implement a version.</summary>
-    private bool IsSupported(int version, ulong index, ulong snapshotIndexMin)
-    {
-        if (version > _version)
-        {
-            Pause(
-                index,
-                snapshotIndexMin,
-                $"the group entered application version {version} at index {index}, and this release declares "
-                + $"{_version}. A version never falls; deploy a release that declares at least {version}");
-        }
+    private static string SkipAdvice(in CommandContext entry) =>
+        $"add \"{SkipToken.Of(entry.Index, entry.Stamp)}\" to GroupOptions.SkipCommands on every replica";
 
-        return version <= _version;
-    }
+    private string Unsupported(int version, ulong index) =>
+        $"the group entered application version {version} at index {index}, and this release declares {_version}. "
+        + $"A version never falls; deploy a release that declares at least {version}";
+
+    /// <summary>A lost database is then rebuilt from a snapshot, and not by a later release's schema and migrations.
+    /// </summary>
+    private void SnapshotDatabaseAfter(ulong index) =>
+        _snapshotAfter = _applier.Store is null ? _snapshotAfter : ulong.Max(_snapshotAfter, index);
 
     private bool TryContinue(string? divergence, ulong index)
     {

@@ -112,7 +112,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     /// <summary>Recovery found a snapshot: it goes into the machine before anything is applied.</summary>
     internal void BeginWith(SnapshotFile file) =>
-        _restoring = new SnapshotRestoring(shard, group, applier.Store, Bell(), file);
+        _restoring = new(shard, group, applier.Store, Bell(), file) { MayLeaveToRebuild = group.Options.Rebuild };
 
     /// <summary>Goes on with whatever is under way. Comes last in a turn. Returns true when something was
     /// done.</summary>
@@ -405,7 +405,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         applier.Sessions.Restore(ended.Sessions);
         bool isSound = ended.AreSessionsValid;
         isSound &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
-        isSound &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index) ?? true;
+        isSound &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index, ended.MachineError) ?? true;
         isSound &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
         if (!isSound)
         {

@@ -150,7 +150,10 @@ internal sealed class SnapshotAgreement(ShardContext shard, GroupContext group, 
     private Refusal Report(RefusalCode code, ulong index)
     {
         var refusal = new Refusal(code, index);
-        group.SetProblem(LogEvent.SnapshotFailed, $"no snapshot, so the log is kept: {refusal}");
+        string cause = code == RefusalCode.SnapshotsDiffer && HasMixedReleases
+            ? "the members run releases that write the state differently; finish the deployment"
+            : $"{refusal}";
+        group.SetProblem(LogEvent.SnapshotFailed, $"no snapshot, so the log is kept: {cause}");
         return refusal;
     }
 }

@@ -9,6 +9,7 @@ using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Protocol.Sessions;
+using CoreEngine.Typed;
 
 namespace CoreEngine.Snapshots;
 
@@ -79,6 +80,12 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     /// <summary>The sessions as of the snapshot; once over.</summary>
     internal SessionTable? Sessions { get; private set; }
 
+    /// <summary>Whether the restore may end without a state, because a peer's snapshot will be fetched.</summary>
+    internal bool MayLeaveToRebuild { get; init; }
+
+    /// <summary>What the state machine threw; once over.</summary>
+    internal Exception? MachineError => _machineError;
+
     internal bool AreSessionsValid { get; private set; } = true;
 
     internal ReadOnlyMemory<byte> Checkpoints => _decoder.Checkpoints;
@@ -111,9 +118,14 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
             return true;
         }
 
-        if (isRestored && _machineError is not null)
+        if (isRestored && _machineError is not null && !(MayLeaveToRebuild && _store?.Fault is null))
         {
-            Fail(_machineError, "the state machine threw and nothing was deleted, so fix RestoreAsync and restart");
+            Fail(
+                _machineError,
+                _group.Machine is IReleasedMachine
+                    ? "nothing was deleted. Deploy a release that reads it, or if the other replicas are fine, start "
+                        + "this one with GroupOptions.Rebuild"
+                    : "the state machine threw and nothing was deleted, so fix RestoreAsync and restart");
             return true;
         }
 
@@ -211,7 +223,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         // A downloaded snapshot has no digest: its source could lie about it to stop this replica.
         bool hasDigest = File.Certificate.IsEmpty || File.Manifest.StateDigest != 0;
         bool isAhead = _store?.ResumeIndex > File.Manifest.Index;
-        if (hasDigest && !isAhead && _digest != File.Manifest.StateDigest)
+        if (hasDigest && !isAhead && _machineError is null && _digest != File.Manifest.StateDigest)
         {
             string mismatch =
                 $"the restored state has digest {_digest:x16}, at the capture it was {File.Manifest.StateDigest:x16}";
@@ -239,7 +251,8 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     {
         Cancel();
         _group.Control.Fail(_store?.Fault ?? new EngineFault(
-            $"the snapshot {File.Name} of group '{_group.Name}' cannot be restored: {error.Message}; {remedy}",
+            $"the snapshot {File.Name} of group '{_group.Name}' cannot be restored: {error.Message.TrimEnd('.')}; "
+            + remedy,
             error));
     }
 

@@ -1,4 +1,6 @@
 using System;
+using System.Collections.Generic;
+using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Outbox;
@@ -49,7 +51,13 @@ internal sealed record Release(int Version = 0, string Unit = "")
     /// <summary>A change of behaviour that no version announces.</summary>
     internal long Fee { get; init; }
 
-    internal long Effect(IChange change, CommandContext context) => change.Amount == Poison
+    /// <summary>Writes snapshots that no other release reads.</summary>
+    internal bool SpoilsSnapshots { get; init; }
+
+    /// <summary>The amount at which Apply throws.</summary>
+    internal long Unlucky { get; init; } = Poison;
+
+    internal long Effect(IChange change, CommandContext context) => change.Amount == Unlucky
         ? throw new InvalidOperationException("unlucky")
         : (change.Effect() * (context.ApplicationVersion + 1)) - (change.Amount == 0 ? 0 : Fee);
 }
@@ -87,6 +95,9 @@ internal sealed class MemoryAccount<T>(Release release)
     public long Drift { get; set; }
 
     protected override int ApplicationVersion => release.Version;
+
+    protected override IReadOnlyList<Func<JsonNode?, JsonNode?>> StateMigrations =>
+        release.SpoilsSnapshots ? [static state => state] : [];
 
     public ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
         group.As<MemoryAccount<T>>().ProposeAsync((T)command, key);

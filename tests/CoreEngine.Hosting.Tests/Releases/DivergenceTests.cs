@@ -48,6 +48,20 @@ public class DivergenceTests
     }
 
     [Fact]
+    public async Task Two_replicas_that_differ_say_so_while_the_third_is_down()
+    {
+        await using Deployment service = await StartAsync(StateKind.Memory, isByzantine: false);
+        await service.StopAsync(3);
+        await DriftAsync(service, (2, 7));
+        await service.KeepBusyAsync(1, Nothing, () => service[1].Problems.Count > 0 && service[2].Problems.Count > 0);
+        Assert.Matches("differs from that of replica 2", Assert.Single(service[1].Problems));
+
+        await service.DeployAsync<Change>(new(), 3);
+        Assert.Matches("diverged", await service.FaultAsync(2));
+        await UntilAsync(() => service[1].Problems.Count + service[2].Problems.Count == 0);
+    }
+
+    [Fact]
     public async Task A_release_that_replays_the_log_differently_stops_at_its_first_replica()
     {
         await using Deployment service = await StartAsync(StateKind.Memory, isByzantine: false);
@@ -64,6 +78,32 @@ public class DivergenceTests
         Assert.Equal("14", (await service.SendAsync(2, new OldDeposit(5))).Reply);
         await service.KeepBusyAsync(1, Nothing, () => service.HasLogged(1, "no replica stops"));
         await service.ExpectAsync(15, 1);
+    }
+
+    [Theory]
+    [InlineData(StateKind.Memory)]
+    [InlineData(StateKind.Sqlite)]
+    public async Task A_rebuild_leads_past_a_command_that_throws_on_one_replica_only(StateKind kind)
+    {
+        await using Deployment service = await StartAsync(kind, isByzantine: false);
+        await service.DeployAsync<Change>(new() { Unlucky = 5 }, 3);
+        Assert.Equal("15", (await service.SendAsync(1, new Deposit(5))).Reply);
+        Assert.Matches("unlucky.*Rebuild", await service.FaultAsync(3));
+        await service.DeployAsync<Change>(new() { Unlucky = 5, Rebuilds = true }, 3);
+        await service.ExpectAsync(15);
+    }
+
+    [Fact]
+    public async Task A_rebuild_replaces_a_snapshot_that_the_release_cannot_read()
+    {
+        await using Deployment service = await StartAsync(StateKind.Memory, isByzantine: false);
+        await service.DeployAsync<Change>(new() { SpoilsSnapshots = true }, 3);
+        await service.ExpectAsync(10, 3);
+        Assert.True((await service[3].SnapshotAsync()).IsTaken);
+        await service.DeployAsync<Change>(new(), 3);
+        Assert.Matches("cannot be restored.*Rebuild", await service.FaultAsync(3));
+        await service.DeployAsync<Change>(new() { Rebuilds = true }, 3);
+        await service.ExpectAsync(10);
     }
 
     private static async Task<Deployment> StartAsync(StateKind kind, bool isByzantine)

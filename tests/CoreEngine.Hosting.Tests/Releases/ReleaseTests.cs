@@ -1,10 +1,12 @@
 // Goal: any two releases can run side by side, forward or back, and every replica that serves has the same state.
 // Method: replicas of each kind of typed state machine restart with other classes, on Raft and on HotStuff.
 using System;
+using System.IO;
 using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using Microsoft.Extensions.DependencyInjection;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests.Releases;
@@ -104,6 +106,30 @@ public partial class ReleaseTests
         }
 
         Assert.True(service.HasLogged(2, "declares at least 1"));
+    }
+
+    [Fact]
+    public async Task A_new_database_is_snapshotted_so_that_its_schema_never_runs_again()
+    {
+        await using var cluster = new HostCluster(1, static engine =>
+        {
+            engine.Services.AddKeyedSingleton("account", static (services, _) => new SqlAccount<Change>(
+                new(), Path.Combine(services.GetRequiredService<EngineOptions>().Directory, "account.db")));
+            engine.AddGroup<SqlAccount<Change>>("account");
+        });
+        await cluster.StartAllAsync();
+        await UntilAsync(() => Directory.GetFiles(cluster.DirectoryOf(1), "snap-*").Length > 0);
+    }
+
+    [Fact]
+    public async Task A_replica_that_would_bootstrap_a_group_whose_level_has_risen_is_told_to_be_added()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(2);
+        Group first = await cluster[1].OpenGroupAsync("tally", new Tally(), new() { InitialMembers = [1] });
+        _ = await HostCluster.CommitAsync(first.As<Tally>(), new Add("a"));
+        Assert.Equal(FeatureLevels.Releases, first.FeatureLevel);
+        Group second = await cluster[2].OpenGroupAsync("tally", new Tally(), new());
+        await UntilAsync(() => second.Members.IsRemoved);
     }
 
     [Fact]

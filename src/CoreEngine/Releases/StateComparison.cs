@@ -25,9 +25,6 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     private readonly ShardContext _shard = group.Shard;
     private StateProbe? _probe;
     private StateProbe? _uncaptured;
-
-    /// <summary>The replicas whose reports differ from this one's, while others have not reported.</summary>
-    private string? _undecided;
     private long _commands;
     private long _stateBytes;
     private long _comparedNs = group.Shard.Now;
@@ -46,7 +43,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     internal void Restored()
     {
         Cancel();
-        (HasData, _isUnchecked, _probe, _undecided) = (true, true, null, null);
+        (HasData, _isUnchecked, _probe) = (true, true, null);
     }
 
     internal void Cancel() => _probe?.Cancel();
@@ -57,7 +54,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     {
         // A faulty HotStuff member could ask at every entry.
         bool isTooSoon = group.Options.Byzantine is not null && _shard.Now - _probedNs < PauseNs / 8;
-        (_commands, _comparedNs, _undecided) = (0, _shard.Now, null);
+        (_commands, _comparedNs) = (0, _shard.Now);
         if (isCurrent && !isTooSoon && group.Options.DigestEvery != 0 && _probe is not { Report: null })
         {
             (_uncaptured, _probedNs, _isUnchecked) = (_probe = new StateProbe(group, index), _shard.Now, false);
@@ -89,14 +86,6 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
             }
         }
 
-        if (_undecided is not null && outbox.HasReached(_comparedNs + (StragglerNs / 4)))
-        {
-            group.SetProblem(
-                LogEvent.StateDiverged,
-                $"the state differs from that of replica {_undecided}, and too few replicas have reported to decide "
-                + "which is right. Start or resume the missing ones");
-        }
-
         if (_probe is null && members.Length > 1 && group.Options.DigestEvery != 0 && IsDue(ledger, members)
             && outbox.IsDue(ReleaseAction.Compare, ledger.ComparedAt))
         {
@@ -108,19 +97,14 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
     internal string? Verify(ReleaseLedger ledger, bool isCurrent)
     {
         StateVerdict verdict = VerdictRule.Decide(ledger, group.Configuration, _shard.Replica);
-        if (ledger.Find(_shard.Replica)?.Report is not { } own)
-        {
-            return null;
-        }
-
-        string others = string.Join(", ", ledger.Members
-            .Where(member => member.Report?.DiffersFrom(own) == true).Select(static member => member.Replica).Order());
-        _undecided = verdict == StateVerdict.Open && others.Length > 0 ? others : null;
         if (verdict == StateVerdict.Open)
         {
             return null;
         }
 
+        StateReport own = ledger.Find(_shard.Replica)!.Report!;
+        string others = string.Join(", ", ledger.Members
+            .Where(member => member.Report?.DiffersFrom(own) == true).Select(static member => member.Replica).Order());
         if (verdict == StateVerdict.Confirmed)
         {
             group.ClearProblem(LogEvent.StateDiverged);

@@ -114,13 +114,16 @@ public class SqliteMachineTests
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<SqlNotes>("sql"));
         string directory = cluster.DirectoryOf(1);
         await cluster.StartAllAsync();
+        Assert.Null((await HostCluster.CommitAsync(cluster.Group<SqlNotes>(), "SELECT 1")).Error);
         await cluster.StopAsync(1);
-        using (var other = new SqlRunner(new() { Replica = 1, Directory = directory, Listen = new(0, 0) }))
+        using (var file = new SqliteConnection($"Data Source={directory}/notes.db;Pooling=False"))
         {
-            _ = await other.OpenAsync(default);
+            await file.OpenAsync();
+            using SqliteCommand edit = file.CreateCommand();
+            edit.CommandText = "UPDATE coreengine_schema SET record = 'another schema' WHERE version = 0";
+            Assert.Equal(1, await edit.ExecuteNonQueryAsync());
         }
 
-        File.Move(Path.Combine(directory, "state.db"), Path.Combine(directory, "notes.db"), overwrite: true);
         Exception error = await Assert.ThrowsAsync<InvalidOperationException>(() => cluster.StartAsync(1));
         Assert.StartsWith("Schema was edited", error.Message, StringComparison.Ordinal);
     }

@@ -19,6 +19,7 @@ internal sealed class CommandRunner : IDisposable
     private readonly List<string> _factoryObjects;
     private bool _wasClosed;
     private bool _isRolledBack;
+    private bool _isDetached;
 
     internal CommandRunner(DbConnection connection, Func<bool> isStrict)
     {
@@ -41,6 +42,9 @@ internal sealed class CommandRunner : IDisposable
     /// <summary>The settings with which each command starts.</summary>
     internal string[] Settings { get; set; }
 
+    /// <summary>Whether other connections, and so a restart, no longer see what this one writes.</summary>
+    internal bool IsDetached => _isDetached |= _hooks is { HasMoved: true };
+
     private static bool HasStackTraces =>
         !AppContext.TryGetSwitch("System.Diagnostics.StackTrace.IsSupported", out bool isSupported) || isSupported;
 
@@ -62,6 +66,19 @@ internal sealed class CommandRunner : IDisposable
         return _wasClosed
             ? throw new InvalidOperationException("The application closed Connection. Leave it open, and restart.")
             : new(_hooks);
+    }
+
+    /// <summary>Throws if the file is lost, or if <paramref name="reader"/> sees another one. That is final.</summary>
+    internal void VerifyFile(DbConnection? reader = null)
+    {
+        _isDetached |= reader is not null && !reader.NewestRecord().SequenceEqual(Connection.NewestRecord());
+        if (IsDetached)
+        {
+            throw new InvalidOperationException(
+                $"{Connection.DataSource} was deleted or replaced while it was open, or the connection factory now "
+                + "opens another file. Stop this replica, delete the file with its -wal and -shm files, and start it "
+                + "again, so that the file is rebuilt");
+        }
     }
 
     /// <summary>Runs one of the engine's constant statements, which is compiled only once.</summary>

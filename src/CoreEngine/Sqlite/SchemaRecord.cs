@@ -38,6 +38,11 @@ internal sealed class SchemaRecord
         $"PRAGMA {name} = "
         + connection.Column<long>(name == "case_sensitive_like" ? "SELECT 'a' NOT LIKE 'A'" : $"PRAGMA {name}")[0]);
 
+    /// <returns>Null if there is no record.</returns>
+    internal static string[]? RecordedSettings(DbConnection connection) => Exists(connection)
+        ? connection.Column<string>("SELECT record FROM coreengine_schema WHERE version = -1")[0].Split(';')
+        : null;
+
     internal void Create(DbConnection connection, string[] settings) => connection.Execute(
         """
         CREATE TABLE coreengine_schema (version INTEGER PRIMARY KEY, record TEXT NOT NULL);
@@ -52,9 +57,9 @@ internal sealed class SchemaRecord
     internal List<KeyValuePair<int, string>> Migrations(int after, int upTo) =>
         [.. _scripts.Where(script => script.Key > after && script.Key <= upTo)];
 
-    /// <summary>Throws unless this release would have made the same database.</summary>
-    /// <returns>The recorded settings, or null if there is no record.</returns>
-    internal string[]? Verify(DbConnection connection, int upTo = int.MaxValue)
+    /// <summary>Says why this release would not have made the same database, or returns null.</summary>
+    /// <remarks>Versions above <paramref name="upTo"/> are left to the engine, which pauses the replica.</remarks>
+    internal string? FindDifference(DbConnection connection, int upTo)
     {
         if (!Exists(connection))
         {
@@ -70,11 +75,11 @@ internal sealed class SchemaRecord
             string recorded = rows.GetValueOrDefault(version, "");
             if (recorded != HashOf(version))
             {
-                throw new InvalidOperationException(Explain(version, current, hasRun: recorded.Length > 0));
+                return Explain(version, current, hasRun: recorded.Length > 0);
             }
         }
 
-        return rows[-1].Split(';');
+        return null;
     }
 
     private string Explain(int version, int current, bool hasRun)

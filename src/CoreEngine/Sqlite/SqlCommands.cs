@@ -65,6 +65,12 @@ internal static class SqlCommands
     internal static bool HasTable(this DbConnection connection, string name) =>
         connection.Column<long>("SELECT 1 FROM sqlite_schema WHERE name = $1", name) is not [];
 
+    /// <summary>The progress record that names the database's group and index. Empty if there is none.</summary>
+    internal static byte[] NewestRecord(this DbConnection connection) => connection.HasTable("coreengine_progress")
+        && connection.Column<byte[]>("SELECT record FROM coreengine_progress ORDER BY idx DESC LIMIT 1") is [var record]
+            ? record
+            : [];
+
     internal static List<T> Column<T>(this DbConnection connection, string sql, params ReadOnlySpan<object?> values) =>
         connection.Query(sql, static row => row.GetFieldValue<T>(0), values);
 

@@ -25,7 +25,7 @@ internal sealed unsafe class SqlHooks : IDisposable
     private const int Allow = 0, Deny = 1, Ignore = 2;
     private const int Delete = 9, DropTable = 11, Insert = 18, Pragma = 19, Read = 20, Select = 21, Transaction = 22;
     private const int Update = 23, Attach = 24, Analyze = 28, Function = 31, Savepoint = 32, Recursive = 33;
-    private const int DeferredForeignKeys = 10, WriteTransaction = 2;
+    private const int DeferredForeignKeys = 10, WriteTransaction = 2, FileHasMoved = 20;
 
     /// <summary>These give equal results on all replicas. What they set lasts until the command ends.</summary>
     private static readonly HashSet<string> RepeatablePragmas = new(
@@ -90,6 +90,16 @@ internal sealed unsafe class SqlHooks : IDisposable
         {
             int count, highest;
             return Api.DbStatus(_db, DeferredForeignKeys, &count, &highest, 0) == 0 && count > 0;
+        }
+    }
+
+    /// <summary>The path no longer leads to the open file. Windows prevents that, and does not answer.</summary>
+    internal bool HasMoved
+    {
+        get
+        {
+            int hasMoved = 0;
+            return Api.FileControl(_db, null, FileHasMoved, &hasMoved) == 0 && hasMoved != 0;
         }
     }
 

@@ -69,6 +69,9 @@ internal static unsafe class Sqlite3
         internal static readonly delegate* unmanaged<nint, int, int*, int*, int, int> DbStatus =
             (delegate* unmanaged<nint, int, int*, int*, int, int>)Find("db_status");
 
+        internal static readonly delegate* unmanaged<nint, byte*, int, int*, int> FileControl =
+            (delegate* unmanaged<nint, byte*, int, int*, int>)Find("file_control");
+
         internal static readonly delegate* unmanaged<nint, long, void> SetLastInsertRowid =
             (delegate* unmanaged<nint, long, void>)Find("set_last_insert_rowid");
 

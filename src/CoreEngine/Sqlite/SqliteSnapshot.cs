@@ -25,15 +25,16 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
     private readonly DbConnection _connection;
     private readonly ApplyRules _rules;
 
-    internal SqliteSnapshot(DbConnection connection, ApplyRules rules)
+    internal SqliteSnapshot(DbConnection connection, CommandRunner writer, ApplyRules rules)
     {
         (_connection, _rules) = (connection, rules);
         try
         {
             // The first read fixes what the transaction sees.
             _ = _connection.Execute("BEGIN; SELECT count(*) FROM sqlite_schema");
+            writer.VerifyFile(_connection);
         }
-        catch (DbException)
+        catch (Exception error) when (error is DbException or InvalidOperationException)
         {
             Dispose();
             throw;
@@ -79,12 +80,7 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
         DbCommand? command = null;
         try
         {
-            // Virtual tables have no root page, and go before the tables that store them.
-            target.Query(
-                $"SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND {Replicated} "
-                    + "ORDER BY rootpage",
-                static row => $"DROP {row.GetString(0)} IF EXISTS main.{Quote(row.GetString(1))}")
-                .ForEach(drop => target.Execute(drop));
+            DropReplicated(target);
             bool hasSequences = false;
             await foreach (object[] step in RowStream.ReadAsync(reader, cancellationToken).ConfigureAwait(false))
             {
@@ -109,6 +105,12 @@ internal sealed class SqliteSnapshot : IComparableState, IDisposable
             _ = target.Execute($"{settings}; PRAGMA writable_schema = RESET");
         }
     }
+
+    /// <remarks>Virtual tables have no root page, and go before the tables that store them.</remarks>
+    internal static void DropReplicated(DbConnection target) => target.Query(
+        $"SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND {Replicated} ORDER BY rootpage",
+        static row => $"DROP {row.GetString(0)} IF EXISTS main.{Quote(row.GetString(1))}")
+        .ForEach(drop => target.Execute(drop));
 
     private static void Run(DbConnection target, object[] step, ref DbCommand? command)
     {

@@ -7,6 +7,7 @@ using System.Linq;
 using System.Text.Json.Serialization;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Apply;
 using CoreEngine.Sqlite;
 using CoreEngine.Typed;
 
@@ -18,6 +19,9 @@ namespace CoreEngine;
 /// file, which nothing else may write. Dispose the state machine after the engine.</remarks>
 public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMachine<TCommand, TReply>, IDisposable
 {
+    /// <summary>The index of a progress row that only a file with nothing but its initial content has.</summary>
+    private const long Unused = -1;
+
     private readonly Func<DbConnection> _connect;
     private CommandRunner? _runner;
     private SchemaRecord? _record;
@@ -74,6 +78,12 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
                 $"A migration's version is above ApplicationVersion, {ApplicationVersion}. Raise ApplicationVersion");
         }
 
+        if (_runner is { IsDetached: true })
+        {
+            _runner.Dispose();
+            _runner = null;
+        }
+
         _runner ??= new(SqlConnections.Open(_connect, null), () => Rules.IsStrict);
         using CommandRunner.EngineScope scope = Runner.Enter();
         if (Runner.FindLimitation() is { } limitation)
@@ -82,7 +92,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
         }
 
         bool isNew = !Connection.HasTable("coreengine_progress");
-        if (isNew && Connection.Column<long>("SELECT 1 FROM sqlite_schema") is not [])
+        if (isNew && Connection.Column<long>("SELECT 1 FROM sqlite_schema WHERE name <> 'sqlite_sequence'") is not [])
         {
             throw new InvalidOperationException(
                 $"{Connection.DataSource} has tables that were not replicated. Use a new file, and import the data "
@@ -96,13 +106,20 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
 
         // A power loss may undo the latest transactions, which the engine then applies again from its log.
         _ = Connection.Execute("PRAGMA synchronous = NORMAL");
+        if (!isNew && VerifySchema(Connection))
+        {
+            Clear();
+            isNew = true;
+        }
+
         if (isNew)
         {
             Create();
         }
 
         Load();
-        return new((ulong)Connection.Column<long>("SELECT coalesce(max(idx), 0) FROM coreengine_progress")[0]);
+        const string Newest = "SELECT coalesce(max(idx), 0) FROM coreengine_progress WHERE idx >= 0";
+        return new((ulong)Connection.Column<long>(Newest)[0]);
     }
 
     /// <inheritdoc/>
@@ -115,6 +132,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     {
         ArgumentNullException.ThrowIfNull(batch);
         using CommandRunner.EngineScope scope = Runner.Enter();
+        Runner.VerifyFile();
         PrepareConnection();
         try
         {
@@ -136,7 +154,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
                 """,
                 (long)batch.LastIndex,
                 batch.CreateRecord(),
-                (long)batch.KeepFrom,
+                batch is { Commands.Count: 0, Rise: null, KeepFrom: 0 } ? Unused : (long)batch.KeepFrom,
                 unchecked((long)RejectionDigest));
         }
         finally
@@ -152,16 +170,16 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     public sealed override ISnapshot Capture()
     {
         using CommandRunner.EngineScope scope = Runner.Enter();
+        Runner.VerifyFile();
         PrepareConnection();
-        return new SqliteSnapshot(SqlConnections.Open(_connect, Connection), Rules);
+        return new SqliteSnapshot(SqlConnections.Open(_connect, Connection), Runner, Rules);
     }
 
     /// <inheritdoc/>
     public sealed override async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken)
     {
         using CommandRunner.EngineScope scope = Runner.Enter();
-        await SqliteSnapshot.RestoreAsync(Connection, reader, () => Record.Verify(Connection), cancellationToken)
-            .ConfigureAwait(false);
+        await SqliteSnapshot.RestoreAsync(Connection, reader, VerifyRestored, cancellationToken).ConfigureAwait(false);
         Load();
     }
 
@@ -207,11 +225,42 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
         try
         {
             using DbConnection connection = SqlConnections.Open(_connect, _runner?.Connection);
-            _ = Record.Verify(connection, ApplicationVersion);
+            _ = VerifySchema(connection);
         }
         catch (DbException)
         {
             // OpenAsync tries again, and reports a database that cannot be read as the group's fault.
+        }
+    }
+
+    /// <summary>Throws if this release would not have made the file, unless nothing in the file is needed.</summary>
+    /// <returns>Whether the file must be created again. One whose restore is unfinished is restored again.</returns>
+    private bool VerifySchema(DbConnection connection)
+    {
+        if (Record.FindDifference(connection, ApplicationVersion) is not { } difference
+            || ProgressRecord.Decode(connection.NewestRecord()) is { IsRestoring: true })
+        {
+            return false;
+        }
+
+        if (connection.Column<long>("SELECT 1 FROM coreengine_progress WHERE idx = $1", Unused) is [])
+        {
+            throw new InvalidOperationException(
+                $"{difference}. If this release is right and a faulty one wrote {connection.DataSource}, delete that "
+                + "file while the replica is stopped, so that it is rebuilt");
+        }
+
+        return true;
+    }
+
+    private void VerifyRestored()
+    {
+        string? problem = Connection.HasTable("coreengine_state")
+            ? Record.FindDifference(Connection, ApplicationVersion)
+            : "The snapshot is not of a replicated database. Restore a backup, or rebuild this replica from a peer";
+        if (problem is not null)
+        {
+            throw new InvalidOperationException(problem);
         }
     }
 
@@ -227,16 +276,34 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
         }
     }
 
+    private void Clear()
+    {
+        try
+        {
+            _ = Connection.Execute("PRAGMA foreign_keys = 0; BEGIN IMMEDIATE");
+            SqliteSnapshot.DropReplicated(Connection);
+            _ = Connection.Execute("DROP TABLE coreengine_progress; PRAGMA user_version = 0; COMMIT");
+        }
+        finally
+        {
+            Connection.RollBack();
+            _ = Connection.Execute(string.Join(';', Runner.FactorySettings.SkipLast(1)));
+        }
+    }
+
     private void Create()
     {
         try
         {
-            _ = Connection.Execute("""
+            _ = Connection.Execute(
+                """
                 BEGIN IMMEDIATE;
                 CREATE TABLE coreengine_progress (idx INTEGER PRIMARY KEY, record BLOB NOT NULL);
                 CREATE TABLE coreengine_state (digest INTEGER NOT NULL);
                 INSERT INTO coreengine_state VALUES (0);
-                """);
+                INSERT INTO coreengine_progress VALUES ($1, x'00');
+                """,
+                Unused);
             _ = Runner.Run(SqlScope.Schema, default, () => Connection.Execute($"{Schema};"));
             Record.Create(Connection, Runner.FactorySettings);
             _ = Connection.Execute("COMMIT");
@@ -250,7 +317,7 @@ public abstract class SqliteStateMachine<TCommand, TReply> : PersistentStateMach
     private void Load()
     {
         RejectionDigest = unchecked((ulong)Connection.Column<long>("SELECT digest FROM coreengine_state")[0]);
-        string[]? settings = Record.Verify(Connection);
+        string[]? settings = SchemaRecord.RecordedSettings(Connection);
         (Runner.Settings, _isRecorded, _isReset) = (settings ?? Runner.FactorySettings, settings is not null, false);
         if (Runner.Settings.Except(Runner.FactorySettings).ToArray() is [_, ..] kept)
         {

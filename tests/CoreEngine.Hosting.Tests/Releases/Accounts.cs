@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
@@ -47,6 +48,8 @@ internal sealed record Release(int Version = 0, string Unit = "")
     internal bool Rebuilds { get; init; }
 
     internal string? Skips { get; init; }
+
+    internal string ColumnType { get; init; } = "INTEGER";
 
     /// <summary>A change of behaviour that no version announces.</summary>
     internal long Fee { get; init; }
@@ -137,7 +140,11 @@ internal sealed class SqlAccount<T>(Release release, string path)
 
     protected override int ApplicationVersion => release.Version;
 
-    protected override string Schema => "CREATE TABLE account (balance INTEGER); INSERT INTO account VALUES (0)";
+    protected override string Schema =>
+        $"CREATE TABLE account (balance {release.ColumnType}); INSERT INTO account VALUES (0)";
+
+    protected override IReadOnlyDictionary<int, string> SchemaMigrations => Enumerable.Range(1, release.Version)
+        .ToDictionary(static version => version, static version => $"ALTER TABLE account ADD since{version}");
 
     public ValueTask<CommandResult<string>> ProposeAsync(Group group, IChange command, IdempotencyKey key) =>
         group.As<SqlAccount<T>>().ProposeAsync((T)command, key);

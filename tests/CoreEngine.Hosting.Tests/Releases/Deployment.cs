@@ -49,6 +49,8 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
 
     internal IAccount MachineOf(uint replica) => _running[replica].Machine;
 
+    internal string DatabaseOf(uint replica) => Path.Combine(_root, $"{replica}.db");
+
     internal async Task StopAsync(uint replica)
     {
         await _cluster[replica].DisposeAsync();
@@ -125,7 +127,7 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
         {
             StateKind.Memory => new MemoryAccount<TCommand>(release),
             StateKind.Outbox => new OutboxAccount<TCommand>(release),
-            _ => new SqlAccount<TCommand>(release, Path.Combine(_root, $"{replica}.db")),
+            _ => new SqlAccount<TCommand>(release, DatabaseOf(replica)),
         };
         options = options with
         {

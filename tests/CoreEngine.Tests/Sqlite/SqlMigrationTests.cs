@@ -85,6 +85,60 @@ public sealed class SqlMigrationTests : IDisposable
     }
 
     [Fact]
+    public async Task A_release_below_a_recorded_migration_opens_and_restores_without_a_change()
+    {
+        SqlReplica newer = await _replicas.OpenAsync(Schema, "x", migrations: new() { [1] = Rebuild, [2] = AddCredit });
+        await newer.RaiseAsync(0, 2);
+        byte[] before = await newer.SnapshotAsync();
+        newer.Dispose();
+
+        SqlReplica older = await _replicas.OpenAsync(Schema, "x", migrations: new() { [1] = Rebuild });
+        SqlReplica oldest = await _replicas.OpenAsync(Schema);
+        await oldest.RebuildFromAsync(older);
+        Assert.Equal(1UL, older.Index);
+        Assert.Equal(before, await older.SnapshotAsync());
+        Assert.Equal(before, await oldest.SnapshotAsync());
+    }
+
+    [Fact]
+    public async Task A_file_of_another_schema_is_created_again_only_if_it_has_had_no_command()
+    {
+        const string Faulty = $"""
+            {Schema} CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT, user REFERENCES users);
+            INSERT INTO a VALUES (7, 1); CREATE VIRTUAL TABLE f USING fts5(text); PRAGMA user_version = 3
+            """;
+        SqlReplica replica = await _replicas.OpenAsync(Faulty, "x");
+        _ = await replica.SendAsync("SELECT 1");
+        replica.Dispose();
+        Exception error = await Assert.ThrowsAsync<InvalidOperationException>(() => _replicas.OpenAsync(Schema, "x"));
+        Assert.Matches("Undo the edit.*x.db, delete that file while the replica is stopped", error.Message);
+
+        replica = await _replicas.OpenAsync(Faulty, "y");
+        replica.Index = 3;
+        _ = await replica.BatchAsync();
+        replica.Dispose();
+        replica = await _replicas.OpenAsync(Schema, "y");
+        Assert.Equal(0UL, replica.Index);
+        Assert.Equal("1", replica.Rows("SELECT * FROM pragma_foreign_keys"));
+        Assert.Equal(await (await _replicas.OpenAsync(Schema)).SnapshotAsync(), await replica.SnapshotAsync());
+    }
+
+    [Fact]
+    public async Task A_refused_restore_does_not_block_the_right_release()
+    {
+        SqlReplica source = await _replicas.OpenAsync(Schema);
+        _ = await source.SendAsync("INSERT INTO orders VALUES (1)");
+        SqlReplica replica = await _replicas.OpenAsync("CREATE TABLE other (n)", "x");
+        await replica.BeginRestoreAsync(source.Index);
+        _ = await Assert.ThrowsAsync<InvalidOperationException>(() => replica.RebuildFromAsync(source));
+        replica.Dispose();
+
+        replica = await _replicas.OpenAsync(Schema, "x");
+        await replica.RebuildFromAsync(source);
+        Assert.Equal(source.Hash(), replica.Hash());
+    }
+
+    [Fact]
     public async Task Whitespace_and_comments_may_change()
     {
         string formatted = $"-- it's new\r\n{Schema.Replace(", ", "/* ' */,\r\n\t", StringComparison.Ordinal)} -- end";

@@ -44,7 +44,7 @@ internal sealed class SqlReplica(string schema, Func<DbConnection> connect)
         var replies = new ReplyBuffer();
         List<PersistentCommand> entries =
             [.. commands.Select(sql => new PersistentCommand(++Index, 1, Stamp, Encoding.UTF8.GetBytes(sql)))];
-        await ApplyAsync(new(entries, Index, 0, replies, static () => [1]), default);
+        await ApplyAsync(new(entries, Index, 0, replies, () => BitConverter.GetBytes(Index)), default);
         return [.. entries.Select(entry => replies.Take(entry.Index).ToArray()).Select(static reply =>
             (reply[0] == (byte)CommandStatus.Applied ? "" : "!") + Encoding.UTF8.GetString(reply.AsSpan(1)))];
     }
@@ -56,6 +56,10 @@ internal sealed class SqlReplica(string schema, Func<DbConnection> connect)
         var rise = new VersionRise(from, new(++Index, 1, Stamp) { ApplicationVersion = to });
         await ApplyAsync(new([], Index, 0, null, static () => [1]) { Rise = rise }, default);
     }
+
+    /// <summary>Stores the record with which the engine begins a restore.</summary>
+    internal async Task BeginRestoreAsync(ulong index) => await ApplyAsync(
+        new([], index, index, null, () => ProgressRecord.Encode(default, index + 1, index, true, default)), default);
 
     internal async Task<byte[]> SnapshotAsync()
     {

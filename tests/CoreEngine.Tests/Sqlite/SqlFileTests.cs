@@ -1,0 +1,91 @@
+// Goal: a replica whose file is gone never passes another file off as its state, and a restart rebuilds the file.
+using System;
+using System.IO;
+using System.Threading.Tasks;
+using Xunit;
+
+namespace CoreEngine.Tests.Sqlite;
+
+public sealed class SqlFileTests : IDisposable
+{
+    private const string Schema = "CREATE TABLE t (n)";
+    private const string Insert = "INSERT INTO t VALUES (1)";
+
+    private readonly SqlReplicas _replicas = new();
+
+    public void Dispose() => _replicas.Dispose();
+
+    /// <summary>The replacement is at the same index. Windows does not let an open file go.</summary>
+    [Theory]
+    [InlineData("x.db*", null)]
+    [InlineData("x.db", null)]
+    [InlineData("x.db", "empty")]
+    [InlineData("x.db", "other.db")]
+    public async Task A_lost_file_stops_captures_and_batches_until_a_restart(string lost, string? replacement)
+    {
+        SqlReplica replica = await _replicas.OpenAsync(Schema, "x");
+        SqlReplica other = await _replicas.OpenAsync(Schema, "other");
+        _ = await replica.SendAsync(Insert);
+        _ = await other.SendAsync("INSERT INTO t VALUES (2)");
+        other.Dispose();
+        await File.WriteAllBytesAsync(PathOf("empty"), []);
+        if (OperatingSystem.IsWindows())
+        {
+            _ = Assert.Throws<IOException>(() => File.Delete(PathOf("x.db")));
+            return;
+        }
+
+        Array.ForEach(Directory.GetFiles(_replicas.Root, lost), File.Delete);
+        if (replacement is not null)
+        {
+            File.Move(PathOf(replacement), PathOf("x.db"));
+        }
+
+        await AssertStoppedAsync(replica);
+        if (replacement == "other.db")
+        {
+            File.Delete(PathOf("x.db"));
+        }
+
+        Assert.Equal(0UL, await replica.OpenAsync(default));
+        _ = await replica.SendAsync(Insert);
+        SqlReplica rebuilt = await _replicas.OpenAsync(Schema);
+        await rebuilt.RebuildFromAsync(replica);
+        Assert.Equal("1", rebuilt.Rows("SELECT n FROM t"));
+    }
+
+    [Theory]
+    [InlineData("missing")]
+    [InlineData("behind")]
+    public async Task A_capture_that_sees_another_database_stops_the_replica(string other)
+    {
+        _ = await (await _replicas.OpenAsync(Schema, "behind")).SendAsync(Insert);
+        string file = "x";
+        SqlReplica replica = await _replicas.OpenAsync(
+            Schema, prepare: connection => connection.ConnectionString = $"Data Source={PathOf(file)}.db");
+        _ = await replica.BatchAsync(Insert, Insert);
+        file = other;
+        await AssertStoppedAsync(replica);
+    }
+
+    [Fact]
+    public async Task A_snapshot_without_the_engines_tables_replaces_nothing()
+    {
+        SqlReplica source = await _replicas.OpenAsync(Schema, isStrict: false);
+        _ = source.Rows("DROP TABLE t; DROP TABLE coreengine_state");
+        SqlReplica replica = await _replicas.OpenAsync(Schema);
+        _ = await replica.SendAsync(Insert);
+        _ = await Assert.ThrowsAsync<InvalidOperationException>(() => replica.RebuildFromAsync(source));
+        Assert.Equal("1", replica.Rows("SELECT n FROM t"));
+    }
+
+    private static async Task AssertStoppedAsync(SqlReplica replica)
+    {
+        const string Expected = "x.db was deleted or replaced.*so that the file is rebuilt";
+        Assert.Matches(Expected, Assert.Throws<InvalidOperationException>(replica.Capture).Message);
+        Exception error = await Assert.ThrowsAsync<InvalidOperationException>(() => replica.SendAsync(Insert));
+        Assert.Matches(Expected, error.Message);
+    }
+
+    private string PathOf(string name) => Path.Combine(_replicas.Root, name);
+}

@@ -30,7 +30,7 @@ internal enum ReleaseAction : byte
     /// <summary>HotStuff snapshots differed, so the next ones omit the replies that older releases gave.</summary>
     OmitReplies,
 
-    /// <summary>Snapshots still differ, so the next ones sort dictionaries and sets.</summary>
+    /// <summary>HotStuff snapshots differed, so the next ones sort dictionaries and sets.</summary>
     Sort,
 }
 

@@ -50,17 +50,15 @@ internal sealed class ReleaseLedger
     /// <summary>Snapshots sort dictionaries and sets. Until that is needed, they keep the order of insertion.</summary>
     internal bool IsSorted { get; private set; }
 
-    /// <summary>The next step that could make differing snapshots equal, or null if none is left.</summary>
-    internal ReleaseAction? SnapshotRemedy => !IsStrict ? null
-        : RepliesKeptAfter < ChangedAt ? ReleaseAction.OmitReplies
-        : IsSorted ? null
-        : ReleaseAction.Sort;
-
     /// <summary>The first command shape that was announced in strict mode.</summary>
     internal byte[] Baseline { get; private set; } = [];
 
     /// <summary>In the order of their announcements.</summary>
     internal IReadOnlyList<LedgerMember> Members => _members;
+
+    private bool CanOmitReplies => IsStrict && RepliesKeptAfter < ChangedAt;
+
+    private bool CanSort => IsStrict && !IsSorted;
 
     /// <returns>Null if the section is malformed. An empty one gives a ledger that is not strict.</returns>
     internal static ReleaseLedger? Read(ReadOnlySpan<byte> section)
@@ -99,6 +97,11 @@ internal sealed class ReleaseLedger
 
     internal LedgerMember? Find(uint replica) => PositionOf(replica) is >= 0 and int at ? _members[at] : null;
 
+    /// <summary>The next step that could make differing snapshots equal, or null if none is left.</summary>
+    /// <param name="isDeploying">Members run different releases, so their replies are the likelier cause.</param>
+    internal ReleaseAction? SnapshotRemedy(bool isDeploying) =>
+        CanOmitReplies && (isDeploying || !CanSort) ? ReleaseAction.OmitReplies : CanSort ? ReleaseAction.Sort : null;
+
     /// <summary>Whether an entry has an effect. Several members may propose the same thing at once.</summary>
     internal bool Accepts(ReleaseEntry entry) => entry.Action switch
     {
@@ -106,7 +109,8 @@ internal sealed class ReleaseLedger
         ReleaseAction.Raise => IsStrict && entry.Basis == RaisedAt && entry.Value > Version,
         ReleaseAction.Compare => IsStrict && entry.Basis == ComparedAt,
         ReleaseAction.Report => entry.Basis == ComparedAt && ComparedAt != 0 && Find(entry.Replica) is { Report: null },
-        ReleaseAction.OmitReplies or ReleaseAction.Sort => entry.Action == SnapshotRemedy,
+        ReleaseAction.OmitReplies => CanOmitReplies,
+        ReleaseAction.Sort => CanSort,
         _ => true,
     };
 

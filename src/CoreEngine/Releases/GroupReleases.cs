@@ -65,8 +65,6 @@ internal sealed class GroupReleases : IReleaseStage
     /// <inheritdoc cref="RebuildRequests.Open"/>
     internal Dictionary<uint, ulong> Rebuilds => _rebuilds.Open;
 
-    private SnapshotAgreement? Agreement => _snapshots.Signed?.Agreement;
-
     /// <summary>The operator keeps the group readable by older builds.</summary>
     private bool IsDisabled => _group.EngineOptions.MaxFeatureLevel < FeatureLevels.Releases && !_ledger.IsStrict;
 
@@ -196,10 +194,9 @@ internal sealed class GroupReleases : IReleaseStage
             _comparison.Propose(_ledger, _negotiation.Members);
         }
 
-        Agreement?.HasMixedReleases = _negotiation.IsMixed;
-        if (Agreement is { NeedsRemedy: true, Remedy: { } remedy } && _outbox.IsDue(remedy, _ledger.ChangedAt))
+        if (_snapshots.Signed?.Agreement is { } agreement)
         {
-            _outbox.Propose(new(remedy, _group.Shard.Replica));
+            EqualizeSnapshots(agreement);
         }
 
         if (_snapshotAfter != 0 && Gate.IsOpen && _group.Frontiers.Applied >= _snapshotAfter)
@@ -242,6 +239,16 @@ internal sealed class GroupReleases : IReleaseStage
             : EntryIdentity.Read(kind, payload) != ReleaseEntry.Identity
                 || ReleaseEntry.Read(body) is not { Action: ReleaseAction.Raise } raise
                 || raise.Value <= _negotiation.Version;
+    }
+
+    private void EqualizeSnapshots(SnapshotAgreement agreement)
+    {
+        (agreement.HasMixedReleases, agreement.Remedy) =
+            (_negotiation.IsMixed, _ledger.SnapshotRemedy(_negotiation.IsMixed));
+        if (agreement is { NeedsRemedy: true, Remedy: { } remedy } && _outbox.IsDue(remedy, _ledger.ChangedAt))
+        {
+            _outbox.Propose(new(remedy, _group.Shard.Replica));
+        }
     }
 
     /// <returns>False if the replica has paused or stopped, and must not apply the entry.</returns>
@@ -359,7 +366,6 @@ internal sealed class GroupReleases : IReleaseStage
         _machine.Rules = new ApplyRules(_ledger.IsStrict, _ledger.Version, _ledger.IsSorted);
         _applier.Sessions.IsStrict = _ledger.IsStrict;
         _applier.Sessions.RepliesKeptAfter = _ledger.RepliesKeptAfter;
-        Agreement?.Remedy = _ledger.SnapshotRemedy;
         _negotiation.LedgerChanged(_ledger);
         WakeUp();
     }

@@ -20,6 +20,8 @@ internal sealed class ReadOnlyState
 {
     public List<string> Names { get; } = [];
 
+    public Stack<string> Undo { get; set; } = [];
+
     public KeyValuePair<int, Guid?> Pair { get; set; }
 }
 

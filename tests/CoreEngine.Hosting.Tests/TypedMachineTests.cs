@@ -123,15 +123,25 @@ public class TypedMachineTests
     {
         Assert.Matches("JsonSerializable", Assert.Throws<ArgumentException>(() => new Holder<decimal>()).Message);
         Assert.Matches("Item1", Assert.Throws<ArgumentException>(() => new Holder<List<(int, int)>>()).Message);
-        Assert.Matches("_count", Assert.Throws<ArgumentException>(() => new Holder<PrivateState>()).Message);
+        Assert.Matches(
+            "_count.*internal.*JsonConverter",
+            Assert.Throws<ArgumentException>(() => new Holder<PrivateState>()).Message);
 
         await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Holder<ReadOnlyState>>("names"));
         await cluster.StartAllAsync();
         IGroup<Holder<ReadOnlyState>> names = cluster.Group<Holder<ReadOnlyState>>();
         Assert.Null((await names.ProposeAsync("a")).Reply);
+        Assert.True((await names.Group.SnapshotAsync()).IsTaken);
+        await cluster.StopAsync(1);
+        await cluster.StartAllAsync();
+        names = cluster.Group<Holder<ReadOnlyState>>();
+        Assert.Null((await names.ProposeAsync("b")).Reply);
+        Assert.Equal(["a", "b"], names.Machine.State.Names);
+
+        // JSON reverses a stack, which now has two items.
         Assert.Equal(RefusalCode.SnapshotFailed, (await names.Group.SnapshotAsync()).Refusal.Code);
         await cluster.StopAsync(1);
-        Assert.Contains(cluster.Log, static line => line.Contains("public setter", StringComparison.Ordinal));
+        Assert.Contains(cluster.Log, static line => line.Contains("ReadOnlyState.Undo", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -153,6 +163,7 @@ public class TypedMachineTests
         protected override string? Apply(string command, CommandContext context)
         {
             (State as ReadOnlyState)?.Names.Add(command);
+            (State as ReadOnlyState)?.Undo.Push(command);
             return null;
         }
     }

@@ -67,8 +67,9 @@ internal sealed class JsonFormat<T> : IJsonFormat<T>
         if (contract.Kind == JsonTypeInfoKind.Object && FindSkipped(type, json.Options.IncludeFields) is { } name)
         {
             throw new ArgumentException(
-                $"JSON would lose {type.Name}.{name}. Make it a public property, or mark it with "
-                + "[JsonInclude] or [JsonIgnore]. For tuples, set IncludeFields in [JsonSourceGenerationOptions].",
+                $"JSON would lose {type.Name}.{name}. Make it a public property, or an internal one with "
+                + "[JsonInclude], or mark it with [JsonIgnore]. For a type that you cannot change, add a "
+                + "JsonConverter. For tuples, set IncludeFields in [JsonSourceGenerationOptions].",
                 nameof(json));
         }
 

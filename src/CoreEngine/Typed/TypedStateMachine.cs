@@ -5,6 +5,7 @@ using System.Linq;
 using System.Numerics;
 using System.Threading;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
@@ -147,8 +148,9 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         catch (Exception error) when (!IsLocalFailure(error))
         {
             Warn($"cannot serialize the reply at index {index}", error);
-            const string Text = "The command was applied, but its reply cannot be serialized. See the replica's log.";
-            return ReplyCodec.WriteError(_reply, CommandStatus.ReplyLost, Text);
+            const string Text = "The command was applied, but its reply cannot be serialized. ";
+            string cause = error is UnserializableException ? error.Message : "See the replica's log.";
+            return ReplyCodec.WriteError(_reply, CommandStatus.ReplyLost, Text + cause);
         }
     }
 

@@ -8,6 +8,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using CoreEngine.Model;
 using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
 using Xunit;
 
 namespace CoreEngine.Tests.Application;
@@ -119,7 +120,8 @@ public sealed partial class JsonCommandTests
 
         Assert.Equal(("a", 3), (read.Lines.Single(), read.Paid));
         Assert.Equal("""{"price":1}""", Write(Format<Sale>().ForReplies(() => false), new Special(1, 2)));
-        _ = Assert.Throws<NotSupportedException>(() => Write(Format<Sale>().ForReplies(() => true), new Special(1, 2)));
+        _ = Assert.Throws<UnserializableException>(
+            () => Write(Format<Sale>().ForReplies(() => true), new Special(1, 2)));
     }
 
     [Fact]

@@ -16,6 +16,7 @@ internal struct Inspector(
     /// <summary>The objects seen so far, and whether each can be changed through the member that held it.</summary>
     private Dictionary<object, bool>? _seen;
     private (object? Value, bool IsMutable) _first;
+    private int _depth;
 
     /// <summary>A reply only has to keep its data, since no command will change it or look up its keys.</summary>
     private readonly bool IsReply => contract.Use == JsonUse.Reply;
@@ -58,7 +59,17 @@ internal struct Inspector(
                 + "or an ID, use read-only types, or set ReferenceHandler to Preserve in the JSON context.";
         }
 
-        return actual.IsCollection ? VisitItems(value, actual) : VisitMembers(value, actual);
+        return VisitParts(value, actual);
+    }
+
+    /// <summary>The generated code writes deeper than it reads.</summary>
+    private string? VisitParts(object value, Shape shape)
+    {
+        string? loss = ++_depth > contract.MaxDepth && !contract.KeepsReferences ? UnserializableException.TooDeep
+            : shape.IsCollection ? CollectionFields.FindLoss(value, shape, contract) ?? VisitItems(value, shape)
+            : VisitMembers(value, shape);
+        _depth--;
+        return loss;
     }
 
     private readonly string? VisitScalar(object value, Shape shape) =>

@@ -78,6 +78,8 @@ internal sealed class JsonContract
     internal bool KeepsReferences =>
         _original.ReferenceHandler is { } handler && handler != ReferenceHandler.IgnoreCycles;
 
+    internal int MaxDepth => _original.MaxDepth == 0 ? 64 : _original.MaxDepth;
+
     /// <summary>Only reading a value back shows whether it survives.</summary>
     internal bool NeedsReadBack { get; private set; }
 
@@ -115,6 +117,13 @@ internal sealed class JsonContract
             throw;
         }
     }
+
+    /// <summary>Writes a part of a value and reads it back. Returns null if that throws.</summary>
+    internal object? Copy(object value, Type declared) => Attempt(() =>
+    {
+        JsonTypeInfo type = Reading.Options.GetTypeInfo(declared);
+        return JsonSerializer.Deserialize(JsonSerializer.SerializeToUtf8Bytes(value, type), type);
+    });
 
     private object? WithComparer(object? root) => Comparer?.Apply(root) ?? root;
 
@@ -173,7 +182,7 @@ internal sealed class JsonContract
             property.Set = member.Assign;
         }
 
-        bool needsValue = Use == JsonUse.State || (Use == JsonUse.Command && member.HasInitializer);
+        bool needsValue = Use == JsonUse.State || (Use != JsonUse.OldState && member.HasInitializer);
         if (needsValue && member is { IsOmittable: true, IsComputed: false, Get: not null })
         {
             property.ShouldSerialize = static (_, _) => true;
@@ -217,8 +226,9 @@ internal sealed class JsonContract
             shape.Item = Describe(contract.ElementType!);
             shape.Key = contract.KeyType is { } key ? Describe(key).AsKey() : Shape.Any;
 
-            // Stacks come back reversed.
-            NeedsReadBack |= type.Name.Contains("Stack", StringComparison.Ordinal);
+            // Stacks come back reversed, and some collections can be written but not created.
+            NeedsReadBack |= type.Name.Contains("Stack", StringComparison.Ordinal)
+                || Attempt(() => JsonSerializer.Deserialize(shape.Kind == Shape.Map ? "{}" : "[]", contract)) is null;
         }
 
         shape.Seal();
@@ -256,9 +266,8 @@ internal sealed class JsonContract
     private void NoteRisks(JsonTypeInfo contract, JsonMember[] members)
     {
         bool hasParameters = members.Any(static member => member.Parameter is not null);
-        bool isRecord = contract.Type.IsAssignableTo(typeof(ITuple)) || members.All(
-            static member => member.Parameter is null || member.Set is not null);
-        NeedsReadBack |= !isRecord || members.Any(static member => !member.IsPlain || member.Comparer is not null)
+        NeedsReadBack |= contract.Type.IsAssignableTo(typeof(IJsonOnDeserialized))
+            || members.Any(static member => !member.IsPlain || member.Comparer is not null)
             || (contract.PreferredPropertyObjectCreationHandling ?? _original.PreferredObjectCreationHandling) != 0
             || members.Any(static member => member.Property.ObjectCreationHandling is not null);
         HasUncertainInitializers |=

@@ -30,6 +30,7 @@ internal sealed class JsonMember
         if (!IsComputed)
         {
             FindStorage();
+            IsPlain &= !MayTransform(samples);
         }
     }
 
@@ -72,6 +73,10 @@ internal sealed class JsonMember
     /// <summary>Returns a value's JSON as this member writes it, or null if it has none.</summary>
     internal string? Render(object? value) => JsonContract.Attempt(
         () => JsonSerializer.Serialize(value, _options.GetTypeInfo(Property.PropertyType)));
+
+    internal bool CanCarry(object value) => Render(value) is { } json && ((Set is null && Parameter is null)
+        || JsonContract.Attempt(() => JsonSerializer.Deserialize(json, _options.GetTypeInfo(Property.PropertyType)))
+            is not null);
 
     internal void Assign(object owner, object? value) => Set!(owner, Comparer?.Apply(value) ?? value);
 
@@ -132,6 +137,21 @@ internal sealed class JsonMember
         {
             FindHiddenSetter(hasSetter ? source : null, field);
         }
+    }
+
+    /// <summary>Only generated accessors, and parameters that look like a positional record's, are trusted.</summary>
+    private bool MayTransform(object[] samples)
+    {
+        if (Parameter is not null && (Set is null || samples is []
+            || (Property.AttributeProvider is MemberInfo member && member.Name != Parameter.Name)
+            || !Equals(JsonContract.Attempt(() => Get?.Invoke(samples[0])),
+                ObjectBuilder.SampleOf(Property.PropertyType) ?? DefaultOf(Property.PropertyType))))
+        {
+            return true;
+        }
+
+        return !IsComputed && RuntimeFeature.IsDynamicCodeSupported && Property.AttributeProvider is PropertyInfo source
+            && !source.GetAccessors(true).All(static each => each.IsDefined(typeof(CompilerGeneratedAttribute)));
     }
 
     private void FindHiddenSetter(PropertyInfo? settable, FieldInfo? field)

@@ -44,12 +44,36 @@ internal static class JsonOutput
     {
         ArrayBufferWriter<byte> buffer = output as ArrayBufferWriter<byte> ?? new();
         int start = buffer.WrittenCount;
-        Write(buffer, value, type);
+        try
+        {
+            Write(buffer, value, type);
+        }
+        catch (Exception error) when (UnserializableException.IsCausedByValue(error))
+        {
+            throw new UnserializableException(value, contract, error);
+        }
+
         if (buffer != output)
         {
             output.Write(buffer.WrittenSpan);
         }
 
         return Inspector.FindLoss(value, contract, buffer.WrittenSpan[start..]);
+    }
+
+    /// <summary>Returns the first part of a value that differs after reading what will be sent, with the remedy.
+    /// </summary>
+    internal static string? ReadBack<T>(
+        T value, ReadOnlySpan<byte> whole, ReadOnlySpan<byte> sent, JsonContract contract)
+    {
+        try
+        {
+            T copy = contract.Read<T>(sent);
+            return JsonTree.FindLoss(whole, copy, contract) ?? Inspector.FindLoss(copy, contract, []);
+        }
+        catch (Exception error) when (UnserializableException.IsCausedByValue(error))
+        {
+            throw new UnserializableException(value, contract, error);
+        }
     }
 }

@@ -68,8 +68,15 @@ internal sealed class JsonTree(bool includesComputed = false, CancellationToken 
             return null;
         }
 
-        string? path = new JsonTree(contract.Use == JsonUse.State).FindDifference(
-            JsonElement.Parse(json, Deep), JsonElement.Parse(again.WrittenSpan, Deep), contract.Shape);
+        JsonElement left = JsonElement.Parse(json, Deep), right = JsonElement.Parse(again.WrittenSpan, Deep);
+        string? path = new JsonTree().FindDifference(left, right, contract.Shape);
+        if (path is null && contract.Use == JsonUse.State
+            && new JsonTree(includesComputed: true).FindDifference(left, right, contract.Shape) is { } computed)
+        {
+            return $"{contract.Root.Type?.Name}{computed} is computed, and differs after the state is read back. If it "
+                + "depends on the clock, mark it with [JsonIgnore]. Otherwise keep its inputs in public properties.";
+        }
+
         return path is null && !isOld
             ? null
             : $"{contract.Root.Type?.Name}{path} changes when it is serialized and read back. Give it a public setter "

@@ -88,7 +88,7 @@ internal static class ObjectBuilder
     }
 
     /// <summary>Constructors often refuse null and zero.</summary>
-    private static object? SampleOf(Type type) =>
+    internal static object? SampleOf(Type type) =>
         type == typeof(string) || type == typeof(decimal) || (type.IsPrimitive && type != typeof(nint))
             ? Convert.ChangeType(1, type, CultureInfo.InvariantCulture)
             : null;

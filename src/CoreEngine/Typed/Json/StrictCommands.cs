@@ -28,6 +28,20 @@ internal sealed class StrictCommands<T> : ISerializer<T>
 
     public void Serialize(T value, IBufferWriter<byte> writer)
     {
+        try
+        {
+            Write(value, writer);
+        }
+        catch (UnserializableException error)
+        {
+            Refuse($"{error.Message} Cause: {error.InnerException?.Message}");
+        }
+    }
+
+    public T Deserialize(ReadOnlySpan<byte> bytes) => _contract.Read<T>(bytes);
+
+    private void Write(T value, IBufferWriter<byte> writer)
+    {
         if (_baseline is null && !_contract.NeedsReadBack)
         {
             Refuse(JsonOutput.WriteAndInspect(writer, value, _contract.Writing, _contract));
@@ -39,14 +53,11 @@ internal sealed class StrictCommands<T> : ISerializer<T>
         ArrayBufferWriter<byte> fitted = _baseline is null ? whole : Fit(whole.WrittenMemory);
         if (_contract.NeedsReadBack || (_contract.HasUncertainInitializers && fitted.WrittenCount < whole.WrittenCount))
         {
-            T copy = Deserialize(fitted.WrittenSpan);
-            Refuse(JsonTree.FindLoss(whole.WrittenSpan, copy, _contract) ?? Inspector.FindLoss(copy, _contract, []));
+            Refuse(JsonOutput.ReadBack(value, whole.WrittenSpan, fitted.WrittenSpan, _contract));
         }
 
         writer.Write(fitted.WrittenSpan);
     }
-
-    public T Deserialize(ReadOnlySpan<byte> bytes) => _contract.Read<T>(bytes);
 
     private static void Refuse(string? loss)
     {
@@ -66,8 +77,8 @@ internal sealed class StrictCommands<T> : ISerializer<T>
     }
 }
 
-/// <summary>Writes replies as 0.2.0 did, and reads all of their members. Unknown members are skipped, because a cached
-/// reply may come from another release.</summary>
+/// <summary>Writes replies whole, or as 0.2.0 did until the group is strict. Unknown members are skipped when reading,
+/// because a cached reply may come from another release.</summary>
 /// <param name="isStrict">Whether a reply that would lose data may fail, which changes the cached reply.</param>
 internal sealed class WholeReplies<T>(JsonContract contract, Func<bool> isStrict) : ISerializer<T>
 {
@@ -76,10 +87,20 @@ internal sealed class WholeReplies<T>(JsonContract contract, Func<bool> isStrict
         if (!isStrict())
         {
             JsonOutput.Write(writer, value, contract.Original);
+            return;
         }
-        else if (JsonOutput.WriteAndInspect(writer, value, contract.Original, contract) is { } loss)
+
+        ArrayBufferWriter<byte>? json = contract.NeedsReadBack ? new() : null;
+        string? loss = JsonOutput.WriteAndInspect(json ?? writer, value, contract.Writing, contract);
+        if (json is not null)
         {
-            throw new NotSupportedException(loss);
+            loss ??= JsonOutput.ReadBack(value, json.WrittenSpan, json.WrittenSpan, contract);
+            writer.Write(json.WrittenSpan);
+        }
+
+        if (loss is not null)
+        {
+            throw new UnserializableException(loss);
         }
     }
 

@@ -1,0 +1,216 @@
+// Goal: commands, replies and state are carried or refused by name. Method: send each odd value down all three paths.
+using System;
+using System.Buffers;
+using System.Collections.Generic;
+using System.Collections.Immutable;
+using System.Collections.ObjectModel;
+using System.IO;
+using System.IO.Pipelines;
+using System.Linq;
+using System.Text.Json.Serialization;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using CoreEngine.Typed;
+using CoreEngine.Typed.Json;
+using Xunit;
+
+namespace CoreEngine.Tests.Application;
+
+public sealed partial class JsonLossTests
+{
+    [Fact]
+    public async Task A_member_of_a_collection_subclass_is_refused()
+    {
+        await AssertRefusedAsync(new Ledger { Total = 5 }, "Ledger.Total");
+        await AssertRefusedAsync(new Box<Cart>(new() { Owner = "ann" }), "Value.Owner");
+        await AssertRefusedAsync(new Box<IReadOnlyList<string>>(new Cart { Owner = "ann" }), "Value.Owner");
+        await AssertRefusedAsync(new Box<List<string>>(new Cart { Owner = "ann" }), "Value holds a Cart");
+    }
+
+    [Fact]
+    public async Task Collections_that_lose_nothing_are_carried()
+    {
+        IReadOnlyList<string>[] lists = [["a"], Enumerable.Repeat("a", 1).ToArray(), new Cart { "a" }];
+
+        Assert.All(await CopiesAsync(new Summed { 2, 3 }), copy => Assert.Equal(5, copy.Sum));
+        foreach (IReadOnlyList<string> list in lists)
+        {
+            var box = new Box<IReadOnlyList<string>>(list);
+            Assert.All(await CopiesAsync(box), copy => Assert.Equal(["a"], copy.Value));
+        }
+    }
+
+    [Fact]
+    public async Task A_value_that_reading_changes_is_refused()
+    {
+        await AssertRefusedAsync(new Counted { Name = "a" }, "Counted.Changes");
+        await AssertRefusedAsync(new Taxed(100), "Taxed.Price");
+        await AssertRefusedAsync(new Doubled(100), "Doubled.Price");
+        await AssertRefusedAsync(new Box<ImmutableStack<int>>([1, 2]), "Value[] changes");
+    }
+
+    [Fact]
+    public async Task An_omitted_default_does_not_become_the_initializer() => Assert.All(
+        await CopiesAsync(new Terse { Text = null, Number = 0 }),
+        copy => Assert.Equal((null, 0), (copy.Text, copy.Number)));
+
+    [Fact]
+    public async Task What_the_serializer_cannot_write_or_read_is_refused()
+    {
+        static Link? Chain(int length) => length == 0 ? null : new(length, Chain(length - 1));
+
+        await AssertRefusedAsync(new Box<double[]>([1, double.NaN]), "Value[] is NaN");
+        await AssertRefusedAsync(new Box<Dictionary<Link, int>>(new() { [new(1, null)] = 1 }), "Value cannot");
+        await AssertRefusedAsync(new Box<IReadOnlySet<int>>(new HashSet<int> { 1 }), ".Value");
+        await AssertRefusedAsync(Chain(65)!, "Next is nested too deeply");
+        Assert.All(await CopiesAsync(Chain(60)!), copy => Assert.Equal(Chain(60), copy));
+    }
+
+    [Fact]
+    public async Task A_computed_property_that_throws_or_varies_gets_its_own_advice()
+    {
+        await AssertRefusedAsync(new Scores([]), "Scores.Last throws");
+
+        var error = await Assert.ThrowsAsync<InvalidDataException>(() => RestoreAsync(new Aged(1)));
+        Assert.Matches(@"Aged\.Age is computed.*\[JsonIgnore\]", error.Message);
+    }
+
+    [Fact]
+    public async Task The_caller_learns_which_member_lost_the_reply()
+    {
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        IGroup<Till> till = (await cluster[1].OpenGroupAsync("till", new Till(), GroupOptions.Raft())).As<Till>();
+        await till.Group.WaitForLeadershipAsync();
+
+        CommandResult<Ledger> result = await till.ProposeAsync(5);
+
+        Assert.Equal(CommandStatus.ReplyLost, result.Status);
+        Assert.Contains("Ledger.Total", result.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Plain_records_are_not_read_back() => Assert.False(
+        JsonContract.For(Format<Box<List<string>>>().Type, JsonUse.Command).NeedsReadBack
+        || JsonContract.For(Format<Link>().Type, JsonUse.Reply).NeedsReadBack);
+
+    private static JsonFormat<T> Format<T>() => new(LossJson.Default);
+
+    private static T Copy<T>(ISerializer<T> format, T value)
+    {
+        var bytes = new ArrayBufferWriter<byte>();
+        format.Serialize(value, bytes);
+        return format.Deserialize(bytes.WrittenSpan);
+    }
+
+    private static async Task<T> RestoreAsync<T>(T state)
+    {
+        var snapshots = new StateSnapshots<T>(Format<T>(), state);
+        using var bytes = new MemoryStream();
+        await snapshots.Capture(state, 0, new(true, 0, false)).WriteAsync(PipeWriter.Create(bytes), default);
+        bytes.Position = 0;
+        return (await snapshots.ReadAsync(PipeReader.Create(bytes), [], default)).State;
+    }
+
+    private static async Task<T[]> CopiesAsync<T>(T value) =>
+    [
+        Copy(Format<T>().Strict(CommandReaders.Any), value), Copy(Format<T>().ForReplies(() => true), value),
+        await RestoreAsync(value),
+    ];
+
+    private static async Task AssertRefusedAsync<T>(T value, string text)
+    {
+        var command = Assert.Throws<CommandRefusedException>(() => Copy(Format<T>().Strict(CommandReaders.Any), value));
+        var reply = Assert.Throws<UnserializableException>(() => Copy(Format<T>().ForReplies(() => true), value));
+        Exception state = await Assert.ThrowsAnyAsync<Exception>(() => RestoreAsync(value));
+
+        Assert.Equal(RefusalCode.NotSerializable, command.Refusal.Code);
+        Assert.All([command, reply, state], error => Assert.Contains(text, error.Message, StringComparison.Ordinal));
+    }
+
+    internal sealed record Box<T>(T Value);
+
+    internal sealed record Link(int Id, Link? Next);
+
+    internal sealed record Scores(List<int> All)
+    {
+        public int Last => All[^1];
+    }
+
+    internal sealed record Aged(int Born)
+    {
+        private static int _clock;
+
+        public int Age => ++_clock - Born;
+    }
+
+    internal sealed record Doubled(int Price)
+    {
+        public int Price { get; init; } = Price * 2;
+    }
+
+    internal sealed class Ledger : Dictionary<string, long>
+    {
+        public long Total { get; set; }
+    }
+
+    internal sealed class Cart : List<string>
+    {
+        public string? Owner { get; set; }
+    }
+
+    internal sealed class Summed : Collection<int>
+    {
+        public int Sum { get; private set; }
+
+        public List<string> Units { get; } = ["kg"];
+
+        protected override void InsertItem(int index, int item)
+        {
+            base.InsertItem(index, item);
+            Sum += item;
+        }
+    }
+
+    internal sealed class Counted
+    {
+        public int Changes { get; set; }
+
+        public string? Name { get; set => (field, Changes) = (value, Changes + 1); }
+    }
+
+    internal sealed class Taxed(int price)
+    {
+        public int Price { get; set; } = price + (price / 5);
+    }
+
+    internal sealed class Terse
+    {
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        public string? Text { get; set; } = "x";
+
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+        public int Number { get; set; } = 5;
+    }
+
+    [JsonSerializable(typeof(Ledger))]
+    [JsonSerializable(typeof(Summed))]
+    [JsonSerializable(typeof(Counted))]
+    [JsonSerializable(typeof(Taxed))]
+    [JsonSerializable(typeof(Doubled))]
+    [JsonSerializable(typeof(Terse))]
+    [JsonSerializable(typeof(Scores))]
+    [JsonSerializable(typeof(Aged))]
+    [JsonSerializable(typeof(Box<Cart>))]
+    [JsonSerializable(typeof(Box<List<string>>))]
+    [JsonSerializable(typeof(Box<IReadOnlyList<string>>))]
+    [JsonSerializable(typeof(Box<IReadOnlySet<int>>))]
+    [JsonSerializable(typeof(Box<ImmutableStack<int>>))]
+    [JsonSerializable(typeof(Box<double[]>))]
+    [JsonSerializable(typeof(Box<Dictionary<Link, int>>))]
+    internal sealed partial class LossJson : JsonSerializerContext;
+
+    private sealed class Till() : StateMachine<int, int, Ledger>(0, LossJson.Default)
+    {
+        protected override Ledger Apply(int command, CommandContext context) => new() { Total = command };
+    }
+}

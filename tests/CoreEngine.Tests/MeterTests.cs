@@ -27,6 +27,7 @@ public sealed class MeterTests
         "coreengine.flush.duration",
         "coreengine.frames.dropped",
         "coreengine.frames.sent",
+        "coreengine.groups.degraded",
         "coreengine.groups.stalled",
         "coreengine.groups.stopped",
         "coreengine.handshakes.refused",

@@ -94,9 +94,18 @@ public sealed class DocumentMemberTests
 
         await cluster.StartAsync(3);
         Document restored = await cluster.Engine(3).OpenDocumentAsync("carts", Carts, patience.Token);
-        _ = await restored.Counter("visits").AddAsync(100, cancellationToken: patience.Token);
+        DocumentReceipt first = default;
+        await UntilAsync(async () =>
+        {
+            first = await restored.Counter("visits").AddAsync(100, cancellationToken: patience.Token);
+            return first.Refusal.Code != RefusalCode.NoActorNumber;
+        });
+        Assert.Equal(default, first.Refusal);
+
+        // If it was written under the old ID, it is reapplied only after the new one is in use.
         await UntilAsync(async () => (await restored.StatusAsync(patience.Token)).Actor is var now
-            && now != 0 && now != actor);
+            && now != 0 && now != actor
+            && (await restored.Counter("visits").ReadAsync(cancellationToken: patience.Token)).Value == 111);
         DocumentReceipt last = await restored.Counter("visits").AddAsync(1000, 3, patience.Token);
         Assert.Equal(3, last.Copies);
         foreach (Document cart in new[] { carts[0], carts[1], restored })

@@ -132,7 +132,7 @@ public sealed class Engine : IAsyncDisposable
         }
 
         options = options with { SkipCommands = [.. options.SkipCommands] };
-        OptionsCheck.Verify(machine, options);
+        OptionsCheck.Verify(machine, options, _host.Options);
         (machine as Typed.IReleasedMachine)?.VerifyRelease();
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);
     }

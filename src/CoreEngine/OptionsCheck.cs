@@ -309,11 +309,15 @@ internal static class OptionsCheck
         }
     }
 
-    internal static void Verify(IStateMachine machine, GroupOptions options)
+    internal static void Verify(IStateMachine machine, GroupOptions options, EngineOptions engine)
     {
         const string NeedsTyped = "needs a typed state machine";
         var typed = machine as IReleasedMachine;
         Require(typed is not null || !options.Rebuild, nameof(options.Rebuild), NeedsTyped);
+        Require(
+            !options.Rebuild || engine.MaxFeatureLevel >= FeatureLevels.Releases,
+            nameof(options.Rebuild),
+            "cannot be used while EngineOptions.FeatureLevel is set");
         Require(typed is not null || options.SkipCommands.Count == 0, nameof(options.SkipCommands), NeedsTyped);
         Require(typed?.Version is not < 0, nameof(machine), "has a negative ApplicationVersion");
     }

@@ -36,6 +36,9 @@ internal sealed class LocalCluster : IAsyncDisposable
     /// <summary>Changes the group's options.</summary>
     internal Func<GroupOptions, GroupOptions> Configure { get; init; } = static options => options;
 
+    /// <summary>Keeps the engines at a feature level.</summary>
+    internal int? FeatureLevel { get; init; }
+
     /// <summary>Opens the engines and waits for a leader.</summary>
     internal async Task OpenAsync(Func<IStateMachine> newMachine)
     {
@@ -63,7 +66,9 @@ internal sealed class LocalCluster : IAsyncDisposable
             string home = Path.Combine(_directory, $"replica-{replica}");
             Engine.Format(home, cluster, replica);
             var settings = new ReplicaSettings(replica, home, ports, 4 * 1024 * 1024);
-            _engines.Add(await Engine.OpenAsync(settings.ToOptions(log: null)));
+            EngineOptions options = settings.ToOptions(log: null);
+            options = FeatureLevel is { } level ? options with { FeatureLevel = level } : options;
+            _engines.Add(await Engine.OpenAsync(options));
             _groups.Add(await _engines[^1].OpenGroupAsync(
                 ReplicaSettings.Group, newMachine(), Configure(settings.ToGroupOptions())));
         }

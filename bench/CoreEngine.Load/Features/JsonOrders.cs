@@ -2,105 +2,65 @@ using System;
 using System.Buffers;
 using System.Collections.Generic;
 using System.IO;
-using System.IO.Pipelines;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using System.Threading;
 using System.Threading.Tasks;
 
 namespace CoreEngine.Load.Features;
 
-/// <summary>One JSON workload twice: on the typed layer with all its checks, and on the span API with none.</summary>
-/// <remarks>A command has about 256 bytes and adds to one of 1,000 totals.</remarks>
-internal static partial class JsonOrders
+/// <summary>A typed JSON workload. A command has about 256 bytes and adds to one of 1,000 totals.</summary>
+internal sealed partial class JsonOrders : StateMachine<Dictionary<string, long>, JsonOrders.Order, long>
 {
     private const int Items = 1000;
 
     private static readonly string Note = new('n', 200);
 
-    internal static async Task<long> CallAsync(IGroup<Checked> group, CancellationToken stop)
+    /// <summary>With the default serializer and all its checks.</summary>
+    internal JsonOrders()
+        : base([], OrderJson.Default)
     {
+    }
+
+    private JsonOrders(OrderJson json)
+        : base([], Plain(json.DictionaryStringInt64), Plain(json.Order), Plain(json.Int64))
+    {
+    }
+
+    /// <summary>With bare System.Text.Json. Below feature level 5 the engine then checks nothing either.</summary>
+    internal static JsonOrders Unchecked() => new(OrderJson.Default);
+
+    internal static async Task<long> CallAsync(Group group, CancellationToken stop)
+    {
+        IGroup<JsonOrders> orders = group.As<JsonOrders>();
         long count = 0;
         for (; !stop.IsCancellationRequested; count++)
         {
-            CommandResult<long> result = await group.ProposeAsync(Next(), CancellationToken.None);
+            var order = new Order($"item-{count % Items}", 1, Note);
+            CommandResult<long> result = await orders.ProposeAsync(order, CancellationToken.None);
             _ = result is { Status: CommandStatus.Applied, Reply: > 0 } ? 0 : throw new IOException($"{result}");
         }
 
         return count;
     }
 
-    internal static async Task<long> CallAsync(Group group, CancellationToken stop)
-    {
-        var command = new ArrayBufferWriter<byte>();
-        await using var writer = new Utf8JsonWriter(command);
-        byte[] reply = new byte[20];
-        long count = 0;
-        for (; !stop.IsCancellationRequested; count++)
-        {
-            command.ResetWrittenCount();
-            writer.Reset();
-            JsonSerializer.Serialize(writer, Next(), OrderJson.Default.Order);
-            Receipt receipt = await group.ProposeAsync(command.WrittenSpan, reply, CancellationToken.None);
-            long total = JsonSerializer.Deserialize(reply.AsSpan(0, receipt.ReplyLength), OrderJson.Default.Int64);
-            _ = total > 0 ? 0 : throw new IOException($"{receipt}");
-        }
+    protected override long Apply(Order command, CommandContext context) =>
+        State[command.Item] = State.GetValueOrDefault(command.Item) + command.Amount;
 
-        return count;
-    }
-
-    private static Order Next() => new($"item-{Random.Shared.Next(Items)}", 1, Note);
-
-    private static long Add(Dictionary<string, long> totals, Order order) =>
-        totals[order.Item] = totals.GetValueOrDefault(order.Item) + order.Amount;
+    private static PlainJson<T> Plain<T>(JsonTypeInfo<T> type) => new(type);
 
     internal sealed record Order(string Item, int Amount, string Note);
 
-    internal sealed class Checked() : StateMachine<Dictionary<string, long>, Order, long>([], OrderJson.Default)
+    private sealed class PlainJson<T>(JsonTypeInfo<T> type) : ISerializer<T>
     {
-        protected override long Apply(Order command, CommandContext context) => Add(State, command);
-    }
-
-    internal sealed class Unchecked : IStateMachine
-    {
-        private readonly ArrayBufferWriter<byte> _reply = new();
-        private Dictionary<string, long> _totals = [];
-
-        public bool InlineSafe => false;
-
-        public ulong StateDigest => 0;
-
-        public void Apply(in CommittedBatch batch, ref ReplyWriter replies)
+        public void Serialize(T value, IBufferWriter<byte> writer)
         {
-            using var writer = new Utf8JsonWriter(_reply);
-            foreach (CommittedEntry entry in batch)
-            {
-                // The cluster's first command, which finds the leader, is zeros.
-                long total = entry.Command[0] == 0
-                    ? 0
-                    : Add(_totals, JsonSerializer.Deserialize(entry.Command, OrderJson.Default.Order)!);
-                if (replies.IsWanted)
-                {
-                    _reply.ResetWrittenCount();
-                    writer.Reset();
-                    JsonSerializer.Serialize(writer, total, OrderJson.Default.Int64);
-                    replies.Reply(entry, _reply.WrittenSpan);
-                }
-            }
+            using var json = new Utf8JsonWriter(writer);
+            JsonSerializer.Serialize(json, value, type);
         }
 
-        public ISnapshot Capture() =>
-            new Snapshot(JsonSerializer.SerializeToUtf8Bytes(_totals, OrderJson.Default.DictionaryStringInt64));
-
-        public async ValueTask RestoreAsync(PipeReader reader, CancellationToken cancellationToken) =>
-            _totals = (await JsonSerializer.DeserializeAsync(
-                reader, OrderJson.Default.DictionaryStringInt64, cancellationToken))!;
-    }
-
-    private sealed class Snapshot(byte[] bytes) : ISnapshot
-    {
-        public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken) =>
-            await writer.WriteAsync(bytes, cancellationToken);
+        public T Deserialize(ReadOnlySpan<byte> bytes) => JsonSerializer.Deserialize(bytes, type)!;
     }
 
     [JsonSerializable(typeof(Order))]

@@ -27,10 +27,10 @@ internal static class OverheadRows
         await using var typed = new LocalCluster();
         await spans.OpenAsync(static () => new SpanSum());
         await typed.OpenAsync(static () => new TypedSum());
-        await using var plainJson = new LocalCluster();
+        await using var plainJson = new LocalCluster { FeatureLevel = Model.FeatureLevels.Newest };
         await using var typedJson = new LocalCluster();
-        await plainJson.OpenAsync(static () => new JsonOrders.Unchecked());
-        await typedJson.OpenAsync(static () => new JsonOrders.Checked());
+        await plainJson.OpenAsync(JsonOrders.Unchecked);
+        await typedJson.OpenAsync(static () => new JsonOrders());
         (long metrics, long traced) = (0, 0);
         Variant[] variants =
         [
@@ -40,11 +40,8 @@ internal static class OverheadRows
                 "metrics, 1% tracing",
                 stop => CallAsync(spans.Leader, stop),
                 () => new OpenTelemetryScope(count => metrics += count, count => traced += count)),
-            new("JSON, no checks", stop => JsonOrders.CallAsync(plainJson.Leader, stop), Baseline: 3),
-            new(
-                "typed, JSON",
-                stop => JsonOrders.CallAsync(typedJson.Leader.As<JsonOrders.Checked>(), stop),
-                Baseline: 3),
+            new("typed JSON, no checks", stop => JsonOrders.CallAsync(plainJson.Leader, stop), Baseline: 3),
+            new("typed JSON, all checks", stop => JsonOrders.CallAsync(typedJson.Leader, stop), Baseline: 3),
         ];
         int rounds = int.Max(1, (int)(run.Seconds / RoundSeconds));
         double[][] rates = [.. variants.Select(_ => new double[rounds])];

@@ -21,7 +21,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly Refusal _subQuorumRefusal = group.Driver.SubQuorumRefusal;
     private readonly int _commandBytesMax = group.Driver.CommandBytesMax;
     private readonly CallMonitor? _monitor = group.Context.Monitor;
-    private readonly CommandGate? _gate = group.Releases?.Gate;
+    private readonly CommandGate? _gate = group.Releases is { MayPause: true } releases ? releases.Gate : null;
     private bool _isHurried;
 
     internal CommandCompressor Compressor { get; } = new(group.Options is { CompressCommands: true, Byzantine: null });

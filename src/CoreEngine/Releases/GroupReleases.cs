@@ -60,6 +60,9 @@ internal sealed class GroupReleases : IReleaseStage
     /// <summary>Any thread: the replica has just started, and a higher version may follow at once.</summary>
     internal bool MayRaiseVersion => !Gate.IsOpen && _negotiation.Version > _machine.Rules.Version;
 
+    /// <summary>False for a Raft group that this replica's feature level keeps out of strict mode.</summary>
+    internal bool MayPause => !IsDisabled || _group.Options.Byzantine is not null;
+
     internal long Deadline => _outbox.Deadline;
 
     /// <inheritdoc cref="RebuildRequests.Open"/>

@@ -133,6 +133,24 @@ public partial class ReleaseTests
     }
 
     [Fact]
+    public async Task A_pinned_feature_level_keeps_commands_as_they_are_and_refuses_what_needs_more()
+    {
+        await using InMemoryCluster cluster =
+            await InMemoryCluster.StartAsync(1, static options => options with { FeatureLevel = FeatureLevels.Newest });
+        foreach (GroupOptions wrong in (GroupOptions[])[new() { Rebuild = true }, new() { SkipCommands = ["12"] }])
+        {
+            await Assert.ThrowsAsync<ArgumentException>(
+                async () => await cluster[1].OpenGroupAsync("tally", new Tally(), wrong));
+        }
+
+        Group group = await cluster[1].OpenGroupAsync("tally", new Tally(), new());
+        Assert.Equal(1, (await HostCluster.CommitAsync(group.As<Tally>(), new Add("a"))).Reply.Value);
+        Assert.Equal(Outcome.Committed, (await group.ProposeAsync("{"u8)).Outcome);
+        Assert.Equal(FeatureLevels.Newest, group.FeatureLevel);
+        Assert.Equal("{"u8, (await group.ReadFeedAsync(follow: false).LastAsync()).Command.Span);
+    }
+
+    [Fact]
     public async Task A_new_group_enters_its_version_before_the_first_command()
     {
         await using Deployment service = await Deployment.StartAsync<Change>(StateKind.Sqlite, false, new(Version: 1));

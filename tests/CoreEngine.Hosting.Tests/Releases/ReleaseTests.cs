@@ -147,7 +147,8 @@ public partial class ReleaseTests
         Assert.Equal(1, (await HostCluster.CommitAsync(group.As<Tally>(), new Add("a"))).Reply.Value);
         Assert.Equal(Outcome.Committed, (await group.ProposeAsync("{"u8)).Outcome);
         Assert.Equal(FeatureLevels.Newest, group.FeatureLevel);
-        Assert.Equal("{"u8, (await group.ReadFeedAsync(follow: false).LastAsync()).Command.Span);
+        FeedItem last = await group.ReadFeedAsync(follow: false).LastAsync();
+        Assert.Equal("{"u8, last.Command.Span);
     }
 
     [Fact]

@@ -131,7 +131,7 @@ public sealed class Engine : IAsyncDisposable
             HotStuff.HotStuffFactory.Validate(_host.Options, options, byzantine);
         }
 
-        options = options with { SkipCommands = [.. options.SkipCommands] };
+        options = options with { SkipCommands = options.SkipCommands.ToArray() };
         OptionsCheck.Verify(machine, options, _host.Options);
         (machine as Typed.IReleasedMachine)?.VerifyRelease();
         return _host.OpenGroupAsync(name, machine, options, cancellationToken);

@@ -36,8 +36,8 @@ internal sealed class Applier(
     private const int Done = 2;
 
     private readonly BatchProgress _progress = new();
-    private readonly QueryBatch _queries = new(group, reads);
     private readonly IOffloadingMachine? _offloading = group.Machine as IOffloadingMachine;
+    private QueryBatch? _queries;
     private ApplyMemory? _memory;
     private int _copyLength;
     private ulong _first;
@@ -145,11 +145,11 @@ internal sealed class Applier(
         if (Volatile.Read(ref _state) == Done)
         {
             _state = Idle;
-            _queries.Resume();
+            _queries?.Resume();
             ReturnMemory();
         }
 
-        _queries.Abandon(new Refusal(code), sparesRunning: false);
+        _queries?.Abandon(new Refusal(code), sparesRunning: false);
     }
 
     /// <summary>The shard's thread: nobody is inside the machine, nor inside the session table.</summary>
@@ -174,7 +174,7 @@ internal sealed class Applier(
 
         try
         {
-            _queries.Run();
+            _queries?.Run();
             Apply(group.Fault is null ? _memory!.Copy.AsSpan(0, _copyLength) : default);
         }
         catch (Exception error)
@@ -202,7 +202,7 @@ internal sealed class Applier(
     {
         try
         {
-            _queries.Run();
+            _queries?.Run();
             ReadOnlyMemory<byte> records = _memory!.Copy.AsMemory(0, _copyLength);
             await store.ApplyAsync(records, Sessions, _progress, _memory).ConfigureAwait(false);
             Executed(records.Span);
@@ -259,7 +259,7 @@ internal sealed class Applier(
             group.Report(LogEvent.ApplicationBlocked, $"{BusyRefusal()}");
 
             // A slow query keeps its own caller waiting, and nobody else.
-            _queries.Abandon(BusyRefusal(), sparesRunning: true);
+            _queries?.Abandon(BusyRefusal(), sparesRunning: true);
         }
 
         if (IsStalled)
@@ -267,6 +267,8 @@ internal sealed class Applier(
             reads.DrainRefused(BusyRefusal(), shard.Completions);
         }
     }
+
+    private bool TakeQueries() => !reads.IsEmpty && reads.TryTakeReady((_queries ??= new(group, reads)).Items);
 
     private bool StepInline()
     {
@@ -278,10 +280,10 @@ internal sealed class Applier(
         group.InlineSince = shard.Now;
         _memory = memory.Rent();
         bool any = ApplyInline();
-        if (!IsHalted && reads.TryTakeReady(_queries.Items))
+        if (!IsHalted && TakeQueries())
         {
-            _queries.Run();
-            _queries.Resume();
+            _queries?.Run();
+            _queries?.Resume();
             any = true;
         }
 
@@ -346,8 +348,8 @@ internal sealed class Applier(
             return true;
         }
 
-        bool queries = MayQuery && reads.TryTakeReady(_queries.Items);
-        Store?.Prepare(_queries.Items);
+        bool queries = MayQuery && TakeQueries();
+        Store?.Prepare((_queries ??= new(group, reads)).Items);
         if (records.IsEmpty && !queries && Store is not { HasWork: true })
         {
             return any;
@@ -369,7 +371,7 @@ internal sealed class Applier(
         _state = Idle;
         _offloading?.WorkerReturned();
         MarkFree();
-        _queries.Resume();
+        _queries?.Resume();
         if (_error is not null)
         {
             Fail(_error);

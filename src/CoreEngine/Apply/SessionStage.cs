@@ -54,7 +54,7 @@ internal sealed class SessionStage
     internal RewrittenCommands? Rewritten { get; set; }
 
     /// <summary>For the change feed. Unlike the rest, it belongs to the shard's thread.</summary>
-    internal SuppressedEntries Suppressed { get; } = new();
+    internal SuppressedEntries Suppressed => field ??= new();
 
     /// <summary>The table as a snapshot carries it; null while the group has never had a session.</summary>
     internal SessionSection? Capture() => _table is null ? null : new(_table, IsStrict ? RepliesKeptAfter : null);

@@ -11,7 +11,7 @@ internal sealed class FrontierWaiters
 {
     private const int WaitersMax = 4096;
 
-    private readonly Lock _lock = new();
+    /// <summary>Also the lock, which keeps idle groups small.</summary>
     private readonly List<Waiter> _waiters = [];
     private FrontierValues _known;
     private EngineFault? _fault;
@@ -19,7 +19,7 @@ internal sealed class FrontierWaiters
     /// <summary>Any thread.</summary>
     internal Task WaitAsync(Frontier frontier, ulong index, CancellationToken cancellationToken)
     {
-        lock (_lock)
+        lock (_waiters)
         {
             if (Of(_known, frontier) >= index)
             {
@@ -51,7 +51,7 @@ internal sealed class FrontierWaiters
             return;
         }
 
-        lock (_lock)
+        lock (_waiters)
         {
             _known = values;
             for (int i = _waiters.Count - 1; i >= 0; i--)
@@ -68,7 +68,7 @@ internal sealed class FrontierWaiters
     /// <summary>The group stopped: nothing will advance any more.</summary>
     internal void Fail(EngineFault fault)
     {
-        lock (_lock)
+        lock (_waiters)
         {
             _fault = fault;
             foreach (Waiter waiter in _waiters)
@@ -89,7 +89,7 @@ internal sealed class FrontierWaiters
         }
         catch (OperationCanceledException)
         {
-            lock (_lock)
+            lock (_waiters)
             {
                 _waiters.Remove(waiter);
             }

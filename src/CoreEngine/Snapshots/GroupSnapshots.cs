@@ -36,7 +36,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal SignedSnapshots? Signed { get; set; }
 
     /// <summary>Null unless the group retains its log by age or size.</summary>
-    internal LogRetention? Retention { get; } = LogRetention.For(shard, group, applier.Sessions.Suppressed);
+    internal LogRetention? Retention { get; } = LogRetention.For(shard, group, applier.Sessions);
 
     /// <summary>A snapshot is being restored, or is about to be.</summary>
     internal bool IsInstalling => _arrived is not null || _restoring is not null;

@@ -48,8 +48,10 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
     private long NowMs => shard.WallNs / 1_000_000;
 
     /// <returns>Null if the group retains nothing.</returns>
-    internal static LogRetention? For(ShardContext shard, GroupContext group, SuppressedEntries suppressed) =>
-        group.Options.Snapshots is { RetainBytes: 0, RetainFor.Ticks: 0 } ? null : new(shard, group, suppressed);
+    internal static LogRetention? For(ShardContext shard, GroupContext group, SessionStage sessions) =>
+        group.Options.Snapshots is { RetainBytes: 0, RetainFor.Ticks: 0 }
+            ? null
+            : new(shard, group, sessions.Suppressed);
 
     /// <summary>The applied index has advanced over these records.</summary>
     internal void Applied(ReadOnlySpan<byte> records)

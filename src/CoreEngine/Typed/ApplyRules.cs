@@ -8,4 +8,4 @@ namespace CoreEngine.Typed;
 internal readonly record struct ApplyRules(bool IsStrict, int Version, bool NeedsEqualSnapshots);
 
 /// <summary>A log entry that raises the group's application version to the one in its context.</summary>
-internal readonly record struct VersionRise(int PreviousVersion, CommandContext Context);
+internal sealed record VersionRise(int PreviousVersion, CommandContext Context);

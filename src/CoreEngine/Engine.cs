@@ -248,6 +248,15 @@ public sealed class Engine : IAsyncDisposable
         return new(Task.Run(() => restore.RunAsync(backup), cancellationToken));
     }
 
+    /// <summary>Includes a component in backups and in changes of the cluster's replicas.</summary>
+    /// <returns>Disposing it ends the registration.</returns>
+    /// <exception cref="ArgumentException">A component of this name is already registered.</exception>
+    public IDisposable Register(IGroupOwner owner)
+    {
+        ArgumentNullException.ThrowIfNull(owner);
+        return _host.Owners.Add(owner);
+    }
+
     /// <summary>Reloads the TLS files now. Existing connections are renewed one at a time in the background.</summary>
     /// <returns>True if the credentials changed.</returns>
     /// <exception cref="EngineOpenException">The files are unusable. The old credentials remain in use.</exception>

@@ -65,6 +65,8 @@ internal sealed class EngineHost
 
     internal DocumentCatalog Catalog { get; }
 
+    internal GroupOwners Owners { get; } = new();
+
     /// <summary>The first shard's loop.</summary>
     internal EngineLoop Loop => _shards[0].Loop;
 

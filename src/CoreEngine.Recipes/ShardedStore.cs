@@ -18,14 +18,16 @@ public sealed partial class ShardedStore : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly StoreRouter _router;
     private readonly MapClient _map;
+    private readonly IDisposable _registration;
     private readonly Lazy<Task> _disposal;
 
-    private ShardedStore(EngineReplica replica, StoreSettings settings)
+    private ShardedStore(Engine engine, EngineReplica replica, StoreSettings settings)
     {
         Name = settings.Name;
         _router = new StoreRouter(replica, settings.MapGroup, settings.MapReplicas);
         _map = new MapClient(replica, _router, settings);
         _client = new StoreClient(_router, settings.Options.Timeout);
+        _registration = engine.Register(new StoreOwner(settings));
         var running = Task.WhenAll(
             new StoreNode(replica, _router, settings).RunAsync(_stopping.Token),
             _client.SweepPeriodicallyAsync(_stopping.Token));
@@ -63,7 +65,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
             throw;
         }
 
-        return new ShardedStore(replica, settings);
+        return new ShardedStore(engine, replica, settings);
     }
 
     /// <summary>Reads the map linearizably. For a new store, it waits until the first groups exist.</summary>
@@ -132,6 +134,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
 
     private async Task StopAsync(EngineReplica replica, Task running)
     {
+        _registration.Dispose();
         _router.Close();
         await _stopping.CancelAsync().ConfigureAwait(false);
         try

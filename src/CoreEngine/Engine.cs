@@ -15,7 +15,7 @@ namespace CoreEngine;
 /// <remarks>All members are thread-safe. A fault stops a group or shard, not the process; see
 /// <see cref="Fault"/>.</remarks>
 [SuppressMessage("Naming", "CA1724", Justification = "a released name; the clash is with a namespace inside K4os LZ4")]
-public sealed class Engine : IAsyncDisposable
+public sealed partial class Engine : IAsyncDisposable
 {
     /// <summary>The name of the engine's meter. Values are tagged <c>replica.id</c> and <c>shard.id</c>.</summary>
     /// <remarks>Listeners never run on a shard's thread. One that throws or blocks while a measurement is recorded

@@ -1,0 +1,25 @@
+using System.Collections.Generic;
+using System.Linq;
+using CoreEngine.Model;
+
+namespace CoreEngine;
+
+/// <summary>A change of the cluster's machines. See <see cref="Engine.ChangeReplicasAsync"/>.</summary>
+/// <param name="Add">The replicas to add.</param>
+/// <param name="Remove">The replicas to retire. One that is also added is replaced by its new incarnation.</param>
+public sealed record ReplicaChange(IReadOnlyList<Peer> Add, IReadOnlyList<uint> Remove)
+{
+    /// <summary>The latest progress line of a pending change.</summary>
+    public string Status { get; init; } = "";
+
+    /// <summary>Formats the change, such as <c>add 4 at node4:7101, remove 1</c>.</summary>
+    public override string ToString() => string.Join(
+        ", ",
+        Add.Select(static it => $"add {it.Replica} at {it.EndPoint}").Concat(Remove.Select(id => $"remove {id}")));
+}
+
+/// <summary>The result of changing the cluster's machines, or of forced recovery.</summary>
+/// <param name="Outcome">Committed if it is complete, Refused if nothing changed, and Unknown if it has begun and has
+/// not finished.</param>
+/// <param name="Message">What was done, or the cause and the remedy.</param>
+public sealed record ReplicaChangeResult(Outcome Outcome, string Message);

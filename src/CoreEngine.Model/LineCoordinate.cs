@@ -5,8 +5,8 @@ namespace CoreEngine.Model;
 
 /// <summary>The position of an entry in a group's log.</summary>
 /// <remarks>
-/// Coordinates of one group are totally ordered by (config epoch, leader epoch, index); across groups they do not
-/// compare.
+/// Coordinates of one group are totally ordered by (history, config epoch, leader epoch, index); across groups they do
+/// not compare.
 /// </remarks>
 /// <param name="Group">The group ID.</param>
 /// <param name="ConfigEpoch">The index of the last configuration entry at or before this position.</param>
@@ -15,6 +15,10 @@ namespace CoreEngine.Model;
 public readonly record struct LineCoordinate(uint Group, ulong ConfigEpoch, ulong LeaderEpoch, ulong Index)
     : IComparable<LineCoordinate>
 {
+    /// <summary>The ID of the history in which the entry was written. It is part of the term. A format, a restore and a
+    /// forced recovery each begin a new history; one that 0.2.0 or earlier began is 0.</summary>
+    public ulong History => HistoryTerms.IdOf(LeaderEpoch);
+
     /// <summary>Orders two coordinates of one group.</summary>
     /// <exception cref="ArgumentException">The coordinates belong to different groups.</exception>
     public int CompareTo(LineCoordinate other)
@@ -24,7 +28,7 @@ public readonly record struct LineCoordinate(uint Group, ulong ConfigEpoch, ulon
             throw new ArgumentException("coordinates of different groups cannot be compared", nameof(other));
         }
 
-        int epochs = ConfigEpoch.CompareTo(other.ConfigEpoch);
+        int epochs = (History, ConfigEpoch).CompareTo((other.History, other.ConfigEpoch));
         if (epochs != 0)
         {
             return epochs;

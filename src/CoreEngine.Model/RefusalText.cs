@@ -170,8 +170,8 @@ internal readonly record struct RefusalText(string Missing, string CannotKnow, s
             "a version of the state at the requested index",
             "what the state was there",
             "repeatable reads",
-            "the state at index {0} is unavailable: it is from another history or no longer kept "
-                + "(oldest kept: {1}; 0 means none)"),
+            "the state at index {0} is unavailable: it is no longer kept (oldest kept: {1}; 0 means none), or it is "
+                + "from before a restore, format or forced recovery; discard the token, and read linearizably"),
         _ => OfSnapshots(code),
     };
 

@@ -28,7 +28,10 @@ public readonly record struct SessionToken(uint Group, ulong ConfigEpoch, ulong 
     /// <summary>The log position.</summary>
     public LineCoordinate Coordinate => new(Group, ConfigEpoch, LeaderEpoch, Index);
 
-    /// <summary>Returns the later of two tokens. A default token is ignored.</summary>
+    /// <inheritdoc cref="LineCoordinate.History"/>
+    public ulong History => HistoryTerms.IdOf(LeaderEpoch);
+
+    /// <summary>Returns the later of two tokens, by history and then by index. A default token is ignored.</summary>
     /// <exception cref="ArgumentException">The tokens belong to different groups.</exception>
     public SessionToken Join(in SessionToken other)
     {
@@ -42,7 +45,7 @@ public readonly record struct SessionToken(uint Group, ulong ConfigEpoch, ulong 
             throw new ArgumentException("tokens of different groups cannot be joined; keep one each", nameof(other));
         }
 
-        return other.Index > Index ? other : this;
+        return (other.History == History ? other.Index > Index : other.History > History) ? other : this;
     }
 
     /// <summary>Writes the encoded form.</summary>

@@ -78,6 +78,10 @@ public sealed partial class Group
     /// <summary>This replica's appended, durable, applied, committed and trimmed indexes.</summary>
     public FrontierValues Frontiers => _runtime.View.Read().Frontiers;
 
+    /// <summary>The <see cref="LineCoordinate.History"/> of the newest term that this replica knows. It is current once
+    /// the replica has found a leader, but the state may still be catching up.</summary>
+    public ulong History => HistoryTerms.IdOf(_runtime.View.Read().Status.Term);
+
     /// <summary>The group's current status on this replica.</summary>
     public GroupStatus Status
     {

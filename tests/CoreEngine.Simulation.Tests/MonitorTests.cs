@@ -94,7 +94,7 @@ public sealed class MonitorTests
     public void TwoVotesInATerm_AreCaught()
     {
         using World world = Started(15);
-        world.Monitors.Elections.Granted(1, world[1].Incarnation, 99, 2);
+        world.Monitors.Elections.Granted(1, world[1].Incarnation, world[1].Core.Term + 99, 2);
         world.ThrowIfBroken();
         world.Monitors.Elections.Granted(1, world[1].Incarnation, 99, 3);
         AssertCaught(world, world.ThrowIfBroken, Monitor.VoteOnce, "voted for 2 and for 3");

@@ -9,14 +9,14 @@ namespace CoreEngine.Protocol.Raft;
 /// ones alone had acknowledged is lost, and the log says so.
 /// </summary>
 /// <remarks>
-/// The survivor writes a configuration with itself alone, marked as data loss, in a term far above what the others may
-/// reach, and takes part under another incarnation from then on. Should the lost ones turn up, neither side counts a
-/// word of the other: they are to be formatted anew and added.
+/// The survivor writes a configuration with itself alone, marked as data loss, in the first term of a new history, and
+/// takes part under another incarnation from then on. If the lost replicas return, each side ignores the other: they
+/// must be formatted again and added.
 /// </remarks>
 internal static class ForcedRecovery
 {
-    /// <summary>How far the term rises: lost replicas that still hold elections among themselves do not meet
-    /// it.</summary>
+    /// <summary>The least by which the term rises: lost replicas that still hold elections among themselves do not
+    /// reach it.</summary>
     internal const ulong TermLeap = 1_000_000;
 
     /// <summary>Writes the record. The group goes on as soon as it is durable and this replica has elected
@@ -52,7 +52,8 @@ internal static class ForcedRecovery
             ForcedEpoch = epoch,
             Level = state.Configuration.Level,
         };
-        Election.AdoptTerm(state, state.Term + TermLeap, state.Options.Replica, outputs);
+        ulong term = HistoryTerms.FirstTerm(state.WallNs, state.Term + TermLeap, state.Options.Seed);
+        Election.AdoptTerm(state, term, state.Options.Replica, outputs);
         bool hasRoom = epoch == first
             || state.Log.Append(state.Term, state.Clock.Next(state.WallNs), EntryFlags.Anchor, default, default);
         hasRoom = hasRoom && state.Log.Append(

@@ -30,6 +30,7 @@ internal static class Founding
     {
         Configuration plan = state.Options.Founders!;
         uint table = TableDigest(state);
+        ProposeTerm(state);
         if (TryFound(state, table, outputs))
         {
             return;
@@ -98,7 +99,7 @@ internal static class Founding
         int place = state.Options.Founders!.PlaceOf(message.Header.From);
         if (place >= 0 && body.Replica == message.Header.From && body.Epoch == 0)
         {
-            NoteOwnWord(state, place, body);
+            NoteOwnWord(state, place, body, message.Header.Term);
         }
 
         FoundReplyBody own = OwnWord(state, TableDigest(state));
@@ -126,27 +127,40 @@ internal static class Founding
         {
             if (place >= 0)
             {
-                NoteOwnWord(state, place, body);
+                NoteOwnWord(state, place, body, message.Header.Term);
             }
 
             return ReceiveResult.Accepted;
         }
 
-        return TakeRow(state, place, body, outputs);
+        return TakeRow(state, place, body, message.Header.Term, outputs);
+    }
+
+    /// <summary>Each initial member hears from all the others, so they agree on the highest proposal.</summary>
+    private static void ProposeTerm(RaftState state)
+    {
+        if (state.FoundingTerm == 0)
+        {
+            ulong seed = state.Options.Seed ^ state.Options.Incarnation;
+            state.FoundingTerm = HistoryTerms.FirstTerm(state.WallNs, state.Term, seed);
+        }
     }
 
     /// <summary>A founder names its own life. While somebody has founded, only the tables of those who have
     /// count.</summary>
-    private static void NoteOwnWord(RaftState state, int place, in FoundReplyBody word)
+    private static void NoteOwnWord(RaftState state, int place, in FoundReplyBody word, ulong term)
     {
         if (!state.IsFounded)
         {
             state.Founders![place] = word.Incarnation;
             state.FounderTables![place] = word.Table;
+            ProposeTerm(state);
+            state.FoundingTerm = ulong.Max(state.FoundingTerm, term);
         }
     }
 
-    private static ReceiveResult TakeRow(RaftState state, int place, in FoundReplyBody body, Outputs outputs)
+    private static ReceiveResult TakeRow(
+        RaftState state, int place, in FoundReplyBody body, ulong term, Outputs outputs)
     {
         bool isOurs = body.Replica == state.Options.Replica;
         if (state.Options.Backup != 0 && body.Epoch != Configuration.FirstEpoch)
@@ -173,6 +187,7 @@ internal static class Founding
         if (!state.IsFounded)
         {
             state.IsFounded = true;
+            state.FoundingTerm = term;
             Array.Clear(state.Founders!);
         }
 
@@ -201,6 +216,12 @@ internal static class Founding
         for (int i = 0; i < members.Length; i++)
         {
             members[i] = plan.Members[i] with { Incarnation = known[i] };
+        }
+
+        // Written first: a replica that recovers the configuration must also recover the term.
+        if (state.FoundingTerm > state.Term)
+        {
+            Election.AdoptTerm(state, state.FoundingTerm, 0, outputs);
         }
 
         state.Log.Configurations.SetBase(new Configuration(Configuration.FirstEpoch, members)
@@ -278,8 +299,9 @@ internal static class Founding
     private static void Fill(
         RaftState state, ref OutboundMessage message, MessageType type, uint replica, in FoundReplyBody body)
     {
-        // No term is spoken of; every message has one above zero.
-        message.Header = state.HeaderTo(type, replica) with { Term = ulong.Max(1, state.Term) };
+        // Every message has a term above zero.
+        ulong term = ulong.Max(state.Term, IsOpen(state) ? state.FoundingTerm : 0);
+        message.Header = state.HeaderTo(type, replica) with { Term = ulong.Max(1, term) };
         body.Write(message.Body);
         message.BodyLength = FoundReplyBody.Bytes;
     }

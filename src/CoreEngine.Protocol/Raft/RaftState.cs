@@ -268,6 +268,10 @@ internal sealed class RaftState
     /// <summary>Nanoseconds between the last two times.</summary>
     internal long FoundingPauseNs;
 
+    /// <summary>The term at which the group's history is to begin: the highest that an initial member has proposed, or
+    /// the group's own once it has bootstrapped elsewhere. Zero before the first bootstrap message.</summary>
+    internal ulong FoundingTerm;
+
     /// <summary>Of the first configuration that we were told; 0 while nobody asked.</summary>
     internal ulong PlanDigest;
 

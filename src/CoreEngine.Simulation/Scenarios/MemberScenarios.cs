@@ -262,7 +262,7 @@ internal static class MemberScenarios
         script.Throughout(
             3 * Script.Second,
             () => script[3].IsLeader && script[3].Core.Term == term && !script[1].IsLeader
-                && script[1].Core.Term < Protocol.Raft.ForcedRecovery.TermLeap,
+                && HistoryTerms.IdOf(script[1].Core.Term) < HistoryTerms.IdOf(term),
             "the lost one is of no account");
         Demand(script, script.Change(3, ChangeScenarios.Add(4)));
         _ = script.Commit(3);

@@ -34,7 +34,7 @@ internal sealed class Ledger(GroupRuntime group, LogWrites writes, LedgerState s
         LogSuffix log = group.Suffix;
         log.EnsureCapacity(CacheBytesMin);
         ulong first = log.LastIndex + 1;
-        ulong term = ulong.Max(log.LastTerm, State.TermOffset + block.Term);
+        ulong term = ulong.Max(log.LastTerm, State.TermOf(block.Term, block.TimestampNs));
         ulong stamp = new HybridClock(State.Stamp).Next(block.TimestampNs);
         Roster? next = null;
         foreach (BatchRange range in block.Batches)

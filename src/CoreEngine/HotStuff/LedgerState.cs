@@ -17,7 +17,13 @@ namespace CoreEngine.HotStuff;
 /// </remarks>
 internal sealed class LedgerState(Roster roster)
 {
+    /// <summary>How far 0.2.0 raised the terms of a restored group.</summary>
+    private const ulong FixedTermGap = 1UL << 32;
+
     private readonly ByteBuffer _core = new();
+
+    /// <summary>The next block is the first after a restore. No marker is written in this state.</summary>
+    private bool _beginsHistory;
 
     /// <summary>By member index, the digest of the roster that the member has approved, or default.</summary>
     private Digest[] _approvals = new Digest[roster.Ring.Count];
@@ -47,7 +53,8 @@ internal sealed class LedgerState(Roster roster)
     internal static LedgerState Restored(KeyRing genesis, RestorePoint point, in SnapshotManifest snapshot) =>
         new(Roster.Read(genesis, point.Epoch, Initial(genesis).Roster.Encoded)!)
         {
-            TermOffset = snapshot.Term + RestorePoint.TermGap,
+            TermOffset = snapshot.Term + (point.BeginsHistory ? 0 : FixedTermGap),
+            _beginsHistory = point.BeginsHistory,
             Stamp = snapshot.Stamp,
         };
 
@@ -105,6 +112,15 @@ internal sealed class LedgerState(Roster roster)
         {
             target.Varint(replica);
         }
+    }
+
+    /// <summary>The log term of the next block. The first one after a restore chooses the history, because its
+    /// timestamp is the first thing on which the replicas agree and two restores differ.</summary>
+    internal ulong TermOf(ulong blockTerm, long timestampNs)
+    {
+        TermOffset = _beginsHistory ? HistoryTerms.FirstTerm(timestampNs, TermOffset, (ulong)timestampNs) : TermOffset;
+        _beginsHistory = false;
+        return TermOffset + blockTerm;
     }
 
     internal void Advance(ReadOnlySpan<byte> core, ulong stamp)

@@ -2,6 +2,7 @@ using System.Collections.Generic;
 using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Threading;
 
 namespace CoreEngine.Reads;
@@ -20,6 +21,16 @@ internal sealed class IndexedReads
 
     /// <summary>When the next one is given up. Monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; } = long.MaxValue;
+
+    /// <summary>The read's entry is in another history, so waiting would not help.</summary>
+    internal static bool IsLost(GroupContext group, in Read read)
+    {
+        (LogSuffix log, ulong applied) = (group.Suffix, group.Frontiers.Applied);
+        return read.Term != 0 && applied >= log.BaseIndex && (
+            read.Amount > applied ? HistoryTerms.IdOf(read.Term) < HistoryTerms.IdOf(log.TermAt(applied))
+            : read.Amount >= log.BaseIndex ? read.Term != log.TermAt(read.Amount)
+            : !HistoryTerms.MayPrecede(read.Term, log.TermAt(log.BaseIndex)));
+    }
 
     /// <summary>Takes one in. False when as many wait as may.</summary>
     internal bool TryAdd(IReadRequest request, long deadlineNs)
@@ -90,7 +101,7 @@ internal sealed class IndexedReads
     {
         ulong place = read.Amount;
         bool isKnown = place > group.Frontiers.Values.Trimmed;
-        if (read.Term != 0 && isKnown && group.Suffix.TermAt(place) != read.Term)
+        if (IsLost(group, read))
         {
             return ReadResult.Refused(new Refusal(RefusalCode.NoHistory, place));
         }

@@ -292,6 +292,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             case ReadLevel.Local:
                 _now.Add((request, default));
                 break;
+            case ReadLevel.AtLeast or ReadLevel.AsOf when IndexedReads.IsLost(group, read):
+                _now.Add((request, new Refusal(RefusalCode.NoHistory, read.Amount)));
+                break;
             case ReadLevel.AtLeast or ReadLevel.AsOf:
                 long patience = read.PatienceNs != 0 ? read.PatienceNs : shard.LeaderlessPatienceNs;
                 if (!(_places ??= new()).TryAdd(request, shard.Now + patience))

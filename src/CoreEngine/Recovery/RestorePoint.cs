@@ -12,11 +12,11 @@ namespace CoreEngine.Recovery;
 /// <param name="Incarnation">The directory that it was restored into. Other replicas may receive the snapshot.</param>
 internal sealed record RestorePoint(ulong Backup, ulong Incarnation, string Name, bool IsDocument)
 {
-    /// <summary>Terms continue this far after the backup's, beyond any that the old cluster has reached.</summary>
-    internal const ulong TermGap = 1UL << 32;
+    /// <summary>False if 0.2.0 restored it. A HotStuff group's terms then follow from the backup alone.</summary>
+    internal bool BeginsHistory { get; init; } = true;
 
     /// <summary>The first HotStuff epoch. Replicas restored from different backups ignore each other's votes.</summary>
-    internal ulong Epoch => 2 + (Backup >> 24);
+    internal ulong Epoch => (BeginsHistory ? 3UL : 2) + (Backup >> 24);
 
     /// <returns>Null for an ordinary snapshot, or none.</returns>
     internal static RestorePoint? Of(SnapshotFile? snapshot) => Read((snapshot?.Configuration ?? default).Span);
@@ -36,7 +36,10 @@ internal sealed record RestorePoint(ulong Backup, ulong Incarnation, string Name
             reader.Number(),
             reader.Number(),
             Encoding.UTF8.GetString(reader.Bytes(Limits.GroupNameBytesMax)),
-            reader.Flag());
+            reader.Flag())
+        {
+            BeginsHistory = !reader.IsComplete && reader.Flag(),
+        };
         return reader.IsComplete ? point : null;
     }
 
@@ -70,6 +73,7 @@ internal sealed record RestorePoint(ulong Backup, ulong Incarnation, string Name
         section.Varint(Incarnation);
         section.Bytes(Encoding.UTF8.GetBytes(Name));
         section.Varint(IsDocument ? 1UL : 0);
+        section.Varint(1);
         return section.Written;
     }
 }

@@ -55,11 +55,10 @@ internal static class SnapshotJoin
         }
 
         group.Base = manifest.Certificate with { Index = suffix.BaseIndex };
-        ulong term = manifest.Term + (RestorePoint.Of(group.Snapshot) is null ? 0 : RestorePoint.TermGap);
-        if (group.Term < term)
+        if (group.Term < manifest.Term)
         {
             // The term was told in a write that the snapshot overtook; nobody was given a vote in it.
-            group.Term = term;
+            group.Term = manifest.Term;
             group.Vote = 0;
         }
     }

@@ -91,9 +91,12 @@ public sealed class FeedTests
         await WriteAsync(group, 0, 2);
         FeedPosition own = (await new Projection().CatchUpAsync(group)).Position;
 
-        Assert.Equal(own with { History = formatted.History }, formatted);
+        Assert.Equal(own with { History = formatted.History, Term = formatted.Term }, formatted);
         FeedPosition[] positions =
-            [formatted, foreign, own with { Group = 2 }, own with { Term = 9 }, new FeedPosition(0, 0, 1)];
+        [
+            formatted, formatted with { Term = own.Term }, formatted with { History = 0 }, foreign,
+            own with { Group = 2 }, own with { Term = 9 }, new FeedPosition(0, 0, 1),
+        ];
         foreach (FeedPosition position in positions)
         {
             Assert.Equal(RefusalCode.ForeignFeedPosition, await RefusalAsync(group, position));

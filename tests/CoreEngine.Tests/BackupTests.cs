@@ -108,6 +108,8 @@ public sealed class BackupTests
         await cluster.StartAsync(1, 2, 3);
         await cluster.CommitAsync(cluster[1], 1);
         byte[] backup = await TakeAsync(cluster.EngineOf(2));
+        ulong before = HistoryTerms.IdOf(HistoryTerms.FirstTerm(
+            (DateTime.UtcNow - DateTime.UnixEpoch).Ticks * 100, 0, 0));
         await cluster.CommitAsync(cluster[1], 2);
         EngineOptions[] all = [.. new uint[] { 1, 2, 3 }.Select(id => cluster[id].Runtime.EngineOptions)];
         await cluster.StopAsync(1, 2, 3);
@@ -125,6 +127,7 @@ public sealed class BackupTests
         await cluster.StartAsync(1, 2, 3);
         Assert.True((await cluster.CommitAsync(cluster[1], 1)).IsRepeat);
         Receipt receipt = await cluster.CommitAsync(cluster[3], 3);
+        Assert.True(receipt.Coordinate.History >= before);
         await cluster.RetryAsync(() => cluster[3].GetProofAsync(receipt.Coordinate), proof => proof.Proof is not null);
         Engine.Format(cluster.Directory(4), next, 4, all[0].SegmentBytes);
         await cluster.StartAsync(4);

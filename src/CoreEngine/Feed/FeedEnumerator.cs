@@ -78,9 +78,9 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         {
             Token.ThrowIfCancellationRequested();
             LeaveItem();
-            if (!_isStarted)
+            if (!_isStarted && !await TryResumeAsync().ConfigureAwait(false))
             {
-                await StartAsync().ConfigureAwait(false);
+                return hasItem = await EnterSnapshotAsync(_after + 1).ConfigureAwait(false);
             }
 
             while (_slot + 1 >= _slots.Length)
@@ -126,7 +126,8 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
         _content = null;
     }
 
-    private async ValueTask StartAsync()
+    /// <returns>False if the consumer must start from a snapshot.</returns>
+    private async ValueTask<bool> TryResumeAsync()
     {
         FeedPosition position = _source.After;
         var foreign = new Refusal(RefusalCode.ForeignFeedPosition, position.Index);
@@ -135,10 +136,10 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
             throw new FeedException(foreign);
         }
 
-        ulong committed = await CatchUpAsync(position).ConfigureAwait(false);
+        (bool isVerified, ulong committed) = await CatchUpAsync(position).ConfigureAwait(false);
         (_end, _isStarted) = (_source.Follows ? ulong.MaxValue : committed, true);
         _feed.AddConsumers(1);
-        if (position.Index > 0 && FeedOrigin.NamesEntry(position)
+        if (isVerified && position.Index > 0 && FeedOrigin.NamesEntry(position)
             && await _feed.ReadAsync(position.Index - 1, Token).ConfigureAwait(false) is { } batch)
         {
             if (batch.Origin.PositionOf(position.Term, position.Index, batch.StampOf(position.Index)) != position)
@@ -148,10 +149,12 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
 
             Enter(batch);
         }
+
+        return isVerified;
     }
 
     /// <summary>Verifies the position, and returns this replica's commit index.</summary>
-    private async ValueTask<ulong> CatchUpAsync(FeedPosition position)
+    private async ValueTask<(bool IsVerified, ulong Committed)> CatchUpAsync(FeedPosition position)
     {
         (Refusal refusal, ulong committed) =
             await _feed.CallAsync(() => _feed.Check(position), Token).ConfigureAwait(false);
@@ -168,7 +171,9 @@ internal sealed class FeedEnumerator : IAsyncEnumerator<FeedItem>
             }
         }
 
-        return refusal.Code == RefusalCode.None ? committed : throw new FeedException(refusal);
+        return refusal.Code is RefusalCode.None or RefusalCode.NoHistory
+            ? (refusal.Code == RefusalCode.None, committed)
+            : throw new FeedException(refusal);
     }
 
     private void Enter(FeedBatch batch)

@@ -146,6 +146,7 @@ internal sealed class GroupFeed
     }
 
     /// <summary>Shard's thread: checks a position against the committed log.</summary>
+    /// <returns>NoHistory if it is from an earlier history and trimmed, so that only a snapshot is safe.</returns>
     internal (Refusal Refusal, ulong Committed) Check(FeedPosition position)
     {
         (LogSuffix log, ulong committed) = (_group.Suffix, _group.Frontiers.Committed);
@@ -161,9 +162,11 @@ internal sealed class GroupFeed
 
         // Terms never fall, which is all that is known about trimmed entries.
         ulong term = log.TermAt(ulong.Max(position.Index, log.BaseIndex));
-        bool matches = position.Term == 0 || position.Term == term
-            || (position.Index < log.BaseIndex && position.Term < term);
-        return (matches ? default : new Refusal(RefusalCode.ForeignFeedPosition, position.Index), committed);
+        RefusalCode code = position.Term == 0 || position.Term == term ? RefusalCode.None
+            : position.Index >= log.BaseIndex || position.Term > term ? RefusalCode.ForeignFeedPosition
+            : HistoryTerms.MayPrecede(position.Term, term) ? RefusalCode.None
+            : RefusalCode.NoHistory;
+        return (new Refusal(code, position.Index), committed);
     }
 
     /// <summary>Runs after the applier and before snapshots can trim. Returns true if any work was done.</summary>

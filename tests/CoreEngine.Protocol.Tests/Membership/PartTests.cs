@@ -338,6 +338,34 @@ public sealed class PartTests
         Assert.NotEqual(0ul, leader.State.RemovedAt);
     }
 
+    /// <summary>These nodes have no wall clock, so each proposes a random first term. One at a time is cut off as soon
+    /// as the others can bootstrap, and must not bring another history when it returns.</summary>
+    [Theory]
+    [InlineData(1u)]
+    [InlineData(2u)]
+    [InlineData(3u)]
+    public void InitialMembers_AgreeOnOneHistory(uint late)
+    {
+        Cluster cluster = Founders();
+        for (int i = 0; i < 200 && cluster.MaxCommitted < 1; i++)
+        {
+            foreach (Node node in cluster.Nodes)
+            {
+                node.NowNs += 10_000_000;
+                node.Tick();
+                node.Persist();
+            }
+
+            cluster.Drop(m => m.To == late && cluster[late].State.FounderTables![late - 1] != 0);
+            cluster.Deliver();
+        }
+
+        ulong history = HistoryTerms.IdOf(cluster.Nodes.Single(n => n.Role == Role.Leader).State.Term);
+        cluster.Run(3000);
+        Assert.NotEqual(0ul, history);
+        Assert.All(cluster.Nodes, node => Assert.Equal(history, HistoryTerms.IdOf(node.State.Term)));
+    }
+
     private static Cluster Founders() => new(3, change: options => options with
     {
         Founders = options.First,

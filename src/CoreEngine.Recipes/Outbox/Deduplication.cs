@@ -9,38 +9,62 @@ namespace CoreEngine.Recipes.Outbox;
 /// <summary>Decides which effects a database has not applied yet, with a table that stays small.</summary>
 /// <remarks>A key's effects arrive in order, so one position per key says which of them are done. A key without a row
 /// is done up to the source's horizon. Raising the horizon therefore replaces rows instead of forgetting them.
-/// </remarks>
+/// Each history has its own rows and horizon: a history knows nothing of the effects that another one emitted, and a
+/// backup of that one may be restored later.</remarks>
 internal static class Deduplication
 {
     /// <summary>Bounds one compaction's inserts and deletes, so that it cannot make its transaction time out.</summary>
     private const int InsertsMax = 1024;
     private const int DeletesMax = 16 * 1024;
 
-    /// <summary>Marks the batch as applied, and returns the indexes of the effects that were not before.</summary>
-    internal static async Task<List<int>> ClaimAsync(SinkTables tables, SourceRow source, EffectBatch batch)
+    /// <summary>Marks the batch as applied, and compacts the table if the batch brings a horizon.</summary>
+    /// <returns>The indexes of the effects that were not applied before, and the group's new row.</returns>
+    internal static async Task<(List<int> Fresh, SourceRow Row)> ClaimAsync(
+        SinkTables group, SourceRow row, EffectBatch batch)
     {
-        string[] hashes = [.. batch.Select(static effect => Hash(effect.Key))];
+        List<int> fresh = [];
+        ILookup<ulong, int> histories =
+            Enumerable.Range(0, batch.Count).ToLookup(i => batch[i].Certificate.Coordinate.History);
+        foreach (IGrouping<ulong, int> indexes in histories)
+        {
+            SinkTables tables = group.Of(indexes.Key);
+            SourceRow source = tables == group ? row : await tables.ReadSourceAsync().ConfigureAwait(false);
+            await ClaimAsync(tables, source, batch, [.. indexes], fresh).ConfigureAwait(false);
+            if (batch.Horizon is { } view && view.AsOf.History == indexes.Key)
+            {
+                source = await CompactAsync(tables, source, view).ConfigureAwait(false);
+                await tables.UpdateSourceAsync(source).ConfigureAwait(false);
+                row = tables == group ? source : row with { Oldest = source.Oldest };
+            }
+        }
+
+        fresh.Sort();
+        return (fresh, row);
+    }
+
+    private static async Task ClaimAsync(
+        SinkTables tables, SourceRow source, EffectBatch batch, int[] indexes, List<int> fresh)
+    {
+        string[] hashes = [.. indexes.Select(i => Hash(batch[i].Key))];
         Dictionary<string, EffectPosition> rows = await tables.ReadKeysAsync(hashes.Distinct()).ConfigureAwait(false);
         Dictionary<string, EffectPosition> changed = [];
-        List<int> fresh = [];
-        for (int i = 0; i < batch.Count; i++)
+        foreach ((int index, string hash) in indexes.Zip(hashes))
         {
-            EffectPosition position = batch[i].Certificate.Position;
-            if (position >= changed.GetValueOrDefault(hashes[i], rows.GetValueOrDefault(hashes[i], source.Horizon)))
+            EffectPosition position = batch[index].Certificate.Position;
+            if (position >= changed.GetValueOrDefault(hash, rows.GetValueOrDefault(hash, source.Horizon)))
             {
-                changed[hashes[i]] = position.Successor;
-                fresh.Add(i);
+                changed[hash] = position.Successor;
+                fresh.Add(index);
             }
         }
 
         await tables.DeleteKeysAsync(changed.Keys.Where(rows.ContainsKey)).ConfigureAwait(false);
         await tables.InsertKeysAsync(changed).ConfigureAwait(false);
-        return fresh;
     }
 
     /// <summary>Raises the horizon and deletes the rows that it covers. Keys with pending effects keep or get a row,
     /// so a parked effect does not hold the horizon back.</summary>
-    internal static async Task<SourceRow> CompactAsync(SinkTables tables, SourceRow source, Horizon view)
+    private static async Task<SourceRow> CompactAsync(SinkTables tables, SourceRow source, Horizon view)
     {
         // An older view does not know all the keys whose rows must stay.
         if (view.AsOf <= source.CompactedAt)

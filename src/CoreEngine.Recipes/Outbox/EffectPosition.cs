@@ -7,7 +7,7 @@ using CoreEngine.Recipes.Encoding;
 namespace CoreEngine.Recipes.Outbox;
 
 /// <summary>The entry that emitted an effect, and the effect's number within that entry.</summary>
-/// <remarks>The term is compared first: a cluster restored from a backup reuses indexes, but never terms.</remarks>
+/// <remarks>The term is compared first: a new history uses indexes again, but never terms.</remarks>
 internal readonly record struct EffectPosition(ulong Term, ulong Index, int Ordinal) : IComparable<EffectPosition>
 {
     public static bool operator <(EffectPosition left, EffectPosition right) => left.CompareTo(right) < 0;
@@ -17,6 +17,8 @@ internal readonly record struct EffectPosition(ulong Term, ulong Index, int Ordi
     public static bool operator <=(EffectPosition left, EffectPosition right) => left.CompareTo(right) <= 0;
 
     public static bool operator >=(EffectPosition left, EffectPosition right) => left.CompareTo(right) >= 0;
+
+    internal ulong History => new LineCoordinate(0, 0, Term, Index).History;
 
     internal EffectPosition Successor => this with { Ordinal = Ordinal + 1 };
 

@@ -9,7 +9,8 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Recipes.Outbox;
 
-/// <summary>What a database knows about one group.</summary>
+/// <summary>What a database knows about one group, or about one of its histories. A history's row has only the horizon
+/// and its view. The group's own row has those of history 0.</summary>
 /// <param name="Fence">The largest fencing token seen.</param>
 /// <param name="Applied">The number of effects applied.</param>
 /// <param name="Horizon">For keys without a row, effects before it are done.</param>
@@ -32,20 +33,23 @@ internal sealed class SinkTables(DbTransaction transaction, string source, Cance
     {
         // Only the update's own result says that the lock is held: a row may appear between two statements.
         const string Lock = "UPDATE coreengine_outbox_sources SET fence = fence WHERE source_id = @p0";
-        if (await ExecuteAsync(Lock).ConfigureAwait(false) < 1)
-        {
-            _ = await ExecuteAsync(
-                "INSERT INTO coreengine_outbox_sources (source_id, fence, applied, horizon, compacted_at, oldest) "
-                + "VALUES (@p0, 0, 0, '0-0-0', '0-0-0', '0-0-0')").ConfigureAwait(false);
-        }
+        return await (await ExecuteAsync(Lock).ConfigureAwait(false) < 1 ? CreateSourceAsync() : ReadSourceAsync())
+            .ConfigureAwait(false);
+    }
 
+    /// <summary>The rows of one history. The group's lock covers them.</summary>
+    internal SinkTables Of(ulong history) =>
+        history == 0 ? this : new(transaction, FormattableString.Invariant($"{source}-{history}"), cancellationToken);
+
+    internal async Task<SourceRow> ReadSourceAsync()
+    {
         List<SourceRow> rows = await QueryAsync(
             "SELECT fence, applied, horizon, compacted_at, oldest FROM coreengine_outbox_sources WHERE source_id = @p0",
             [],
             static row => new SourceRow(
                 (ulong)row.GetInt64(0), row.GetInt64(1), PositionAt(row, 2), PositionAt(row, 3), PositionAt(row, 4)))
             .ConfigureAwait(false);
-        return rows[0];
+        return rows is [var found] ? found : await CreateSourceAsync().ConfigureAwait(false);
     }
 
     internal Task UpdateSourceAsync(SourceRow row) => ExecuteAsync(
@@ -86,6 +90,14 @@ internal sealed class SinkTables(DbTransaction transaction, string source, Cance
                 $"INSERT INTO coreengine_outbox_keys (source_id, key_hash, next_effect) VALUES {values}",
                 chunk.SelectMany(static row => (string[])[row.Key, row.Value.ToString()])).ConfigureAwait(false);
         }
+    }
+
+    private async Task<SourceRow> CreateSourceAsync()
+    {
+        _ = await ExecuteAsync(
+            "INSERT INTO coreengine_outbox_sources (source_id, fence, applied, horizon, compacted_at, oldest) "
+            + "VALUES (@p0, 0, 0, '0-0-0', '0-0-0', '0-0-0')").ConfigureAwait(false);
+        return default;
     }
 
     private static string KeyIn(string[] hashes) =>

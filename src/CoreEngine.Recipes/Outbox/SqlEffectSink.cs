@@ -26,6 +26,9 @@ public sealed class SqlEffectSink : IEffectSink
             PRIMARY KEY (source_id, key_hash))
         """;
 
+    private const string ReplacedAdvice = "A cluster that was formatted or restored later has replaced this one. If "
+        + "that is wrong, stop the other cluster and set fence to 0 in coreengine_outbox_sources.";
+
     private readonly EffectSource _source;
     private readonly Func<DbConnection> _connect;
     private readonly Func<CertifiedEffect, DbTransaction, CancellationToken, Task> _apply;
@@ -138,7 +141,9 @@ public sealed class SqlEffectSink : IEffectSink
         if (fence < row.Fence)
         {
             _ = Interlocked.Increment(ref _fenced);
-            return new(DeliveryStatus.Fenced, $"The fencing token is {fence}, but the database has seen {row.Fence}.");
+            bool isReplaced = new EffectPosition(fence, 0, 0).History != new EffectPosition(row.Fence, 0, 0).History;
+            string cause = $"The fencing token is {fence}, but the database has seen {row.Fence}.";
+            return new(DeliveryStatus.Fenced, isReplaced ? $"{cause} {ReplacedAdvice}" : cause);
         }
 
         // Applying anything now would move keys past the effects that are missing.
@@ -153,12 +158,7 @@ public sealed class SqlEffectSink : IEffectSink
             return DeliveryResult.Applied;
         }
 
-        List<int> fresh = await Deduplication.ClaimAsync(tables, row, batch).ConfigureAwait(false);
-        if (batch.Horizon is { } horizon)
-        {
-            row = await Deduplication.CompactAsync(tables, row, horizon).ConfigureAwait(false);
-        }
-
+        (List<int> fresh, row) = await Deduplication.ClaimAsync(tables, row, batch).ConfigureAwait(false);
         row = row with { Fence = fence, Applied = row.Applied + fresh.Count };
         return await ApplyAsync(batch, fresh, tables, row, cancellationToken).ConfigureAwait(false);
     }

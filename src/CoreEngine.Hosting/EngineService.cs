@@ -81,7 +81,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         }
         else if (!IsFormatted(options.Directory))
         {
-            await InitializeAsync(settings, logger).ConfigureAwait(false);
+            await InitializeAsync(settings, options, logger).ConfigureAwait(false);
         }
         else if (settings.RestoreFrom is { } backup)
         {
@@ -97,9 +97,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
 
     /// <summary>Either way the directory gets a new incarnation ID. Raft members accept it only while they all
     /// bootstrap, so a wiped replica cannot vote.</summary>
-    private static async Task InitializeAsync(HostSettings settings, ILogger logger)
+    private static async Task InitializeAsync(HostSettings settings, EngineOptions options, ILogger logger)
     {
-        EngineOptions options = settings.Engine;
         if (settings.RestoreFrom is { } path)
         {
             using FileStream backup = File.OpenRead(path);

@@ -35,6 +35,7 @@ internal enum LogEvent
     ReclaimBlocked = 2201,
     RepairPending = 2202,
     RetentionShortened = 2203,
+    BackupInconsistent = 2210,
     LogLinesDropped = 2300,
     ShutdownIncomplete = 2301,
     TestMode = 2302,

@@ -20,6 +20,7 @@ public sealed partial class ShardedStore : IAsyncDisposable
     private readonly MapClient _map;
     private readonly IDisposable _registration;
     private readonly Lazy<Task> _disposal;
+    private Task _running = Task.CompletedTask;
 
     private ShardedStore(Engine engine, EngineReplica replica, StoreSettings settings)
     {
@@ -27,12 +28,10 @@ public sealed partial class ShardedStore : IAsyncDisposable
         _router = new StoreRouter(replica, settings.MapGroup, settings.MapReplicas);
         _map = new MapClient(replica, _router, settings);
         _client = new StoreClient(_router, settings.Options.Timeout);
-        _registration = engine.Register(new StoreOwner(settings));
-        var running = Task.WhenAll(
-            new StoreNode(replica, _router, settings).RunAsync(_stopping.Token),
-            _client.SweepPeriodicallyAsync(_stopping.Token));
-        _disposal = new(() => StopAsync(replica, running));
-        replica.LogFailureOf(running);
+
+        // Registered while any of its groups is open, so that a backup never copies them one by one.
+        _registration = engine.Register(new StoreOwner(settings, new StoreBackup(_router, _client, Name)));
+        _disposal = new(() => StopAsync(replica));
     }
 
     /// <summary>The store's name.</summary>
@@ -55,17 +54,22 @@ public sealed partial class ShardedStore : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(engine);
         var settings = new StoreSettings(name, options ?? new(), engine.Replicas);
         var replica = new EngineReplica(engine, settings);
+        var store = new ShardedStore(engine, replica, settings);
         try
         {
             await replica.StartAsync(cancellationToken).ConfigureAwait(false);
         }
         catch
         {
-            await replica.StopAsync().ConfigureAwait(false);
+            await store.DisposeAsync().ConfigureAwait(false);
             throw;
         }
 
-        return new ShardedStore(engine, replica, settings);
+        store._running = Task.WhenAll(
+            new StoreNode(replica, store._router, settings).RunAsync(store._stopping.Token),
+            store._client.SweepPeriodicallyAsync(store._stopping.Token));
+        replica.LogFailureOf(store._running);
+        return store;
     }
 
     /// <summary>Reads the map linearizably. For a new store, it waits until the first groups exist.</summary>
@@ -132,14 +136,14 @@ public sealed partial class ShardedStore : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    private async Task StopAsync(EngineReplica replica, Task running)
+    private async Task StopAsync(EngineReplica replica)
     {
-        _registration.Dispose();
+        using IDisposable registration = _registration;
         _router.Close();
         await _stopping.CancelAsync().ConfigureAwait(false);
         try
         {
-            await running.ConfigureAwait(false);
+            await _running.ConfigureAwait(false);
         }
         finally
         {

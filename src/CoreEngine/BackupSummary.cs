@@ -29,16 +29,24 @@ public sealed class BackupSummary
     /// <summary>The size of the backup.</summary>
     public long Bytes { get; internal set; }
 
-    /// <summary>The groups and documents in the backup.</summary>
+    /// <summary>The groups, documents and sharded stores in the backup.</summary>
     public IReadOnlyList<BackupItem> Items { get; internal set; } = [];
+
+    /// <summary>Reasons to check the data after restoring this backup. It is normally empty.</summary>
+    public IReadOnlyList<string> Warnings { get; internal set; } = [];
 }
 
-/// <summary>A group or document in a backup.</summary>
+/// <summary>A group, document or sharded store in a backup.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Id">Its group or document ID.</param>
 /// <param name="IsDocument">Whether it is a document.</param>
-/// <param name="Index">A group's last log index in the backup; 0 for a document.</param>
-public sealed record BackupItem(string Name, uint Id, bool IsDocument, ulong Index);
+/// <param name="Index">A group's last log index in the backup; 0 for a document or a store.</param>
+public sealed record BackupItem(string Name, uint Id, bool IsDocument, ulong Index)
+{
+    /// <summary>The number of groups that an <see cref="IGroupOwner"/> saved under this name, or 0. A sharded store
+    /// saves its map and one group for each range.</summary>
+    public int OwnedGroups { get; init; }
+}
 
 /// <summary>A backup could not be taken, is invalid, or does not fit the replica to be restored.</summary>
 public sealed class BackupException : Exception
@@ -61,5 +69,5 @@ public sealed class BackupException : Exception
     }
 
     /// <summary>Why a group or document could not be read. Its code is None for other failures.</summary>
-    public Refusal Refusal { get; internal init; }
+    public Refusal Refusal { get; init; }
 }

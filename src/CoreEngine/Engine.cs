@@ -30,7 +30,11 @@ public sealed partial class Engine : IAsyncDisposable
 
     private readonly EngineHost _host;
 
-    private Engine(EngineHost host) => (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
+    private Engine(EngineHost host)
+    {
+        (_host, Calls) = (host, new PeerCalls(host.Shards[0].Rpc!));
+        RemoteGroups.Serve(host);
+    }
 
     /// <summary>The shard behind it, for tests and measurements.</summary>
     internal EngineHost Host => _host;
@@ -193,16 +197,19 @@ public sealed partial class Engine : IAsyncDisposable
         return _host.OpenDocumentAsync(name, options, cancellationToken);
     }
 
-    /// <summary>Writes a checksummed backup of this replica's groups and documents while they keep running.</summary>
+    /// <summary>Writes a checksummed backup of groups, documents and sharded stores while they keep running.</summary>
     /// <remarks>A group is saved at one log index, with its sessions and idempotency keys, and includes every command
     /// committed before the call. A document includes every ordered change committed before the call, and all other
-    /// changes that have reached this replica. Different groups and documents are saved at different moments.</remarks>
+    /// changes that have reached this replica. A store is saved whole at one timestamp, wherever its groups are,
+    /// and includes every commit before the call. Different items are saved at different moments.</remarks>
     /// <param name="destination">Written asynchronously and in order, flushed and left open. After an exception it
     /// does not hold a valid backup.</param>
-    /// <param name="names">The groups and documents to save. Null saves all, and fails if one is not open.</param>
-    /// <param name="allowStale">Saves what this replica has applied, without a quorum. HotStuff ignores it.</param>
+    /// <param name="names">The groups, documents and stores to save. Null saves all. It fails if one is not open here
+    /// although it is stored here, or a peer reports it.</param>
+    /// <param name="allowStale">Saves what this replica has applied, without a quorum. HotStuff groups and stores
+    /// ignore it.</param>
     /// <param name="cancellationToken">Stops the backup.</param>
-    /// <exception cref="BackupException">A group or document is not open, or refused the read or snapshot.</exception>
+    /// <exception cref="BackupException">An item is not open, is selected in part, or refused a read.</exception>
     public ValueTask<BackupSummary> BackupAsync(
         Stream destination,
         IReadOnlyCollection<string>? names = null,
@@ -250,10 +257,12 @@ public sealed partial class Engine : IAsyncDisposable
 
     /// <summary>Includes a component in backups and in changes of the cluster's replicas.</summary>
     /// <returns>Disposing it ends the registration.</returns>
-    /// <exception cref="ArgumentException">A component of this name is already registered.</exception>
+    /// <exception cref="ArgumentException">The name is empty, longer than 64 bytes or already registered.</exception>
     public IDisposable Register(IGroupOwner owner)
     {
         ArgumentNullException.ThrowIfNull(owner);
+        OptionsCheck.Require(
+            StrictUtf8.GetBytes(owner.Name).Length is > 0 and <= 64, nameof(owner), "needs a name of 1 to 64 bytes");
         return _host.Owners.Add(owner);
     }
 

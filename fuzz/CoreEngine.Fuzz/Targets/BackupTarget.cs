@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using System.IO;
+using System.Linq;
 using System.Security.Cryptography;
 using System.Threading.Tasks;
 using CoreEngine.Backup;
@@ -14,7 +15,8 @@ internal static class BackupTarget
 {
     private const int HeadBytes = BackupFormat.FrameHeadBytes;
 
-    internal static Target Target { get; } = new("backup", Decode, [SeedAsync().GetAwaiter().GetResult()], Seal);
+    internal static Target Target { get; } = new(
+        "backup", Decode, [Seed(BackupFormat.Version), Seed(BackupFormat.OwnedVersion)], Seal);
 
     private static bool Decode(ReadOnlySpan<byte> bytes)
     {
@@ -23,6 +25,7 @@ internal static class BackupTarget
         {
             BackupSummary info = Engine.VerifyBackupAsync(stream).AsTask().GetAwaiter().GetResult();
             Invariant.Holds(info.Bytes == bytes.Length);
+            Invariant.Holds(bytes[BackupFormat.Magic.Length] > 1 || info.Items.All(item => item.OwnedGroups == 0));
             return true;
         }
         catch (BackupException)
@@ -31,13 +34,19 @@ internal static class BackupTarget
         }
     }
 
-    private static async Task<byte[]> SeedAsync()
+    private static byte[] Seed(byte version) => SeedAsync(version).GetAwaiter().GetResult();
+
+    private static async Task<byte[]> SeedAsync(byte version)
     {
         using var stream = new MemoryStream();
         using var state = new MemoryStream(new byte[300]);
         var info = new BackupSummary { Replica = 1, Shards = 2, CreatedAt = DateTimeOffset.UnixEpoch };
         using var writer = new BackupWriter(stream, info, default);
-        await writer.BeginAsync();
+        await writer.BeginAsync(version);
+        ItemKind store = version == BackupFormat.Version ? ItemKind.Raft : ItemKind.Owned;
+        await writer.AddItemAsync(new ItemHeader(store, 8, 0, store == ItemKind.Raft ? "shop@map" : "shop", 7));
+        await writer.AddItemAsync(new ItemHeader(store, 9, 1, store == ItemKind.Raft ? "shop@1#9" : "shop", 7));
+        await writer.AddChunkAsync(SnapshotSection.Machine, SnapshotCodec.None, 2, [1, 0]);
         await writer.AddItemAsync(new ItemHeader(ItemKind.Raft, 1, 1, "orders", 7));
         await writer.AddChunkAsync(SnapshotSection.Sessions, SnapshotCodec.None, 3, [1, 2, 3]);
         await writer.AddItemAsync(new ItemHeader(ItemKind.Document, 2, 0, "carts", 7));

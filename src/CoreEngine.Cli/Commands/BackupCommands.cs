@@ -159,7 +159,14 @@ internal static class BackupCommands
         foreach (BackupItem item in info.Items)
         {
             string position = item.IsDocument ? string.Empty : $", up to index {item.Index}";
-            Console.WriteLine($"{new GroupIdentity(item.Name, 0, item.IsDocument)}, ID {item.Id}{position}");
+            Console.WriteLine(item.OwnedGroups > 0
+                ? $"store '{item.Name}', ID {item.Id}, {item.OwnedGroups - 1} range(s) at one timestamp"
+                : $"{new GroupIdentity(item.Name, 0, item.IsDocument)}, ID {item.Id}{position}");
+        }
+
+        foreach (string warning in info.Warnings)
+        {
+            Console.WriteLine($"warning: {warning}");
         }
 
         return ExitCode.Ok;

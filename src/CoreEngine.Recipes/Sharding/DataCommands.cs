@@ -16,6 +16,7 @@ internal enum DataOperation : byte
     Import = 6,
     Drop = 7,
     Export = 8,
+    Resume = 9,
 }
 
 /// <summary>Encodes the requests of <see cref="DataMachine"/>. Those of a transfer carry its map version, may be
@@ -34,6 +35,16 @@ internal static class DataCommands
     internal static ReadOnlyMemory<byte> Create(KeyRange range)
     {
         ArrayBufferWriter<byte> writer = Begin(DataOperation.Create, 1);
+        writer.WriteRange(range);
+        return writer.WrittenMemory;
+    }
+
+    /// <summary>Gives a group that was restored from a backup its range, in a history that starts at a timestamp.
+    /// </summary>
+    internal static ReadOnlyMemory<byte> Resume(KeyRange range, ulong timestamp)
+    {
+        ArrayBufferWriter<byte> writer = Begin(DataOperation.Resume, 1);
+        writer.WriteVarint(timestamp);
         writer.WriteRange(range);
         return writer.WrittenMemory;
     }

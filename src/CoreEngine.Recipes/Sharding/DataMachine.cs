@@ -29,7 +29,8 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
 
     public bool InlineSafe => false;
 
-    public ulong StateDigest => Store.Digest ^ _stateDigest;
+    /// <summary>A backup is streamed, so it cannot state the digest of what follows.</summary>
+    public ulong StateDigest => IsUnplaced ? 0 : Store.Digest ^ _stateDigest;
 
     /// <summary>Any thread may read it.</summary>
     internal GroupState State => _state;
@@ -37,6 +38,13 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
     internal GroupStore Store { get; }
 
     private Transfer Transfer => _state.Transfer;
+
+    /// <summary>It holds a range from a backup, and does not serve it yet.</summary>
+    private bool IsUnplaced => Transfer.Version == 0 && Store.State.Versions.Horizon != 0;
+
+    /// <summary>The snapshot of a group that owns nothing, and takes the replicas that it is opened with.</summary>
+    internal static ISnapshot Unplaced(ISnapshot storage) =>
+        new Snapshot(storage, Encode(new DataMachine(Placement.None).State));
 
     public bool Owns(StoreKey key) => _state.Owned[_state.Owned.IndexOf(key)] != 0;
 
@@ -60,7 +68,8 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
         ulong version = reader.ReadVarint(long.MaxValue);
         bool isValid = operation switch
         {
-            DataOperation.Create => Create(version, ref reader),
+            DataOperation.Create => Create(version, null, ref reader),
+            DataOperation.Resume => Create(version, ulong.Min(reader.ReadTimestamp(), entry.Stamp), ref reader),
             DataOperation.Prepare =>
                 Start(version, Store.IsFull ? TransferPhase.None : TransferPhase.Receiving, reader),
             DataOperation.Fence => Start(version, TransferPhase.None, reader),
@@ -106,6 +115,7 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
         ReadOnlyMemory<byte> rest = await BytesSnapshot.ReadAsync(reader, cancellationToken).ConfigureAwait(false);
         var fields = new WireReader(rest.Span);
         GroupState state = GroupState.Read(ref fields);
+        state = state.Self.Group == 0 ? state with { Self = _state.Self } : state;
         Set(fields.IsComplete ? state : throw new InvalidDataException(Error));
     }
 
@@ -124,11 +134,13 @@ internal sealed class DataMachine : IStoreMachine, IKeyOwnership
 
     private bool CanStart(ulong version) => version > Transfer.Version && !Transfer.IsInFlight;
 
-    private bool Create(ulong version, ref WireReader reader)
+    /// <summary>A group that should have been restored but is empty gets no range, nor does the reverse.</summary>
+    private bool Create(ulong version, ulong? restoredAt, ref WireReader reader)
     {
         KeyRange range = reader.ReadRange();
-        if (reader.IsComplete && version == 1 && Transfer.Version == 0)
+        if (reader.IsComplete && version == 1 && Transfer.Version == 0 && IsUnplaced == restoredAt.HasValue)
         {
+            Store.StartHistory(restoredAt ?? 0);
             Set(new(_state.Self, _state.Owned.With(range, _state.Self.Group), new Transfer(1, TransferPhase.None)));
         }
 

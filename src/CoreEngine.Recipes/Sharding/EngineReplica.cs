@@ -26,6 +26,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     private readonly ConcurrentDictionary<uint, (Group Group, IStoreMachine Machine)> _groups = new();
     private readonly Dictionary<uint, long> _failedAt = [];
+    private readonly List<StoredGroup> _restored = [];
     private readonly List<Task> _deletions = [];
     private readonly ILogger _logger = settings.Options.Logger ?? NullLogger.Instance;
     private readonly string _service = "coreengine.store." + settings.Name;
@@ -79,7 +80,19 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         _ = _deletions.RemoveAll(static deletion => deletion.IsCompleted);
         if (_groups.TryRemove(group, out var retired))
         {
-            _deletions.Add(DeleteAsync(retired.Group));
+            _deletions.Add(DeleteAsync(retired.Group.Number, retired.Group.Name));
+        }
+    }
+
+    public void DeleteRestored(MapState map)
+    {
+        if (map.Version != 0)
+        {
+            _deletions.AddRange(_restored
+                .Where(group => !_groups.ContainsKey(group.Id)
+                    && map.Groups.GetValueOrDefault(group.Id)?.Replicas.Contains(Replica) != true)
+                .Select(group => DeleteAsync(group.Id, group.Name)));
+            _restored.Clear();
         }
     }
 
@@ -95,11 +108,15 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         _handler = engine.Calls.Register(_service, HandleAsync);
         IReadOnlyList<StoredGroup> stored = await engine.ListGroupsAsync(cancellationToken).ConfigureAwait(false);
         string mapName = settings.Name + "@map";
+        _restored.AddRange(stored.Where(group => group.Name == settings.Name + "@*"));
+        bool lacksMap = settings.MapReplicas.Contains(Replica) && stored.All(group => group.Id != settings.MapGroup);
         foreach (StoredGroup group in stored)
         {
-            bool isOurs = group.Name == mapName || Placement.FromName(settings.Name, group) is not null;
+            bool isRestored = _restored.Contains(group);
+            bool isOurs = isRestored || group.Name == mapName || Placement.FromName(settings.Name, group) is not null;
             bool isInRange = group.Id >= settings.MapGroup && group.Id - settings.MapGroup < MapState.GroupIds;
-            if (isOurs != isInRange || (group.Name == mapName && group.Id != settings.MapGroup))
+            if (isOurs != isInRange || (group.Name == mapName && group.Id != settings.MapGroup)
+                || (isRestored && lacksMap))
             {
                 throw new EngineOpenException(
                     $"Store '{settings.Name}' uses the group IDs from {settings.MapGroup}, but group '{group.Name}' is "
@@ -143,7 +160,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     [LoggerMessage(1, LogLevel.Information, "Opened data group '{Group}'.")]
     private static partial void LogOpened(ILogger logger, string group);
 
-    [LoggerMessage(2, LogLevel.Information, "Deleted data group '{Group}', which no longer owns a range.")]
+    [LoggerMessage(2, LogLevel.Information, "Deleted data group '{Group}', which holds no range of this replica.")]
     private static partial void LogDeleted(ILogger logger, string group);
 
     [LoggerMessage(3, LogLevel.Error, "Cannot {Action} data group {Group} of store '{Store}' on this replica.")]
@@ -190,16 +207,16 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             : reply with { Outcome = GroupOutcome.Refused, Refusal = point.Refusal };
     }
 
-    private async Task DeleteAsync(Group group)
+    private async Task DeleteAsync(uint group, string name)
     {
         try
         {
-            await engine.DeleteGroupAsync(group.Number).ConfigureAwait(false);
-            LogDeleted(_logger, group.Name);
+            await engine.DeleteGroupAsync(group).ConfigureAwait(false);
+            LogDeleted(_logger, name);
         }
         catch (Exception error) when (error is ArgumentException or InvalidOperationException)
         {
-            LogFailed(_logger, error, "delete", group.Number, settings.Name);
+            LogFailed(_logger, error, "delete", group, settings.Name);
         }
     }
 

@@ -53,4 +53,7 @@ internal interface IReplicaPort
 
     /// <summary>Starts to delete a data group on this replica, which can take as long as closing it.</summary>
     void Delete(uint group);
+
+    /// <summary>Starts to delete what a restore has put on this replica and the map has placed elsewhere.</summary>
+    void DeleteRestored(MapState map);
 }

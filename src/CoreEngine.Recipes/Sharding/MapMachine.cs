@@ -50,7 +50,7 @@ internal sealed class MapMachine : IStoreMachine
         {
             MapOperation.Create => Create(ref reader),
             MapOperation.Begin => Begin(ref reader),
-            MapOperation.Advance => Advance(ref reader),
+            MapOperation.Advance => Advance(entry.Stamp, ref reader),
             MapOperation.Stop => Stop(ref reader),
             MapOperation.Observe => Observe(ref reader),
             _ => null,
@@ -92,7 +92,8 @@ internal sealed class MapMachine : IStoreMachine
         List<(StoreKey Start, uint Group)> ranges = [];
         var groups = ImmutableSortedDictionary.CreateBuilder<uint, Placement>();
         uint next = _group + 1;
-        for (int count = reader.ReadCount(MapState.MaxRanges); count > 0; count--, next++)
+        int limit = int.Max(MapState.MaxRanges, State.IsRestoring ? State.Owners.Count : 0);
+        for (int count = reader.ReadCount(limit); count > 0; count--, next++)
         {
             StoreKey start = reader.ReadBound();
             groups[next] = reader.ReadPlacement() with { Group = next };
@@ -165,7 +166,7 @@ internal sealed class MapMachine : IStoreMachine
         return fits ? Set(next with { Version = next.Version + 1, Move = move }) : StoreRefusalCode.MapFull;
     }
 
-    private StoreRefusalCode? Advance(ref WireReader reader)
+    private StoreRefusalCode? Advance(ulong stamp, ref WireReader reader)
     {
         ulong version = reader.ReadVarint();
         KeyRange? moved = reader.ReadBool() ? reader.ReadRange() : null;
@@ -179,7 +180,9 @@ internal sealed class MapMachine : IStoreMachine
             return StoreRefusalCode.VersionChanged;
         }
 
-        MapState next = State with { Version = version + 1 };
+        // A restored map continues at the time in milliseconds, above the versions that callers hold from before.
+        ulong least = State.IsRestoring ? stamp / HybridTime.Of(TimeSpan.FromMilliseconds(1)) : 0;
+        MapState next = State with { Version = ulong.Max(version + 1, least), IsRestoring = false };
         if (State.Move is not { } move)
         {
             return Set(next);

@@ -43,6 +43,9 @@ internal sealed record MapState
     /// <summary>The latest moves, oldest first, with the reason if they stopped early.</summary>
     internal ImmutableList<(UInt128 Id, StoreRefusalCode Stop)> Finished { get; init; } = [];
 
+    /// <summary>From a backup until the store is created. The ranges exist already at version 0.</summary>
+    internal bool IsRestoring { get; init; }
+
     internal bool IsCreated => Version > 1;
 
     internal bool HasWork => OutdatedBy == 0 && (!IsCreated || Move is not null);
@@ -64,6 +67,7 @@ internal sealed record MapState
                     (StoreRefusalCode)reader.ReadByte())
                 : null,
             Finished = ReadFinished(ref reader),
+            IsRestoring = reader.Rest is [1] && reader.ReadBool(),
         };
         return reader.IsComplete ? map : null;
     }
@@ -99,6 +103,7 @@ internal sealed record MapState
             writer.WriteByte((byte)stop);
         }
 
+        writer.Write<byte>(IsRestoring ? [1] : []);
         return writer.WrittenMemory;
     }
 

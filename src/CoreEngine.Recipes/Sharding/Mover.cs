@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Recipes.Encoding;
+using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Sharding;
 
@@ -15,6 +16,10 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
 {
     private const int RetryMs = 25;
 
+    /// <summary>After a restore, the old cluster has stopped before this time, and this one has served nothing.
+    /// </summary>
+    private readonly ulong _openedAt = HybridTime.Of(port.Time.GetUtcNow());
+
     /// <summary>Works until the map has nothing to do, cannot be read, or has another leader.</summary>
     internal async Task RunAsync(MapState? map, CancellationToken cancellationToken)
     {
@@ -23,7 +28,7 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
             Task<ReadOnlyMemory<byte>?> step = map switch
             {
                 { Move: { } move } => MoveSliceAsync(map, move, cancellationToken),
-                { Version: 0 } => ChooseLayoutAsync(cancellationToken),
+                { Version: 0 } => ChooseLayoutAsync(map, cancellationToken),
                 _ => CreateGroupsAsync(map, cancellationToken),
             };
             if (await step.ConfigureAwait(false) is not { } command
@@ -52,7 +57,7 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
         }
     }
 
-    private async Task<ReadOnlyMemory<byte>?> ChooseLayoutAsync(CancellationToken cancellationToken)
+    private async Task<ReadOnlyMemory<byte>?> ChooseLayoutAsync(MapState map, CancellationToken cancellationToken)
     {
         // Data groups that exist already mean that the map was lost, which the next read of it records.
         _ = await router.SurveyAsync(cancellationToken).ConfigureAwait(false);
@@ -61,20 +66,24 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
             return null;
         }
 
-        return MapCommands.Create(settings.Layout);
+        return MapCommands.Create(
+            map.IsRestoring ? settings.PlaceRestored(map.Owners, port.Replicas) : settings.Layout);
     }
 
     private async Task<ReadOnlyMemory<byte>?> CreateGroupsAsync(MapState map, CancellationToken cancellationToken)
     {
         router.WakeReplicas();
         IEnumerable<Task<Transfer?>> creations = Enumerable.Range(0, map.Owners.Count).Select(index =>
-            SendAsync(map.Owners[index], 1, DataCommands.Create(map.Owners.RangeOf(index)), cancellationToken));
+            SendAsync(map.Owners[index], 1, CreationOf(map.Owners.RangeOf(index)), cancellationToken));
         if (Array.IndexOf(await Task.WhenAll(creations).ConfigureAwait(false), null) >= 0)
         {
             return null;
         }
 
         return MapCommands.Advance(map.Version, null);
+
+        ReadOnlyMemory<byte> CreationOf(KeyRange range) =>
+            map.IsRestoring ? DataCommands.Resume(range, _openedAt) : DataCommands.Create(range);
     }
 
     /// <returns>The command that records the result in the map, or null to try again.</returns>

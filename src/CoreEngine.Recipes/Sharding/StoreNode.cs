@@ -80,6 +80,7 @@ internal sealed class StoreNode(IReplicaPort port, StoreRouter router, StoreSett
             port.Delete(retired);
         }
 
+        port.DeleteRestored(map);
         return map;
     }
 }

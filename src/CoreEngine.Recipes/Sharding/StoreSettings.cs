@@ -64,6 +64,23 @@ internal sealed record StoreSettings
 
     internal IReadOnlyList<(StoreKey Start, uint[] Replicas)> Layout { get; }
 
+    /// <summary>Places the ranges of a backup: as the options do if they can, or on the least used replicas.</summary>
+    internal List<(StoreKey Start, uint[] Replicas)> PlaceRestored(
+        RangeTable<uint> ranges, IReadOnlyList<uint> replicas)
+    {
+        List<(StoreKey Start, uint[] Replicas)> layout = [];
+        foreach ((StoreKey start, _) in ranges.Ranges)
+        {
+            IReadOnlyList<uint>? wanted =
+                Options.InitialRanges?.FirstOrDefault(it => it.Range.Contains(start))?.Replicas;
+            layout.Add((start, wanted?.All(replicas.Contains) == true
+                ? [.. wanted.Order()]
+                : Placement.Choose(replicas, ReplicasPerGroup, layout.Select(static placed => placed.Replicas))));
+        }
+
+        return layout;
+    }
+
     private static void Require(bool condition, string option, string error)
     {
         if (!condition)

@@ -126,6 +126,14 @@ internal sealed class GroupStore(StoreLimits? limits = null)
         return int.Max(chains.Length, int.Max(locks.Length, decisions.Length)) < DropKeysMax;
     }
 
+    /// <summary>Refuses reads and transaction IDs from before a time, which belong to another history.</summary>
+    internal void StartHistory(ulong timestamp)
+    {
+        State.AdvanceClock(timestamp);
+        State.Versions.RaiseHorizon(timestamp);
+        State.Decisions.RaiseFloor(HybridTime.Before(timestamp, TimeSpan.FromMilliseconds(1)));
+    }
+
     /// <summary>Captures the state. What it writes marks its own end, so other bytes may precede or follow.</summary>
     internal ISnapshot Capture() => new StoreImage(State);
 

@@ -51,14 +51,20 @@ internal sealed class StoreImage(StoreState state) : ISnapshot
         }
     }
 
+    internal static ValueTask<FlushResult> WriteChunkAsync(
+        PipeWriter writer, ReadOnlyMemory<byte> chunk, CancellationToken cancellationToken)
+    {
+        BinaryPrimitives.WriteInt32LittleEndian(writer.GetSpan(sizeof(int)), chunk.Length);
+        writer.Advance(sizeof(int));
+        writer.Write(chunk.Span);
+        return writer.FlushAsync(cancellationToken);
+    }
+
     public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
     {
         foreach (ReadOnlyMemory<byte> chunk in Chunks().Append(default))
         {
-            BinaryPrimitives.WriteInt32LittleEndian(writer.GetSpan(sizeof(int)), chunk.Length);
-            writer.Advance(sizeof(int));
-            writer.Write(chunk.Span);
-            await writer.FlushAsync(cancellationToken).ConfigureAwait(false);
+            await WriteChunkAsync(writer, chunk, cancellationToken).ConfigureAwait(false);
         }
     }
 

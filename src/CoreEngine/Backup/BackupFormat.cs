@@ -7,6 +7,7 @@ using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.Backup;
 
@@ -24,12 +25,19 @@ internal enum ItemKind : byte
     SignedRaft = 1,
     HotStuff = 2,
     Document = 3,
+
+    /// <summary>A group that an <see cref="IGroupOwner"/> supplied, under the owner's name.</summary>
+    Owned = 4,
 }
 
 /// <summary>Constants of the format in docs/internals/backup-format.md.</summary>
 internal static class BackupFormat
 {
     internal const byte Version = 1;
+
+    /// <summary>Adds <see cref="ItemKind.Owned"/>. Only a backup that has such an item uses it.</summary>
+    internal const byte OwnedVersion = 2;
+
     internal const int FrameHeadBytes = 5;
     internal const int PayloadBytesMax = SnapshotFormat.ChunkBytesMax + 16;
     internal const int ItemsMax = 1 << 20;
@@ -40,15 +48,29 @@ internal static class BackupFormat
     internal static bool Includes(SnapshotSection section) =>
         section is SnapshotSection.Sessions or SnapshotSection.Releases or SnapshotSection.Machine;
 
-    internal static void Complete(BackupSummary info, byte[] checksum, IEnumerable<ItemHeader> items)
+    internal static void Complete(BackupSummary info, byte[] checksum, List<ItemHeader> items)
     {
         info.Id = Convert.ToHexStringLower(checksum);
         info.Items =
         [
-            .. items.Where(static item => item.Id != 0).Select(static item =>
+            .. items.Where(static item => item is { Id: not 0, Kind: not ItemKind.Owned }).Select(static item =>
                 new BackupItem(item.Name, item.Id, item.IsDocument, item.IsDocument ? 0 : item.Index)),
+            .. items.Where(static item => item.Kind == ItemKind.Owned).GroupBy(static item => item.Name).Select(
+                static owned => new BackupItem(owned.Key, owned.First().Id, false, 0) { OwnedGroups = owned.Count() }),
+        ];
+        info.Warnings =
+        [
+            .. items.Select(StoreOf).OfType<string>().Distinct().Select(static store =>
+                $"The backup holds the groups of sharded store '{store}' as an older release saved them, each at its "
+                + "own moment. Transactions may be restored in part, and the store opens only if all its groups were "
+                + "on that replica and the replica IDs are the same. Check its data, and take a new backup."),
         ];
     }
+
+    /// <summary>Recognizes the names that a store gives its groups: STORE@map and STORE@REPLICAS#ID.</summary>
+    private static string? StoreOf(ItemHeader item) =>
+        item.Kind == ItemKind.Raft && item.Name.Split('@') is [var store, var rest]
+        && (rest == "map" || rest.EndsWith($"#{item.Id}", StringComparison.Ordinal)) ? store : null;
 }
 
 /// <summary>Precedes the chunks of one group or document.</summary>
@@ -69,13 +91,15 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
 
     internal bool IsSigned => Kind is ItemKind.SignedRaft or ItemKind.HotStuff;
 
+    internal string RestoredName => Kind == ItemKind.Owned ? Name + RestorePoint.AnyName : Name;
+
     /// <returns>Null if the bytes are malformed.</returns>
-    internal static ItemHeader? Read(ReadOnlySpan<byte> payload, int shards)
+    internal static ItemHeader? Read(ReadOnlySpan<byte> payload, int shards, byte version)
     {
         var reader = new FieldReader(payload);
         ReadOnlySpan<byte> name = reader.Bytes(Limits.GroupNameBytesMax);
         var item = new ItemHeader(
-            (ItemKind)reader.Number((ulong)ItemKind.Document),
+            (ItemKind)reader.Number((ulong)(version == BackupFormat.Version ? ItemKind.Document : ItemKind.Owned)),
             (uint)reader.Number(uint.MaxValue),
             (int)reader.Number((ulong)shards - 1),
             Encoding.UTF8.GetString(name),
@@ -87,7 +111,9 @@ internal sealed record ItemHeader(ItemKind Kind, uint Id, int Shard, string Name
             Digest = reader.Number(),
         };
         return reader.IsComplete && Utf8.IsValid(name)
-            && item is { Name.Length: > 0, Contract: > 0, Index: > 0, Term: > 0 } ? item : null;
+            && Encoding.UTF8.GetByteCount(item.RestoredName) <= Limits.GroupNameBytesMax
+            && item is { Name.Length: > 0, Contract: > 0, Index: > 0, Term: > 0 }
+                and not { Kind: ItemKind.Owned, Id: 0 } ? item : null;
     }
 
     internal void Write(ByteBuffer target)

@@ -23,6 +23,7 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
     private long _position;
     private long _sessionBytes;
     private int _length;
+    private byte _version;
 
     /// <summary>The items read so far, including the control group.</summary>
     internal List<ItemHeader> Items { get; } = [];
@@ -70,10 +71,11 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
             throw new BackupException("This is not a CoreEngine backup. If it is compressed or archived, unpack it.");
         }
 
-        if (start[^1] != BackupFormat.Version)
+        _version = start[^1];
+        if (_version is not (BackupFormat.Version or BackupFormat.OwnedVersion))
         {
             throw new BackupException(
-                $"The backup has format version {start[^1]}, but this build reads version {BackupFormat.Version}. "
+                $"The backup has format version {_version}, but this build reads up to {BackupFormat.OwnedVersion}. "
                 + "Use the build that wrote it.");
         }
     }
@@ -122,7 +124,7 @@ internal sealed class BackupReader(Stream source, RestoredSnapshots? target, Can
 
     private bool TryReadItem(int shards)
     {
-        if (Items.Count == BackupFormat.ItemsMax || ItemHeader.Read(Payload, shards) is not { } item
+        if (Items.Count == BackupFormat.ItemsMax || ItemHeader.Read(Payload, shards, _version) is not { } item
             || !_ids.Add(item.Id))
         {
             return false;

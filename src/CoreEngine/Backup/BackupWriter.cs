@@ -2,6 +2,7 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.IO;
+using System.IO.Pipelines;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
@@ -20,10 +21,10 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
 
     public void Dispose() => _hash.Dispose();
 
-    internal async ValueTask BeginAsync()
+    internal async ValueTask BeginAsync(byte version)
     {
         _frame.Raw(BackupFormat.Magic);
-        _frame.Byte(BackupFormat.Version);
+        _frame.Byte(version);
         await WriteAsync().ConfigureAwait(false);
         Start(BackupFrame.Header);
         info.Cluster.Write(_frame.Take(ClusterId.Bytes));
@@ -64,6 +65,23 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
         }
     }
 
+    internal async Task AddStateAsync(ISnapshot view)
+    {
+        var pipe = new Pipe(new PipeOptions(useSynchronizationContext: false));
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task writing = ProduceAsync(view, pipe.Writer, stop.Token);
+        try
+        {
+            using Stream state = pipe.Reader.AsStream();
+            await AddStateAsync(state).ConfigureAwait(false);
+        }
+        finally
+        {
+            await stop.CancelAsync().ConfigureAwait(false);
+            await writing.ConfigureAwait(false);
+        }
+    }
+
     internal async ValueTask EndAsync()
     {
         byte[] checksum = _hash.GetCurrentHash();
@@ -72,6 +90,19 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
         await SealAsync().ConfigureAwait(false);
         await target.FlushAsync(cancellationToken).ConfigureAwait(false);
         BackupFormat.Complete(info, checksum, _items);
+    }
+
+    private static async Task ProduceAsync(ISnapshot view, PipeWriter pipe, CancellationToken stop)
+    {
+        try
+        {
+            await view.WriteAsync(pipe, stop).ConfigureAwait(false);
+            await pipe.CompleteAsync().ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            await pipe.CompleteAsync(error).ConfigureAwait(false);
+        }
     }
 
     private void Start(BackupFrame kind)

@@ -3,6 +3,8 @@ using System.Collections.Generic;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Diagnostics;
+using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
@@ -63,6 +65,7 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
 
             snapshots.Publish();
             ShardStorage.FormatLocked(options.Directory, identity, options.SegmentBytes, options.Shards);
+            Warn(info.Warnings);
             return info;
         }
         catch
@@ -70,6 +73,15 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
             // None of these existed when the lock was taken.
             EngineFiles().ForEach(File.Delete);
             throw;
+        }
+    }
+
+    private void Warn(IReadOnlyList<string> warnings)
+    {
+        using var log = new HostLog(options.Log, options.LoggerFactory is { } it ? new(it, options.Replica) : null);
+        foreach (string warning in warnings)
+        {
+            log.Write(new LogLine(LogEvent.BackupInconsistent, warning));
         }
     }
 

@@ -1,7 +1,6 @@
 using System;
 using System.Collections.Generic;
 using System.IO;
-using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
@@ -15,7 +14,7 @@ namespace CoreEngine.Backup;
 /// <summary>Writes documents into a backup, followed by a control group that matches them exactly.</summary>
 /// <remarks>The real control group can know of events that this replica lacks, and a restored cluster would wait for
 /// them forever. In the generated one, every actor is retired at its last event in the backup.</remarks>
-internal sealed class DocumentBackup(BackupWriter writer, CancellationToken cancellationToken)
+internal sealed class DocumentBackup(BackupWriter writer)
 {
     private readonly List<ControlDocument> _captured = [];
     private int _actors;
@@ -46,7 +45,7 @@ internal sealed class DocumentBackup(BackupWriter writer, CancellationToken canc
                 .ConfigureAwait(false);
             using var owned = (IDisposable)view;
             await writer.AddItemAsync(item).ConfigureAwait(false);
-            await CopyAsync(view).ConfigureAwait(false);
+            await writer.AddStateAsync(view).ConfigureAwait(false);
         }
 
         var control = ControlState.Restored(_actors, _captured);
@@ -83,35 +82,5 @@ internal sealed class DocumentBackup(BackupWriter writer, CancellationToken canc
             Digest = document.Machine.StateDigest,
         };
         return (item, document.Machine.CaptureShared());
-    }
-
-    private async Task CopyAsync(ISnapshot view)
-    {
-        var pipe = new Pipe(new PipeOptions(useSynchronizationContext: false));
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task writing = ProduceAsync(view, pipe.Writer, stop.Token);
-        try
-        {
-            using Stream state = pipe.Reader.AsStream();
-            await writer.AddStateAsync(state).ConfigureAwait(false);
-        }
-        finally
-        {
-            await stop.CancelAsync().ConfigureAwait(false);
-            await writing.ConfigureAwait(false);
-        }
-    }
-
-    private static async Task ProduceAsync(ISnapshot view, PipeWriter pipe, CancellationToken stop)
-    {
-        try
-        {
-            await view.WriteAsync(pipe, stop).ConfigureAwait(false);
-            await pipe.CompleteAsync().ConfigureAwait(false);
-        }
-        catch (Exception error)
-        {
-            await pipe.CompleteAsync(error).ConfigureAwait(false);
-        }
     }
 }

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Linq;
+using System.Runtime.CompilerServices;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
@@ -12,7 +13,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Backup;
 
-/// <summary>Selects the groups and documents of a running engine and writes them into one backup.</summary>
+/// <summary>Selects the groups, documents and group owners of a running engine and writes them into one backup.</summary>
 internal static class EngineBackup
 {
     private const int ConcurrentSnapshotsMax = 4;
@@ -28,20 +29,8 @@ internal static class EngineBackup
             Shards = host.Options.Shards,
         };
         await host.Catalog.SettleAsync(cancellationToken).ConfigureAwait(false);
-        List<GroupBackup> groups = [];
-        List<DocumentReplication> documents = [];
-        foreach (EngineShard shard in host.Shards.ToArray())
-        {
-            _ = await OnShardAsync(shard.Loop, () => Collect(shard, names, groups, documents))
-                .WaitAsync(cancellationToken).ConfigureAwait(false);
-        }
-
-        IEnumerable<string> found = groups.Select(static group => group.Name)
-            .Concat(documents.Select(static document => document.Name));
-        if (names?.Except(found).ToArray() is [var missing, ..])
-        {
-            throw new BackupException($"No open group or document is named '{missing}'. Open it, or leave it out.");
-        }
+        (List<GroupBackup> groups, List<DocumentReplication> documents, IGroupOwner[] owners) =
+            await SelectAsync(host, names, cancellationToken).ConfigureAwait(false);
 
         // Refusals come before the first byte, while an HTTP handler can still report them.
         var pace = new ParallelOptions
@@ -53,14 +42,23 @@ internal static class EngineBackup
             .ConfigureAwait(false);
         await Parallel.ForEachAsync(allowStale ? [] : documents, pace, DocumentBackup.CatchUpAsync)
             .ConfigureAwait(false);
+        var owned = new OwnerBackup(cancellationToken);
+        await using ConfiguredAsyncDisposable release = owned.ConfigureAwait(false);
+        foreach (IGroupOwner owner in owners)
+        {
+            await owned.PrepareAsync(owner).ConfigureAwait(false);
+        }
+
+        // Owners come first, because they keep old versions until they are written.
         using var writer = new BackupWriter(target, info, cancellationToken);
-        await writer.BeginAsync().ConfigureAwait(false);
+        await writer.BeginAsync(owned.IsEmpty ? BackupFormat.Version : BackupFormat.OwnedVersion).ConfigureAwait(false);
+        await owned.WriteAsync(writer, info.Shards).ConfigureAwait(false);
         foreach (GroupBackup group in groups)
         {
             await group.WriteAsync(writer, cancellationToken).ConfigureAwait(false);
         }
 
-        await new DocumentBackup(writer, cancellationToken).WriteAsync(documents).ConfigureAwait(false);
+        await new DocumentBackup(writer).WriteAsync(documents).ConfigureAwait(false);
         await writer.EndAsync().ConfigureAwait(false);
         return info;
     }
@@ -107,27 +105,81 @@ internal static class EngineBackup
         }
     }
 
-    private static bool Collect(
-        EngineShard shard, HashSet<string>? names, List<GroupBackup> groups, List<DocumentReplication> documents)
+    private static async Task<(List<GroupBackup>, List<DocumentReplication>, IGroupOwner[])> SelectAsync(
+        EngineHost host, HashSet<string>? names, CancellationToken cancellationToken)
     {
-        HashSet<uint> unopened = [.. shard.Loop.Service<GroupCatalog>().Unopened];
+        List<GroupBackup> groups = [];
+        List<DocumentReplication> documents = [];
+        List<(uint Id, string Name)> unopened = [];
+        foreach (EngineShard shard in host.Shards.ToArray())
+        {
+            unopened.AddRange(await OnShardAsync(shard.Loop, () => Collect(shard, groups, documents))
+                .WaitAsync(cancellationToken).ConfigureAwait(false));
+        }
+
+        // Read after the groups, because an owner registers before it opens any.
+        IGroupOwner[] owners = host.Owners.All;
+        string[] open = [.. groups.Select(static group => group.Name)];
+        _ = groups.RemoveAll(group => IsOwned(group.Name));
+        if (names is not null)
+        {
+            IEnumerable<string> found = open.Concat(documents.Select(static document => document.Name))
+                .Concat(owners.Select(static owner => owner.Name));
+            return names.Except(found).FirstOrDefault() is { } missing
+                ? throw new BackupException(
+                    $"No open group, document or store is named '{missing}'. Open it, or leave it out.")
+                : (groups.FindAll(group => names.Contains(group.Name)),
+                    documents.FindAll(document => names.Contains(document.Name)),
+                    Array.FindAll(owners, owner => IsSelected(owner, names, open)));
+        }
+
+        if (unopened.Where(item => !IsOwned(item.Name)).Order().ToArray() is [var (id, name), ..])
+        {
+            throw new BackupException(
+                $"'{name}' with ID {id} is stored on this replica but is not open, so the backup would be incomplete. "
+                + "Open this group or document, or the sharded store that it belongs to. If the application has "
+                + $"dropped the group, delete it with Engine.DeleteGroupAsync({id}). Or pass the names to back up.");
+        }
+
+        // A Byzantine peer could prevent every backup with a false answer.
+        if (!groups.Exists(static group => group.Kind == ItemKind.HotStuff))
+        {
+            IEnumerable<uint> ids = groups.Select(static group => group.Id);
+            await RemoteGroups.RequireNoneAsync(host, ids, owners, cancellationToken).ConfigureAwait(false);
+        }
+
+        return (groups, documents, owners);
+
+        bool IsOwned(string group) => Array.Exists(owners, owner => owner.Owns(group));
+    }
+
+    /// <summary>Naming all the groups that an owner has open here selects it too.</summary>
+    private static bool IsSelected(IGroupOwner owner, HashSet<string> names, string[] open) =>
+        names.Contains(owner.Name) || (names.FirstOrDefault(owner.Owns) is { } part
+            && (names.IsSupersetOf(open.Where(owner.Owns)) ? true : throw new BackupException(
+                $"'{part}' is only a part of '{owner.Name}', which is saved whole. Pass the name '{owner.Name}'.")));
+
+    /// <returns>What is stored in the shard but not open.</returns>
+    private static (uint Id, string Name)[] Collect(
+        EngineShard shard, List<GroupBackup> groups, List<DocumentReplication> documents)
+    {
+        GroupCatalog catalog = shard.Loop.Service<GroupCatalog>();
+        HashSet<uint> unopened = [.. catalog.Unopened];
         foreach (GroupRuntime group in shard.Loop.Groups)
         {
             if (group.Options.IsLocal)
             {
                 _ = unopened.Add(group.Number);
             }
-            else if (group.Number != ControlGroup.Number && names?.Contains(group.Name) != false)
+            else if (group.Number != ControlGroup.Number)
             {
                 groups.Add(new GroupBackup(shard, group));
             }
         }
 
         IReadOnlyList<DocumentReplication> open = shard.Loop.Service<DocumentTurns>().All;
-        documents.AddRange(open.Where(document => names?.Contains(document.Name) != false));
+        documents.AddRange(open);
         unopened.ExceptWith([ControlGroup.Number, .. open.Select(static document => document.Number)]);
-        return names is not null || unopened.Count == 0 ? true : throw new BackupException(
-            $"Group or document {unopened.Min()} is stored on this replica but is not open, so the backup would be "
-            + "incomplete. Open it first, or pass the names to back up.");
+        return [.. unopened.Select(id => (id, catalog.NameOf(id) ?? "?"))];
     }
 }

@@ -17,7 +17,9 @@ internal sealed class GroupBackup(EngineShard shard, GroupRuntime group)
 
     internal string Name => group.Name;
 
-    private ItemKind Kind => group.Options.Byzantine is not null ? ItemKind.HotStuff
+    internal uint Id => group.Number;
+
+    internal ItemKind Kind => group.Options.Byzantine is not null ? ItemKind.HotStuff
         : group.Options.Keys is not null ? ItemKind.SignedRaft
         : ItemKind.Raft;
 

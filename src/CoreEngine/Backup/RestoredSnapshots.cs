@@ -36,7 +36,8 @@ internal sealed class RestoredSnapshots(string directory, ulong backup, ulong in
         var commit = new CommitCertificate(
             contract, item.Id, Configuration.FirstEpoch, item.Term, item.Index, Voters: 1, item.Stamp);
         _manifest = new SnapshotManifest(item.Index, item.Term, item.Stamp, commit, item.Digest, 0, 0, 0, 0, 0, 0);
-        ReadOnlySpan<byte> point = new RestorePoint(backup, incarnation, item.Name, item.IsDocument).ToSection();
+        ReadOnlySpan<byte> point =
+            new RestorePoint(backup, incarnation, item.RestoredName, item.IsDocument).ToSection();
         Add(SnapshotSection.Configuration, SnapshotCodec.None, point.Length, point);
         ReadOnlySpan<byte> ledger = CheckpointLedger.NewHistory;
         if (item.IsSigned)

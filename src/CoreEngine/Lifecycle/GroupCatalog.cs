@@ -63,6 +63,10 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
             .Concat(recovery.Closed.Names.Keys).Concat(recovery.Groups).Select(Describe).OfType<StoredGroup>(),
     ];
 
+    internal string? NameOf(uint id) =>
+        loop.Find(id)?.Name ?? recovery.Closed.Names.GetValueOrDefault(id) ?? recovery.Peek(id)?.Descriptor?.Name
+        ?? RestorePoint.Of(recovery.Peek(id)?.Snapshot)?.Name;
+
     /// <summary>Starts to close or delete a group, or joins the removal that is in flight.</summary>
     internal Task RemoveAsync(uint id, bool deletes)
     {
@@ -109,8 +113,8 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     private StoredGroup? Describe(uint id)
     {
         GroupRuntime? open = loop.Find(id);
-        string? name = open?.Name ?? recovery.Closed.Names.GetValueOrDefault(id) ?? recovery.Peek(id)?.Descriptor?.Name;
-        name ??= RestorePoint.Of(recovery.Peek(id)?.Snapshot) is { IsDocument: false } restored ? restored.Name : null;
+        bool isRestoredDocument = RestorePoint.Of(recovery.Peek(id)?.Snapshot) is { IsDocument: true };
+        string? name = isRestoredDocument ? null : NameOf(id);
         return name is null || id == 0 || _closedDocuments.Contains(id) || (open?.Options.IsLocal ?? MayBeDocument(id))
             ? null
             : new StoredGroup(id, name, open is not null);

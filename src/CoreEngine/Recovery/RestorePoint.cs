@@ -15,6 +15,9 @@ internal sealed record RestorePoint(ulong Backup, ulong Incarnation, string Name
     /// <summary>False if 0.2.0 restored it. A HotStuff group's terms then follow from the backup alone.</summary>
     internal bool BeginsHistory { get; init; } = true;
 
+    /// <summary>Ends the name of a group whose owner chooses what follows the @ when it first opens it.</summary>
+    internal const string AnyName = "@*";
+
     /// <summary>The first HotStuff epoch. Replicas restored from different backups ignore each other's votes.</summary>
     internal ulong Epoch => (BeginsHistory ? 3UL : 2) + (Backup >> 24);
 
@@ -51,7 +54,9 @@ internal sealed record RestorePoint(ulong Backup, ulong Incarnation, string Name
             return;
         }
 
-        string? problem = (point.Name, point.IsDocument) != (wanted.Name, options.IsLocal)
+        bool isNamed = point.Name == wanted.Name || (point.Name.EndsWith(AnyName, StringComparison.Ordinal)
+            && wanted.Name.StartsWith(point.Name[..^1], StringComparison.Ordinal));
+        string? problem = !isNamed || point.IsDocument != options.IsLocal
             ? $"it is {new Context.GroupIdentity(point.Name, 0, point.IsDocument)} there; use that name or another ID"
             : group.Snapshot!.Manifest.Commit.Contract != wanted.Contract
             ? "it had another protocol or GroupOptions.Lease; use the original settings"

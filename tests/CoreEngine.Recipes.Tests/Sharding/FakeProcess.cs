@@ -57,6 +57,11 @@ internal sealed class FakeProcess : IReplicaPort
         return Task.CompletedTask;
     }
 
+    /// <summary>A fake group exists only on the replicas that open it, so there is nothing to delete.</summary>
+    public void DeleteRestored(MapState map)
+    {
+    }
+
     public void Delete(uint group)
     {
         FakeGroup deleted = _cluster.Groups[group];

@@ -136,7 +136,9 @@ public sealed class ShardedStoreTests
             await using Engine engine = await Engine.OpenAsync(options);
             await using ShardedStore store =
                 await ShardedStore.OpenAsync(engine, "test", new() { Timeout = StoreCluster.Timeout });
-            _ = Completed(await store.MergeAsync(Key(12), map.Version));
+            MapResult stale = await store.MergeAsync(Key(12), map.Version);
+            Assert.Equal(StoreRefusalCode.VersionChanged, stale.Refusal.Code);
+            _ = Completed(await store.MergeAsync(Key(12), stale.Map.Version));
             await CheckAllAsync(store, 7);
         }
         finally

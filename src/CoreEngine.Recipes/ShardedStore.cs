@@ -133,12 +133,12 @@ public sealed partial class ShardedStore : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _disposal.Value.ConfigureAwait(false);
+        _registration.Dispose();
         _stopping.Dispose();
     }
 
     private async Task StopAsync(EngineReplica replica)
     {
-        using IDisposable registration = _registration;
         _router.Close();
         await _stopping.CancelAsync().ConfigureAwait(false);
         try

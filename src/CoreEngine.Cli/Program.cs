@@ -1,5 +1,6 @@
 using System;
 using System.CommandLine;
+using System.CommandLine.Help;
 using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
@@ -14,9 +15,11 @@ internal static class Program
 {
     internal static async Task<int> Main(string[] arguments)
     {
-        var root =
-            new RootCommand("CoreEngine: a fault-tolerant replicated key-value store, served over RESP2.")
+        // A RootCommand would take its name from the assembly.
+        var root = new Command("coreengine", "Runs and administers CoreEngine clusters, and its key-value server.")
         {
+            new HelpOption(),
+            new VersionOption(),
             FormatCommand.Create(),
             CertificatesCommand.Create(),
             KeysCommand.Create(),

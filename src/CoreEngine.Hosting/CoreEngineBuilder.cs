@@ -19,6 +19,8 @@ public sealed class CoreEngineBuilder
 
     internal Dictionary<string, Func<DocumentOptions, DocumentOptions>?> Documents { get; } = [];
 
+    internal Func<BackupSchedule, BackupSchedule>? Backups { get; private set; }
+
     /// <summary>Adds a group. Inject it as <see cref="IGroup{TMachine}"/>, with its name as the service key if several
     /// groups have this type.</summary>
     /// <typeparam name="TMachine">The state machine. The container creates it as a singleton keyed by the name, unless
@@ -50,6 +52,15 @@ public sealed class CoreEngineBuilder
         RequireUnused(name);
         Documents.Add(name, configure);
         Add(name, provider => new HostedDocument(provider, name));
+        return this;
+    }
+
+    /// <summary>Schedules backups in code. The <c>Backups</c> section alone is enough for a directory.</summary>
+    /// <param name="configure">Changes the schedule read from <c>Backups</c>. It replaces an earlier one.</param>
+    public CoreEngineBuilder ScheduleBackups(Func<BackupSchedule, BackupSchedule> configure)
+    {
+        ArgumentNullException.ThrowIfNull(configure);
+        Backups = configure;
         return this;
     }
 

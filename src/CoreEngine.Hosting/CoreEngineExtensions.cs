@@ -1,12 +1,15 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
+using CoreEngine.Hosting.Admin;
+using CoreEngine.Hosting.Backups;
 using CoreEngine.Hosting.Configuration;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
@@ -50,9 +53,20 @@ public static class CoreEngineExtensions
                 provider.GetRequiredService<HostSettings>(), provider.GetRequiredService<ILoggerFactory>()))
             .AddSingleton(static provider => new EngineService(provider))
             .AddHostedService(static provider => provider.GetRequiredService<EngineService>())
+            .AddSingleton(static provider =>
+                new BackupService(provider, provider.GetService<TimeProvider>() ?? TimeProvider.System))
+            .AddHostedService(static provider => provider.GetRequiredService<BackupService>())
             .AddHealthChecks()
             .Add(new("coreengine-live", static provider => new LivenessCheck(provider), null, ["live"]))
             .Add(new("coreengine-ready", static provider => new ReadinessCheck(provider), null, ["ready"]));
+        services.AddOptions<HealthCheckServiceOptions>().Configure<HostSettings>(static (health, settings) =>
+        {
+            if (settings.Backups is not null)
+            {
+                health.Registrations.Add(
+                    new("coreengine-backup", static it => it.GetRequiredService<BackupService>(), null, ["ready"]));
+            }
+        });
         return builder;
     }
 
@@ -74,6 +88,25 @@ public static class CoreEngineExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         return builder.ConfigureServices(services => services.UseInMemoryCoreEngine(restoreFrom));
+    }
+
+    /// <summary>Serves the endpoint through which <c>coreengine admin</c> and <c>coreengine backup</c> reach this
+    /// replica. Its users can read all data and destroy it. Browsers are refused.</summary>
+    /// <returns>A builder on which to call <c>RequireAuthorization</c>. Without that, or the setting
+    /// <c>AdminTokenFile</c>, starting the host throws an <see cref="InvalidOperationException"/>.</returns>
+    /// <exception cref="InvalidOperationException"><see cref="AddCoreEngine"/> was not called.</exception>
+    public static IEndpointConventionBuilder MapCoreEngineAdmin(
+        this IEndpointRouteBuilder endpoints, [StringSyntax("Route")] string prefix = "/coreengine/admin")
+    {
+        ArgumentNullException.ThrowIfNull(endpoints);
+        EngineService service = endpoints.ServiceProvider.GetService<EngineService>()
+            ?? throw new InvalidOperationException("Call services.AddCoreEngine before MapCoreEngineAdmin.");
+        service.HasAdmin = true;
+        var admin = new AdminEndpoint(endpoints.ServiceProvider);
+        IEndpointConventionBuilder builder =
+            endpoints.MapGroup(prefix).MapMethods("/{command}", ["GET", "POST"], admin.ServeAsync);
+        builder.Finally(admin.Protect);
+        return builder.WithDisplayName("CoreEngine administration");
     }
 
     /// <summary>Serves <c>/live</c> and <c>/ready</c> under a prefix. Each runs all health checks with that tag,

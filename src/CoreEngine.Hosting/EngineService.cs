@@ -5,6 +5,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -23,6 +24,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
 
     internal HostedDocument[] Documents { get; private set; } = [];
 
+    internal bool HasAdmin { get; set; }
+
     internal bool IsRunning { get; private set; }
 
     public Task StartingAsync(CancellationToken cancellationToken)
@@ -37,7 +40,12 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    /// <summary>Endpoints are built on first use. An unprotected one must stop the start instead.</summary>
+    public Task StartedAsync(CancellationToken cancellationToken)
+    {
+        _ = HasAdmin ? services.GetRequiredService<EndpointDataSource>().Endpoints : null;
+        return Task.CompletedTask;
+    }
 
     public Task StoppingAsync(CancellationToken cancellationToken)
     {
@@ -102,7 +110,7 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
         if (settings.RestoreFrom is { } path)
         {
             using FileStream backup = File.OpenRead(path);
-            _ = await Engine.RestoreAsync(backup, options).ConfigureAwait(false);
+            _ = await Engine.RestoreAsync(backup, options, settings.RestoreFromCluster).ConfigureAwait(false);
             logger.Restored(options.Directory, path);
         }
         else if (settings.FormatIfEmpty)

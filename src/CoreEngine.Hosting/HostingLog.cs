@@ -25,4 +25,16 @@ internal static partial class HostingLog
     [LoggerMessage(5004, LogLevel.Warning, "Did not restore {Backup}, because {Directory} is already formatted. To "
         + "restore it, stop every replica and move its directory away. Otherwise remove RestoreFrom.")]
     internal static partial void RestoreSkipped(this ILogger logger, string backup, string directory);
+
+    [LoggerMessage(5020, LogLevel.Information, "Running the admin command {Command} for {Caller}.")]
+    internal static partial void AdminCommand(this ILogger logger, string command, string caller);
+
+    [LoggerMessage(5021, LogLevel.Error, "Refused an admin request, because AdminTokenFile cannot be used.")]
+    internal static partial void AdminTokensUnusable(this ILogger logger, Exception error);
+
+    [LoggerMessage(EventId = 5022, Message = "A backup failed: {Reason}")]
+    internal static partial void BackupFailed(this ILogger logger, LogLevel level, string reason);
+
+    [LoggerMessage(5023, LogLevel.Information, "Saved the scheduled backup {Backup} of {Bytes} bytes.")]
+    internal static partial void BackedUp(this ILogger logger, string backup, long bytes);
 }

@@ -314,6 +314,9 @@ public sealed record GroupOptions
     /// <remarks>If no majority decides which state is right, a Raft replica takes the leader's.</remarks>
     public bool Rebuild { get; init; }
 
+    /// <summary>The handle of the faulted group that this opening rebuilds.</summary>
+    internal Group? Replaces { get; init; }
+
     /// <summary>The commands that a typed state machine rejects without running them. Each is named by the token in
     /// the fault that it caused. Set it on all replicas, until each has taken a snapshot.</summary>
     public IReadOnlyList<string> SkipCommands { get; init; } = [];

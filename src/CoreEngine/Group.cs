@@ -42,10 +42,11 @@ public readonly record struct GroupStatus(
 /// </remarks>
 public sealed partial class Group
 {
-    private readonly GroupRuntime _runtime;
+    private GroupRuntime _runtime;
 
     /// <summary>The loop's side of it, for tests and the simulation.</summary>
-    internal GroupRuntime Runtime => _runtime;
+    /// <remarks>Replaced only when a faulted group is rebuilt.</remarks>
+    internal GroupRuntime Runtime { get => _runtime; set => Volatile.Write(ref _runtime, value); }
 
     internal Group(GroupRuntime runtime) => _runtime = runtime;
 

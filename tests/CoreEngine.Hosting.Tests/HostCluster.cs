@@ -5,6 +5,8 @@ using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Package.Tests;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -33,6 +35,9 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
         ["CloseTimeout"] = "0",
     };
 
+    /// <summary>If set, the hosts are web applications with these endpoints.</summary>
+    internal Action<WebApplication>? Map { get; init; }
+
     internal IServiceProvider this[int replica] => _hosts[replica].Services;
 
     public async ValueTask DisposeAsync()
@@ -58,7 +63,9 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
 
     internal Task StartAsync(int replica)
     {
-        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = Root });
+        IHostApplicationBuilder builder = Map is null
+            ? Host.CreateEmptyApplicationBuilder(new() { ContentRootPath = Root })
+            : WebApplication.CreateEmptyBuilder(new() { ContentRootPath = Root });
         builder.ConfigureContainer(
             new DefaultServiceProviderFactory(new() { ValidateOnBuild = true, ValidateScopes = true }));
         IConfigurationSection section = builder.Configuration.GetSection("CoreEngine");
@@ -74,7 +81,8 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
         }
 
         add(builder.Services.AddCoreEngine(builder.Configuration, options => options with { Log = Log.Enqueue }));
-        _hosts.Add(replica, builder.Build());
+        _hosts.Add(
+            replica, builder is WebApplicationBuilder web ? Build(web) : ((HostApplicationBuilder)builder).Build());
         return _hosts[replica].StartAsync();
     }
 
@@ -98,4 +106,15 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
 
     internal Task UntilAsync(int replica, string tag, HealthStatus status) =>
         Polling.UntilAsync(async () => (await CheckAsync(replica, tag)).Status == status);
+
+    internal Uri UrlOf(int replica) => new(((WebApplication)_hosts[replica]).Urls.Single());
+
+    private WebApplication Build(WebApplicationBuilder builder)
+    {
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        builder.Services.AddRouting();
+        WebApplication app = builder.Build();
+        Map!(app);
+        return app;
+    }
 }

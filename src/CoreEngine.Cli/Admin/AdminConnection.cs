@@ -1,5 +1,6 @@
 using System;
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.IO;
 using System.Net;
 using System.Net.Security;
@@ -23,6 +24,12 @@ internal static class AdminConnection
     {
         Description = "A replica's client address, as HOST:PORT.",
         Required = true,
+    };
+
+    private static readonly Option<string> Address = new("--connect", "--url")
+    {
+        Description = "A server's client address as HOST:PORT, or the URL of a service that calls MapCoreEngineAdmin.",
+        Required = true,
         Recursive = true,
     };
 
@@ -33,10 +40,38 @@ internal static class AdminConnection
     };
 
     private static readonly Option<string?> Trust = Text("--tls-trust", "Uses TLS with the roots in this PEM file.");
-    private static readonly Option<string?> Name =
+    internal static readonly Option<string?> Name =
         Text("--tls-name", "Uses TLS and expects this name in the certificate. Default: the host of --connect.");
     private static readonly Option<string?> PasswordFile =
         Text("--password-file", "A file with the password. Default: $COREENGINE_PASSWORD.");
+    internal static readonly Option<string?> TokenFile =
+        Text("--token-file", "With a URL: a file with the bearer token. Default: $COREENGINE_TOKEN.");
+    internal static readonly Option<bool> AllowHttp = new("--allow-http")
+    {
+        Description = "With a URL: sends the token without encryption to another host than this one.",
+        Recursive = true,
+    };
+
+    /// <summary>For a command that also reaches hosted services.</summary>
+    internal static Command AddUrlOptions(Command command)
+    {
+        Array.ForEach<Option>([Address, TokenFile, AllowHttp], command.Add);
+        return AddLoginOptions(command);
+    }
+
+    internal static string AddressOf(ParseResult parsed) => parsed.GetRequiredValue<string>(Connect.Name);
+
+    internal static bool IsUrl(ParseResult parsed) => parsed.GetResult(Address)?.IdentifierToken?.Value == "--url"
+        || AddressOf(parsed).Contains("://", StringComparison.Ordinal);
+
+    /// <exception cref="BadInputException">One of the options was given.</exception>
+    internal static void Refuse(ParseResult parsed, string target, params string[] options)
+    {
+        if (Array.Find(options, name => parsed.GetResult(name) is OptionResult { Implicit: false }) is { } given)
+        {
+            throw new BadInputException($"{given}: does not apply to {target}");
+        }
+    }
 
     internal static Command AddOptions(Command command)
     {
@@ -53,8 +88,13 @@ internal static class AdminConnection
 
     /// <exception cref="BadInputException">An option, the certificate or the password is wrong.</exception>
     /// <exception cref="IOException">The replica is unreachable.</exception>
-    internal static Task<RespConnection> OpenAsync(ParseResult parsed, CancellationToken stop) =>
-        OpenAsync(parsed, parsed.GetRequiredValue(Connect), stop);
+    internal static Task<RespConnection> OpenAsync(ParseResult parsed, CancellationToken stop)
+    {
+        Refuse(parsed, "the key-value server", TokenFile.Name, AllowHttp.Name, "--group");
+        return IsUrl(parsed)
+            ? throw new BadInputException("a hosted service does not have this command; it needs --connect HOST:PORT")
+            : OpenAsync(parsed, AddressOf(parsed), stop);
+    }
 
     /// <inheritdoc cref="OpenAsync(ParseResult, CancellationToken)"/>
     internal static async Task<RespConnection> OpenAsync(ParseResult parsed, string address, CancellationToken stop)
@@ -80,7 +120,7 @@ internal static class AdminConnection
     private static Option<string?> Text(string name, string description) =>
         new(name) { Description = description, Recursive = true };
 
-    private static SslClientAuthenticationOptions? TlsOf(ParseResult parsed, string host)
+    internal static SslClientAuthenticationOptions? TlsOf(ParseResult parsed, string host)
     {
         var options = new SslClientAuthenticationOptions { TargetHost = parsed.GetValue(Name) ?? host };
         if (parsed.GetValue(Trust) is not { } path)

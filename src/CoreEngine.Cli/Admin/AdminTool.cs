@@ -1,18 +1,22 @@
 using System;
+using System.Collections.Generic;
 using System.CommandLine;
 using System.Globalization;
 using System.IO;
+using System.Linq;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Server;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Crypto;
+using CoreEngine.Diagnostics;
 
 namespace CoreEngine.Cli.Admin;
 
-/// <summary><c>coreengine admin</c>: asks a running replica, over the port of its clients.</summary>
+/// <summary><c>coreengine admin</c>: asks a running server over its client port, or a service over HTTP.</summary>
 internal static class AdminTool
 {
     private static readonly Option<bool> AsJson = new("--json")
@@ -21,10 +25,11 @@ internal static class AdminTool
         Recursive = true,
     };
 
+    private static readonly Option<string?> GroupName =
+        new("--group") { Description = "With a URL: only this group. Default: all groups." };
+
     internal static Command Create()
     {
-        var status = new Command("status", "Shows the replica's role, its log frontiers and the cause of any stall.");
-        status.SetAction((parsed, stop) => AskAsync(parsed, stop, "STATUS"));
         var target = new Option<uint>("--to")
         {
             Description = "The ID of the new leader. Default: the most suitable other replica.",
@@ -34,16 +39,19 @@ internal static class AdminTool
             Description = "Timeout in milliseconds, after which the current leader stays.",
             DefaultValueFactory = _ => 5000,
         };
-        var transfer = new Command("transfer", "Hands leadership to another replica.") { target, within };
+        var transfer = new Command("transfer", "Hands leadership to another replica.") { target, within, GroupName };
         transfer.SetAction((parsed, stop) => AskAsync(
             parsed,
             stop,
-            "TRANSFER",
-            parsed.GetValue(target).ToString(CultureInfo.InvariantCulture),
-            parsed.GetValue(within).ToString(CultureInfo.InvariantCulture)));
-        return AdminConnection.AddOptions(new Command("admin", "Administers running replicas.")
+            ["TRANSFER", Number(parsed.GetValue(target)), $"{parsed.GetValue(within)}", .. GroupOf(parsed)]));
+        return AdminConnection.AddUrlOptions(new Command("admin", "Administers running replicas.")
         {
-            AsJson, status, transfer, Members(), Documents(), Add(), Remove(), Snapshot(), ForceRecover(),
+            AsJson,
+            Plain("status", "Shows the replica's role, its log frontiers and the cause of any stall."),
+            Plain("members", "Lists the cluster's members."),
+            Plain("documents", "Shows the document's size, each peer's lag and which replica delays the stable cut."),
+            Plain("abandon", "With a URL: stops the unfinished change of members that 'members' shows."),
+            transfer, Add(), Remove(), Replace(), Snapshot(), Rebuild(), ForceRecover(),
             Proof(), Evidence(), RotateKey(),
             Plain("reload-keys", "Makes the replica load new private keys and shares from its key directory."),
             Plain("withdraw", "HotStuff: cancels this member's approval of a change that is not in effect yet."),
@@ -53,7 +61,7 @@ internal static class AdminTool
     private static Command Plain(string name, string description)
     {
         var command = new Command(name, description);
-        command.SetAction((parsed, stop) => AskAsync(parsed, stop, name));
+        command.SetAction((parsed, stop) => AskAsync(parsed, stop, name.ToUpperInvariant()));
         return command;
     }
 
@@ -89,35 +97,20 @@ internal static class AdminTool
 
     private static string KeyOf(string file) => KeyInput.Read(() => KeyFiles.LoadMember(file)).ToString();
 
-    private static Command Members()
-    {
-        var members = new Command("members", "Lists the cluster's members.");
-        members.SetAction((parsed, stop) => AskAsync(parsed, stop, "MEMBERS"));
-        return members;
-    }
-
-    private static Command Documents()
-    {
-        var documents = new Command(
-            "documents", "Shows the document's size, each peer's lag and which replica delays the stable cut.");
-        documents.SetAction((parsed, stop) => AskAsync(parsed, stop, "DOCUMENTS"));
-        return documents;
-    }
-
     private static Command Add()
     {
-        var replica = new Argument<uint>("REPLICA") { Description = "The ID of a replica running with --join." };
-        var address = new Argument<string>("ADDRESS") { Description = "Its peer address, as ADDRESS:PORT." };
-        var key = new Option<string?>("--key") { Description = "HotStuff: the replica's .pub file." };
-        var add = new Command("add", "Adds a replica. With Raft it is a learner until it catches up.")
+        var pairs = new Argument<string[]>("REPLICA ADDRESS")
         {
-            replica, address, key,
+            Description = "The ID of a replica that waits to join, and its peer HOST:PORT. With a URL, several pairs.",
+            Arity = new(2, ArgumentArity.OneOrMore.MaximumNumberOfValues),
         };
+        var key = new Option<string?>("--key") { Description = "HotStuff: the replica's .pub file." };
+        var add = new Command("add", "Adds replicas. With Raft they are learners until they catch up.") { pairs, key };
         add.SetAction((parsed, stop) => AskAsync(
             parsed,
             stop,
             [
-                "ADD", Number(parsed.GetRequiredValue(replica)), parsed.GetRequiredValue(address),
+                "ADD", .. parsed.GetRequiredValue(pairs),
                 .. parsed.GetValue(key) is { } file ? [KeyOf(file)] : Array.Empty<string>(),
             ]));
         return add;
@@ -125,18 +118,44 @@ internal static class AdminTool
 
     private static Command Remove()
     {
-        var replica = new Argument<uint>("REPLICA") { Description = "The replica's ID." };
-        var remove = new Command("remove", "Removes a replica.") { replica };
-        remove.SetAction((parsed, stop) => AskAsync(parsed, stop, "REMOVE", Number(parsed.GetRequiredValue(replica))));
+        var ids = new Argument<uint[]>("REPLICA") { Description = "One ID, or with a URL several." };
+        ids.Arity = ArgumentArity.OneOrMore;
+        var remove = new Command("remove", "Removes replicas.") { ids };
+        remove.SetAction((parsed, stop) => AskAsync(parsed, stop, ["REMOVE", .. parsed.GetValue(ids)!.Select(Number)]));
         return remove;
+    }
+
+    private static Command Replace()
+    {
+        Argument<string>[] arguments =
+        [
+            new("OLD") { Description = "The ID of the replica to retire." },
+            new("NEW") { Description = "Its successor's ID, which may be OLD after a lost disk." },
+            new("ADDRESS") { Description = "The successor's peer address, as HOST:PORT." },
+        ];
+        var replace = new Command("replace", "With a URL: replaces a replica.");
+        Array.ForEach(arguments, replace.Add);
+        replace.SetAction((parsed, stop) =>
+            AskAsync(parsed, stop, ["REPLACE", .. arguments.Select(parsed.GetRequiredValue)]));
+        return replace;
     }
 
     private static Command Snapshot()
     {
-        var snapshot = new Command("snapshot", "Makes the replica write a snapshot and trim its log.");
-        snapshot.SetAction((parsed, stop) => AskAsync(parsed, stop, "SNAPSHOT"));
+        var snapshot = new Command("snapshot", "Makes the replica write a snapshot and trim its log.") { GroupName };
+        snapshot.SetAction((parsed, stop) => AskAsync(parsed, stop, ["SNAPSHOT", .. GroupOf(parsed)]));
         return snapshot;
     }
+
+    private static Command Rebuild()
+    {
+        var group = new Option<string>("--group") { Description = "The group's name.", Required = true };
+        var rebuild = new Command("rebuild", "With a URL: replaces this replica's state with a peer's.") { group };
+        rebuild.SetAction((parsed, stop) => AskAsync(parsed, stop, "REBUILD", parsed.GetRequiredValue(group)));
+        return rebuild;
+    }
+
+    private static string[] GroupOf(ParseResult parsed) => parsed.GetValue(GroupName) is { } name ? [name] : [];
 
     private static Command ForceRecover()
     {
@@ -166,6 +185,17 @@ internal static class AdminTool
         bool asJson = parsed.GetValue(AsJson);
         try
         {
+            if (AdminConnection.IsUrl(parsed))
+            {
+                using var service = new HostedService(parsed);
+                return Show(await service.CallAsync(words, stop), asJson);
+            }
+
+            if (words is ["REPLACE" or "ABANDON" or "REBUILD", ..] or ["REMOVE", _, _, ..] or ["ADD", _, _, _, _, ..])
+            {
+                throw new BadInputException("this needs --url; the key-value server adds or removes one at a time");
+            }
+
             using RespConnection connection = await AdminConnection.OpenAsync(parsed, stop);
             RespReply reply = await connection.CallAsync(["ce.admin", .. words]);
             return Show(reply, export, asJson);
@@ -178,7 +208,7 @@ internal static class AdminTool
         catch (IOException error)
         {
             const string Hint = "is a replica running there, started by 'coreengine run'? Does it need --tls?";
-            Fail("unreachable", $"{error.Message}; {Hint}", asJson);
+            Fail("unreachable", AdminConnection.IsUrl(parsed) ? error.Message : $"{error.Message}; {Hint}", asJson);
             return ExitCode.Fault;
         }
     }
@@ -197,6 +227,28 @@ internal static class AdminTool
         return isRefused ? ExitCode.Fault : ExitCode.BadInput;
     }
 
+    private static int Show(JsonObject result, bool asJson)
+    {
+        if (result["error"] is { } kind)
+        {
+            Fail($"{kind}", $"{result["message"]}", asJson);
+            return $"{kind}" == "error" ? ExitCode.BadInput : ExitCode.Fault;
+        }
+
+        // Each item of a list gets a line of its own.
+        IEnumerable<string> lines =
+            from field in result
+            from item in field.Value is JsonArray items ? items : (IEnumerable<JsonNode?>)[field.Value]
+            select HostLog.Escape($"{field.Key,-12} {Text(item)}");
+        Console.WriteLine(asJson ? result.ToJsonString() : string.Join(Environment.NewLine, lines));
+        return ExitCode.Ok;
+
+        static string Text(JsonNode? value) => value is not JsonObject fields ? $"{value ?? "none"}" : string.Join(' ',
+            from it in fields
+            where $"{it.Value}" != ""
+            select it.Value is JsonObject ? Text(it.Value) : $"{it.Key}={it.Value}");
+    }
+
     /// <summary>One line per field, the names in one column.</summary>
     private static string Lines(string json)
     {
@@ -204,7 +256,7 @@ internal static class AdminTool
         using var text = new StringWriter(CultureInfo.InvariantCulture);
         foreach (JsonProperty field in document.RootElement.EnumerateObject())
         {
-            text.WriteLine($"{field.Name,-12} {field.Value}");
+            text.WriteLine(HostLog.Escape($"{field.Name,-12} {field.Value}"));
         }
 
         return text.ToString().TrimEnd();
@@ -214,7 +266,7 @@ internal static class AdminTool
     {
         if (!asJson)
         {
-            Console.Error.WriteLine($"{kind}: {message}");
+            Console.Error.WriteLine(HostLog.Escape($"{kind}: {message}"));
             return;
         }
 

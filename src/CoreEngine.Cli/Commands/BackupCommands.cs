@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.CommandLine;
 using System.IO;
 using System.Linq;
+using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Backup;
@@ -10,7 +11,6 @@ using CoreEngine.Cli.Admin;
 using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Context;
-using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 
 namespace CoreEngine.Cli.Commands;
@@ -27,24 +27,32 @@ internal static class BackupCommands
         };
         var command = new Command("backup", "Downloads and verifies a backup of a running replica.") { file, stale };
         command.SetAction((parsed, _) => BackUpAsync(parsed, parsed.GetRequiredValue(file), parsed.GetValue(stale)));
-        return AdminConnection.AddOptions(command);
+        return AdminConnection.AddUrlOptions(command);
     }
 
     internal static Command CreateRestore()
     {
         var file = new Argument<string>("FILE") { Description = "The backup, or - for standard input." };
-        var config = new Option<string>("--config") { Description = "The replica's configuration.", Required = true };
+        var config = new Option<string?>("--config") { Description = "The key-value server's configuration." };
         var from = new Option<string?>("--from-cluster")
         {
-            Description = "The backup's cluster ID, if the configuration has a new one.",
+            Description = "The backup's cluster name or ID, if the restored cluster has a new one.",
         };
         var command = new Command(
             "restore", "Creates a data directory from a backup. Run it for every initial member, instead of 'format'.")
         {
             file, config, from,
+            new Option<string?>("--directory") { Description = "For a hosted service: the data directory to create." },
+            new Option<uint>("--replica") { Description = "With --directory: the replica ID." },
+            new Option<string?>("--cluster") { Description = "With --directory: the cluster. Default: the backup's." },
+            new Option<int?>("--shards") { Description = "With --directory: the service's Shards. Default: 1." },
+            new Option<long?>("--segment-bytes") { Description = "With --directory: its SegmentBytes, if it sets it." },
         };
-        command.SetAction((parsed, _) =>
-            RestoreAsync(parsed.GetRequiredValue(file), parsed.GetRequiredValue(config), parsed.GetValue(from)));
+        command.SetAction((parsed, _) => RestoreAsync(
+            parsed,
+            parsed.GetRequiredValue(file),
+            parsed.GetValue(config) is { } path ? ReplicaConfigReader.Load(path, needsDirectory: false) : null,
+            FormatCommand.ReadCluster(from.Name, parsed.GetValue(from))));
         return command;
     }
 
@@ -63,43 +71,34 @@ internal static class BackupCommands
             throw new BadInputException($"cannot create {path}: name a new file in an existing directory");
         }
 
-        using RespConnection connection = await AdminConnection.OpenAsync(parsed, CancellationToken.None);
         using var stop = new StopSignal();
         string temporary = $"{path}.{Guid.NewGuid():N}.tmp";
         try
         {
-            BackupSummary info = await DownloadAsync(connection, temporary, allowStale, stop.Token);
-            DurableFile.Publish(folder, Path.GetFileName(temporary), Path.GetFileName(path));
-            return Print($"saved {path}", info);
+            return Print($"saved {path}", await BackupFile.WriteAsync(
+                path, temporary, file => DownloadAsync(parsed, file, allowStale, stop.Token), stop.Token));
         }
         catch (OperationCanceledException error)
         {
             throw new BackupException("interrupted: no backup was saved", error);
         }
-        finally
-        {
-            File.Delete(temporary);
-        }
     }
 
-    private static async Task<BackupSummary> DownloadAsync(
-        RespConnection connection, string path, bool allowStale, CancellationToken stop)
+    private static async Task DownloadAsync(ParseResult parsed, Stream file, bool allowStale, CancellationToken stop)
     {
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite };
-        if (!OperatingSystem.IsWindows())
+        if (AdminConnection.IsUrl(parsed))
         {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+            using var service = new HostedService(parsed);
+            await service.DownloadAsync(file, allowStale, stop);
+            return;
         }
 
-        await using var file = new FileStream(path, options);
+        using RespConnection connection = await AdminConnection.OpenAsync(parsed, stop);
         await CallAsync(connection, allowStale ? ["STALE"] : []);
         while (await CallAsync(connection, "NEXT") is { Type: RespReplyType.Bulk } chunk)
         {
             await file.WriteAsync(chunk.Text, stop);
         }
-
-        file.Position = 0;
-        return await Engine.VerifyBackupAsync(file, stop);
     }
 
     private static async ValueTask<RespReply> CallAsync(RespConnection connection, params string[] words)
@@ -112,23 +111,25 @@ internal static class BackupCommands
                 : reply.String!);
     }
 
-    private static async Task<int> RestoreAsync(string path, string configPath, string? from)
+    private static async Task<int> RestoreAsync(
+        ParseResult parsed, string path, ReplicaConfig? config, ClusterId? source)
     {
-        ReplicaConfig config = ReplicaConfigReader.Load(configPath, needsDirectory: false);
-        ClusterId? source = from is null ? null
-            : ClusterId.TryParse(from, out ClusterId cluster) ? cluster
-            : throw new BadInputException("--from-cluster: must be 32 hexadecimal digits; see 'coreengine verify'");
+        AdminConnection.Refuse(
+            parsed,
+            "--config, which has this setting",
+            config is null ? [] : ["--directory", "--replica", "--cluster", "--shards", "--segment-bytes"]);
+        EngineOptions options = config?.ToEngineOptions(Console.Error.WriteLine) ?? OptionsOf(parsed);
         await using Stream backup = path == "-" ? Console.OpenStandardInput()
             : File.Exists(path) ? File.OpenRead(path)
             : throw new BadInputException($"{path} is not a file; 'coreengine backup' creates one");
         using var stop = new StopSignal();
-        var restore = new DirectoryRestore(config.ToEngineOptions(Console.Error.WriteLine), source, stop.Token)
+        var restore = new DirectoryRestore(options, source, stop.Token)
         {
-            Validate = items => RequireStore(items, config),
+            Validate = config is null ? null : items => RequireStore(items, config),
         };
         try
         {
-            return Print($"restored replica {config.Replica} in {config.Directory}", await restore.RunAsync(backup));
+            return Print($"restored replica {options.Replica} in {options.Directory}", await restore.RunAsync(backup));
         }
         catch (BackupException error)
         {
@@ -140,11 +141,23 @@ internal static class BackupCommands
         }
     }
 
+    private static EngineOptions OptionsOf(ParseResult parsed) => new()
+    {
+        Directory = parsed.GetValue<string?>("--directory")
+            ?? throw new BadInputException("pass --config for the key-value server, or --directory and --replica"),
+        Replica = parsed.GetValue<uint>("--replica") is > 0 and var replica ? replica
+            : throw new BadInputException("--replica: is required with --directory; replica IDs start at 1"),
+        Cluster = FormatCommand.ReadCluster("--cluster", parsed.GetValue<string?>("--cluster")),
+        Shards = parsed.GetValue<int?>("--shards") ?? 1,
+        SegmentBytes = parsed.GetValue<long?>("--segment-bytes") ?? FormatCommand.SegmentBytesDefault,
+        Listen = new(IPAddress.Loopback, 0),
+    };
+
     private static void RequireStore(IReadOnlyList<ItemHeader> items, ReplicaConfig config)
     {
         ItemHeader store = items.FirstOrDefault(static item => item is { Id: 1, Name: RunCommand.GroupName })
             ?? throw new BackupException(
-                "The backup is not from the key-value server. Restore it with Engine.RestoreAsync.");
+                "The backup is not from the key-value server. Restore it with --directory and --replica.");
         if (store.Kind == ItemKind.HotStuff != config.IsHotStuff)
         {
             throw new BackupException("The backup is from a cluster with the other protocol. Correct \"protocol\".");

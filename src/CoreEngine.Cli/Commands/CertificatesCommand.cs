@@ -18,7 +18,7 @@ internal static class CertificatesCommand
     {
         var cluster = new Option<string>("--cluster")
         {
-            Description = "The cluster ID: the 32 hexadecimal digits printed by 'coreengine format'.",
+            Description = "The cluster's name, or the ID that 'coreengine format' printed.",
             Required = true,
         };
         var replicas = new Option<int>("--replicas")
@@ -51,7 +51,7 @@ internal static class CertificatesCommand
             cluster, replicas, directory, days, newAuthority, dropOld,
         };
         command.SetAction(parsed => Run(
-            ReadCluster(parsed.GetRequiredValue(cluster)),
+            FormatCommand.ReadCluster(cluster.Name, parsed.GetRequiredValue(cluster))!.Value,
             InRange("--replicas", parsed.GetRequiredValue(replicas), ReplicasTop),
             parsed.GetRequiredValue(directory),
             TimeSpan.FromDays(InRange("--days", parsed.GetRequiredValue(days), DaysTop)),
@@ -135,10 +135,6 @@ internal static class CertificatesCommand
         Console.WriteLine("trust.pem now contains only the current CA");
         return ExitCode.Ok;
     }
-
-    private static ClusterId ReadCluster(string text) => ClusterId.TryParse(text, out ClusterId cluster)
-        ? cluster
-        : throw new BadInputException($"--cluster: \"{text}\" is not 32 hexadecimal digits");
 
     private static int InRange(string option, int value, int top) => value >= 1 && value <= top
         ? value

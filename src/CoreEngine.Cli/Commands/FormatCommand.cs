@@ -11,7 +11,7 @@ namespace CoreEngine.Cli.Commands;
 /// <summary><c>coreengine format DIR...</c>: prepares data directories.</summary>
 internal static class FormatCommand
 {
-    private const long SegmentBytesDefault = 64L * 1024 * 1024;
+    internal const long SegmentBytesDefault = 64L * 1024 * 1024;
 
     private const int ShardsTop = 64;
 
@@ -28,7 +28,7 @@ internal static class FormatCommand
         };
         var cluster = new Option<string?>("--cluster")
         {
-            Description = "The cluster ID, 32 hexadecimal digits. Default: a new random ID.",
+            Description = "The cluster's name, or its ID of 32 hexadecimal digits. Default: a new random ID.",
         };
         var segmentBytes = new Option<long>("--segment-bytes")
         {
@@ -55,7 +55,8 @@ internal static class FormatCommand
 
     private static int Run(string[] directories, uint? replica, string? clusterText, long segmentBytes, int shards)
     {
-        ClusterId cluster = ReadCluster(clusterText);
+        ClusterId cluster =
+            ReadCluster("--cluster", clusterText) ?? ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
         Verify(directories, replica, segmentBytes, shards);
         uint next = replica ?? 1;
         foreach (string directory in directories)
@@ -70,18 +71,9 @@ internal static class FormatCommand
         return ExitCode.Ok;
     }
 
-    private static ClusterId ReadCluster(string? text)
-    {
-        if (text is null)
-        {
-            return ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
-        }
-
-        return ClusterId.TryParse(text, out ClusterId cluster)
-            ? cluster
-            : throw new BadInputException(
-                $"--cluster: \"{text}\" is not 32 hexadecimal digits; leave it out to make a new cluster");
-    }
+    /// <returns>Null if the option was not given.</returns>
+    internal static ClusterId? ReadCluster(string option, string? text) => text is null ? null
+        : ClusterName.Parse(text) ?? throw new BadInputException($"{option}: must be {ClusterName.Expected}");
 
     private static void Verify(string[] directories, uint? replica, long segmentBytes, int shards)
     {

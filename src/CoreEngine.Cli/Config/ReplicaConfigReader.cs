@@ -243,12 +243,12 @@ internal static class ReplicaConfigReader
 
     private static ClusterId? ReadCluster(ref JsonFields fields)
     {
-        if (ClusterId.TryParse(fields.Text(), out ClusterId cluster))
+        if (ClusterName.Parse(fields.Text()) is { } cluster)
         {
             return cluster;
         }
 
-        fields.Complain("must be the 32 hexadecimal digits that 'coreengine format' printed; or leave it out");
+        fields.Complain("must be the 32 hexadecimal digits that 'coreengine format' printed, or a name");
         return null;
     }
 

@@ -23,7 +23,8 @@ internal sealed class ProgressLine
     internal Latencies Loaded { get; } = new();
 
     /// <summary>The line, without its line feed.</summary>
-    internal string Format()
+    /// <param name="isBrief">For a terminal: percentiles in place of the histograms.</param>
+    internal string Format(bool isBrief = false)
     {
         _buffer.ResetWrittenCount();
         using var json = new Utf8JsonWriter(_buffer);
@@ -34,8 +35,8 @@ internal sealed class ProgressLine
         json.WriteNumber("info"u8, Counts.Unknown);
         json.WriteNumber("load"u8, Counts.Load);
         json.WriteNumber("loadErrors"u8, Counts.LoadErrors);
-        Write(json, "single"u8, Single);
-        Write(json, "loaded"u8, Loaded);
+        Write(json, "single"u8, Single, isBrief);
+        Write(json, "loaded"u8, Loaded, isBrief);
         json.WriteEndObject();
         json.Flush();
         return Encoding.UTF8.GetString(_buffer.WrittenSpan);
@@ -101,8 +102,14 @@ internal sealed class ProgressLine
     }
 
     /// <summary>Pairs of bucket and count, flat; empty buckets are left out.</summary>
-    private static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> name, Latencies histogram)
+    private static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> name, Latencies histogram, bool isBrief)
     {
+        if (isBrief)
+        {
+            json.WriteString(name, $"p50 {histogram.PercentileUs(0.5):0} us, p99 {histogram.PercentileUs(0.99):0} us");
+            return;
+        }
+
         json.WriteStartArray(name);
         foreach (IGrouping<int, long> bucket in histogram.Buckets()
             .GroupBy(static value => BucketOf(value.Nanoseconds), static value => value.Count))

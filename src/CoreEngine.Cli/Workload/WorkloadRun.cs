@@ -84,7 +84,7 @@ internal static class WorkloadRun
     private static void Report(Tally tally, ProgressLine line, TextWriter report)
     {
         tally.MoveTo(line);
-        report.WriteLine(line.Format());
+        report.WriteLine(line.Format(isBrief: report == Console.Out && !Console.IsOutputRedirected));
         report.Flush();
     }
 }

@@ -2,10 +2,12 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.IO;
+using System.Linq;
 using System.Security.Cryptography;
 using System.Text;
 using CoreEngine.Crypto;
 using CoreEngine.HotStuff;
+using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using Microsoft.Extensions.Configuration;
 
@@ -27,6 +29,8 @@ internal sealed class HostSettings
         Test = test;
         FormatIfEmpty = binder.Get<bool>(section.GetSection(nameof(FormatIfEmpty)));
         RestoreFrom = ReadPath(section.GetSection(nameof(RestoreFrom)));
+        RestoreFromCluster = binder.Get<ClusterId?>(section.GetSection(nameof(RestoreFromCluster)));
+        AdminTokenFile = ReadPath(section.GetSection(nameof(AdminTokenFile)));
     }
 
     private enum ProtocolName
@@ -46,6 +50,13 @@ internal sealed class HostSettings
 
     internal string? RestoreFrom { get; }
 
+    internal ClusterId? RestoreFromCluster { get; }
+
+    internal string? AdminTokenFile { get; }
+
+    /// <summary>Null if there are no scheduled backups, as in a test.</summary>
+    internal BackupSchedule? Backups { get; private set; }
+
     internal Dictionary<string, GroupOptions> Groups { get; } = [];
 
     internal Dictionary<string, DocumentOptions> Documents { get; } = [];
@@ -57,7 +68,11 @@ internal sealed class HostSettings
         CoreEngineBuilder builder,
         TestReplica? test)
     {
-        string[] ownKeys = [nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(Groups), nameof(Documents)];
+        string[] ownKeys =
+        [
+            nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(RestoreFromCluster), nameof(AdminTokenFile),
+            nameof(Backups), nameof(Groups), nameof(Documents),
+        ];
         var reader = new EngineSettings(binder, section);
         EngineOptions engine = test is null ? reader.Read(configure, ownKeys) : reader.Read(test, configure, ownKeys);
         var settings = new HostSettings(binder, section, engine, test);
@@ -74,8 +89,22 @@ internal sealed class HostSettings
         }
 
         settings.ValidateCombination();
+        settings.ValidateTokens();
+        settings.Backups = settings.ReadBackups(builder.Backups);
         binder.ThrowIfFailed(section);
         return settings;
+    }
+
+    /// <exception cref="IOException">The file is unreadable, or has no token or a weak one.</exception>
+    internal static string[] ReadTokens(string path)
+    {
+        string[] tokens = [.. File.ReadLines(path).Select(static line => line.Trim()).Where(static it => it != "")];
+        return tokens.Length > 0
+            && tokens.All(static it => it.Length >= 16 && !it.AsSpan().ContainsAnyExceptInRange('!', '~'))
+            ? tokens
+            : throw new IOException(
+                $"{path} must have one token per line, of at least 16 ASCII characters without spaces; "
+                + "'openssl rand -hex 32' prints one");
     }
 
     /// <summary>Stored data depends on this function. Bit 30 keeps the result apart from IDs set by hand.</summary>
@@ -159,6 +188,27 @@ internal sealed class HostSettings
         return options;
     }
 
+    private BackupSchedule? ReadBackups(Func<BackupSchedule, BackupSchedule>? configure)
+    {
+        IConfigurationSection section = _section.GetSection(nameof(Backups));
+        BackupSchedule schedule = _binder.Bind(section, new BackupSchedule());
+        schedule = configure?.Invoke(schedule) ?? schedule;
+        string? directory = _binder.FullPath(schedule.Directory ?? "") is { Length: > 0 } path ? path : null;
+        bool isOn = directory is not null || schedule.Upload is not null;
+
+        // An empty Directory turns backups off for one replica of several that share their settings.
+        bool isWanted = section["Directory"] is null && (SettingsBinder.IsSet(section) || configure is not null);
+        _binder.Require(
+            isOn ? directory is null || schedule.Upload is null : !isWanted,
+            section,
+            nameof(schedule.Directory),
+            "is required, unless Upload is set in code; do not set both");
+        _binder.Require(
+            schedule.Interval.TotalSeconds is >= 1 and <= 30 * 86_400, section, "Interval", "must be from 1s to 30d");
+        _binder.Require(schedule.Keep > 0, section, nameof(schedule.Keep), "must be 1 or more");
+        return isOn && Test is null ? schedule with { Directory = directory } : null;
+    }
+
     private string? ReadPath(IConfigurationSection setting) =>
         _binder.Get<string>(setting) is { Length: > 0 } path ? _binder.FullPath(path) : null;
 
@@ -167,6 +217,18 @@ internal sealed class HostSettings
         if (!_names.TryAdd(id, name))
         {
             _binder.Fail(setting, $"is {id}, which is also the ID of '{_names[id]}'; set an ID for the newer of them");
+        }
+    }
+
+    private void ValidateTokens()
+    {
+        try
+        {
+            _ = AdminTokenFile is null || Test is not null ? null : ReadTokens(AdminTokenFile);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            _binder.Fail(_section.GetSection(nameof(AdminTokenFile)), $"cannot be used: {error.Message}");
         }
     }
 

@@ -3,8 +3,6 @@ using System.Globalization;
 using System.Linq;
 using System.Net;
 using System.Numerics;
-using System.Security.Cryptography;
-using System.Text;
 using CoreEngine.Model;
 
 namespace CoreEngine.Hosting.Configuration;
@@ -32,7 +30,7 @@ internal static class SettingValues
     private static (object? Value, string Expected) ParseObject(Type type, string text) => type.Name switch
     {
         nameof(TimeSpan) => (ParseDuration(text), "a duration such as 250ms, 5s, 2m, 1h, 7d or 00:00:05"),
-        nameof(ClusterId) => (ParseCluster(text), "a name or exactly 32 hexadecimal digits"),
+        nameof(ClusterId) => (ClusterName.Parse(text), ClusterName.Expected),
         nameof(IPEndPoint) => (ParseListen(text), "an IP address and port, such as 0.0.0.0:7101 or [::]:7101"),
         nameof(EndPoint) => (ParseEndPoint(text), "a host and port, such as node1:7101 or [::1]:7101"),
         _ => (null, "nothing: this option can only be set in code"),
@@ -69,17 +67,6 @@ internal static class SettingValues
             _ => double.NaN,
         });
         return ticks is >= 0 and < long.MaxValue ? TimeSpan.FromTicks((long)double.Round(ticks.Value)) : null;
-    }
-
-    private static ClusterId? ParseCluster(string text)
-    {
-        if (ClusterId.TryParse(Guid.TryParse(text, out Guid guid) ? guid.ToString("N") : text, out ClusterId id))
-        {
-            return id;
-        }
-
-        bool isMistypedId = text.Length >= 24 && text.All(char.IsAsciiHexDigit);
-        return isMistypedId ? null : ClusterId.Read(SHA256.HashData(Encoding.UTF8.GetBytes(text)));
     }
 
     private static IPEndPoint? ParseListen(string text) => ParseEndPoint(text) switch

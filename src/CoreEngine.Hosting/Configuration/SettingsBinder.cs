@@ -55,7 +55,8 @@ internal sealed class SettingsBinder(string? contentRoot)
         : Path.GetFullPath(Path.Combine(contentRoot ?? string.Empty, path));
 
     /// <returns>The default value if the setting is absent or invalid.</returns>
-    internal T? Get<T>(IConfigurationSection setting) => Parse(setting, typeof(T)) is T value ? value : default;
+    internal T? Get<T>(IConfigurationSection setting) =>
+        Parse(setting, Nullable.GetUnderlyingType(typeof(T)) ?? typeof(T)) is T value ? value : default;
 
     /// <summary>Sets the properties of a record that nothing else refers to yet.</summary>
     /// <param name="otherKeys">Keys that the caller reads itself.</param>

@@ -22,7 +22,13 @@ internal sealed record DashboardStatus(
 
     internal static async Task WriteAsync(HttpContext context, Engine engine, ChartHistory history)
     {
-        IQueryCollection query = context.Request.Query;
+        DashboardStatus status = await ReadAsync(engine, context.Request.Query, history.Points).ConfigureAwait(false);
+        await context.Response.WriteAsJsonAsync(status, DashboardJson.Default.DashboardStatus).ConfigureAwait(false);
+    }
+
+    internal static async Task<DashboardStatus> ReadAsync(
+        Engine engine, IQueryCollection query, ChartPoint[] history, int pageSize = PageSize)
+    {
         GroupRow[] all =
         [
             .. engine.Host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
@@ -39,21 +45,20 @@ internal sealed record DashboardStatus(
             all.Count(static row => row.Health == GroupHealth.Degraded),
             all.Count(static row => row.Health == GroupHealth.Stalled),
             all.Count(static row => row.Health == GroupHealth.Stopped));
-        GroupPage page = PageOf(all, query["filter"].ToString(), int.TryParse(query["page"], out int at) ? at : 0);
+        GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();
         MemberRow[] members = selected is { IsDocument: false }
             ? await MembersAsync(selected.Group).ConfigureAwait(false)
             : [];
-        var status = new DashboardStatus(summary, page, selected, members, history.Points);
-        await context.Response.WriteAsJsonAsync(status, DashboardJson.Default.DashboardStatus).ConfigureAwait(false);
+        return new DashboardStatus(summary, page, selected, members, history);
     }
 
-    private static GroupPage PageOf(GroupRow[] all, string filter, int page)
+    private static GroupPage PageOf(GroupRow[] all, string filter, int page, int size)
     {
         GroupRow[] matches = Array.FindAll(all, row => row.Name.Contains(filter, StringComparison.OrdinalIgnoreCase));
-        page = int.Clamp(page, 0, (matches.Length - 1) / PageSize);
-        return new GroupPage(page, page * PageSize, matches.Length, [.. matches.Skip(page * PageSize).Take(PageSize)]);
+        page = int.Clamp(page, 0, (matches.Length - 1) / size);
+        return new GroupPage(page, page * size, matches.Length, [.. matches.Skip(page * size).Take(size)]);
     }
 
     private static async Task<MemberRow[]> MembersAsync(Group group)

@@ -159,14 +159,31 @@ public sealed class OutboxDispatcher : IAsyncDisposable
         _ = Running.Remove(_group.Group);
     }
 
-    /// <returns>Null once the dispatcher or the group has stopped.</returns>
+    /// <returns>Null once the dispatcher has stopped or the group was closed.</returns>
     private async Task<Leadership?> WaitForLeadershipAsync()
     {
         try
         {
-            return await _group.Group.WaitForLeadershipAsync(_stopping.Token).ConfigureAwait(false);
+            while (true)
+            {
+                Task<EngineFault?> stopped = _group.Group.Stopped;
+                try
+                {
+                    return await _group.Group.WaitForLeadershipAsync(_stopping.Token).ConfigureAwait(false);
+                }
+                catch (InvalidOperationException)
+                {
+                    if (await stopped.WaitAsync(_stopping.Token).ConfigureAwait(false) is null)
+                    {
+                        return null;
+                    }
+
+                    // A faulted group runs again once it has been rebuilt.
+                    await Task.Delay(TimeSpan.FromSeconds(1), _stopping.Token).ConfigureAwait(false);
+                }
+            }
         }
-        catch (Exception error) when (error is OperationCanceledException or InvalidOperationException)
+        catch (OperationCanceledException)
         {
             return null;
         }

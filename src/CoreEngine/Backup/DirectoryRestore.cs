@@ -89,12 +89,13 @@ internal sealed class DirectoryRestore(EngineOptions options, ClusterId? source,
     {
         string? problem = (source ?? options.Cluster) is { } expected && expected != info.Cluster
             ? $"The backup is from cluster {info.Cluster}, not {expected}. If it is the right backup, name its cluster "
-                + "with sourceCluster (--from-cluster)."
+                + "with sourceCluster (--from-cluster, RestoreFromCluster)."
             : info.Shards != options.Shards
             ? $"The backup has {info.Shards} shard(s), but {options.Shards} are configured. Use the original count."
             : isSigned && (options.Cluster ?? info.Cluster) == info.Cluster
             ? "The backup has groups with signing keys, which must not sign two histories under one cluster ID. "
-                + $"Configure a new cluster ID, and pass {info.Cluster} as sourceCluster (--from-cluster)."
+                + $"Configure a new cluster ID, and pass {info.Cluster} as sourceCluster (--from-cluster, "
+                + "RestoreFromCluster)."
             : null;
         if (problem is not null)
         {

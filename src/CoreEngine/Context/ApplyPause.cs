@@ -8,5 +8,8 @@ namespace CoreEngine.Context;
 /// or above it can replace that state.</param>
 internal sealed record ApplyPause(ulong Index, ulong SnapshotIndexMin)
 {
+    /// <summary>An operator has asked for a rebuild.</summary>
+    internal bool IsRequested { get; init; }
+
     internal Refusal Refusal => new(RefusalCode.ReplicaPaused, Index);
 }

@@ -87,7 +87,7 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     internal ApplyPause? Pause { get; set; }
 
     /// <summary>The replica has paused, and waits for a peer's snapshot.</summary>
-    internal bool IsRebuilding => Pause is not null && Options.Rebuild;
+    internal bool IsRebuilding => Pause is { } pause && (pause.IsRequested || Options.Rebuild);
 
     /// <summary>Any thread. Null for the control group, whose calls are the engine's own.</summary>
     internal CallMonitor? Monitor => Number == 0 ? null : shard.Monitor;

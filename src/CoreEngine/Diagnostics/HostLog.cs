@@ -89,7 +89,7 @@ internal sealed class HostLog : IDisposable
     }
 
     /// <summary>Names and exception messages must not forge log lines or control a terminal.</summary>
-    private static string Escape(string line) => line.Any(NeedsEscape)
+    internal static string Escape(string line) => line.Any(NeedsEscape)
         ? string.Concat(line.Select(static c => c == '\n' ? "\\n" : NeedsEscape(c) ? $"\\u{(int)c:x4}" : $"{c}"))
         : line;
 

@@ -189,6 +189,16 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         return done.Task;
     }
 
+    /// <inheritdoc cref="Releases.GroupReleases.Rebuild"/>
+    internal Task<ulong> RebuildAsync()
+    {
+        var done = new TaskCompletionSource<ulong>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Post(
+            () => done.SetResult(group.Releases!.Rebuild(_context.Frontiers.Committed)),
+            reason => done.SetException(new InvalidOperationException($"The rebuild did not start: {reason}")));
+        return done.Task;
+    }
+
     /// <summary>The queue is about to be emptied.</summary>
     internal void EndHurry()
     {

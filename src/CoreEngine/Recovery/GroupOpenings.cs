@@ -58,7 +58,8 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
             GroupRuntime? group = TryOpen(opening);
             if (group is not null)
             {
-                var handle = new Group(group);
+                Group handle = group.Options.Replaces ?? new Group(group);
+                handle.Runtime = group;
                 _ = group is { Number: not 0, Options.IsLocal: false } && Handles.TryAdd(group.Number, handle);
                 opening.Done.SetResult(handle);
             }

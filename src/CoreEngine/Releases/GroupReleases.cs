@@ -50,6 +50,11 @@ internal sealed class GroupReleases : IReleaseStage
             Gate.SetReaders(CommandReaders.Any, isStrict: false);
             Gate.Open();
         }
+
+        if (group.Options.Replaces is { } faulted)
+        {
+            _ = Rebuild(faulted.Frontiers.Committed);
+        }
     }
 
     public VersionRise? Rise { get; private set; }
@@ -62,6 +67,8 @@ internal sealed class GroupReleases : IReleaseStage
 
     /// <summary>False for a Raft group that this replica's feature level keeps out of strict mode.</summary>
     internal bool MayPause => !IsDisabled || _group.Options.Byzantine is not null;
+
+    internal bool CanRebuild => _group.EngineOptions.MaxFeatureLevel >= FeatureLevels.Releases;
 
     internal long Deadline => _outbox.Deadline;
 
@@ -128,7 +135,7 @@ internal sealed class GroupReleases : IReleaseStage
         string during = Rise is null ? "" : $" while it entered version {failed.ApplicationVersion}";
         cause = $"the state machine of group '{_group.Name}' threw at index {failed.Index}{during}: {cause}";
         string remedy = $"If every replica has this fault, fix the cause and restart, or {SkipAdvice(failed)}";
-        if (_group.Options.Rebuild)
+        if (_group.Options.Rebuild || _group.IsRebuilding)
         {
             Pause(failed.Index, lastIndex, $"{cause}; it waits for a peer's snapshot. {remedy}");
             return true;
@@ -150,7 +157,7 @@ internal sealed class GroupReleases : IReleaseStage
             return false;
         }
 
-        if (_group.Pause is not null)
+        if (index >= _group.Pause?.SnapshotIndexMin)
         {
             _group.Pause = null;
             _group.ClearProblem(LogEvent.ReplicaPaused);
@@ -222,6 +229,16 @@ internal sealed class GroupReleases : IReleaseStage
 
         Gate.Defer(call);
         _group.Control.RequestArrived();
+    }
+
+    /// <summary>Pauses until a peer's snapshot has replaced the state. Returns the lowest index that will do.</summary>
+    /// <param name="committed">No later entry has reached the state machine.</param>
+    internal ulong Rebuild(ulong committed)
+    {
+        ulong index = ulong.Max(committed + 1, _group.Pause?.SnapshotIndexMin ?? 0);
+        _group.Pause = new ApplyPause(index, index) { IsRequested = true };
+        _group.SetProblem(LogEvent.ReplicaPaused, "this replica has paused to be rebuilt from a peer, as requested");
+        return index;
     }
 
     internal void Stop(Refusal refusal)
@@ -358,7 +375,9 @@ internal sealed class GroupReleases : IReleaseStage
     private void Pause(ulong index, ulong snapshotIndexMin, string reason)
     {
         ulong stored = _applier.Store is { IsOpen: true } store ? store.ResumeIndex : 0;
-        _group.Pause = new ApplyPause(index, ulong.Max(snapshotIndexMin, stored + 1));
+        _group.Pause = _group.Pause is { IsRequested: true } requested
+            ? requested
+            : new ApplyPause(index, ulong.Max(snapshotIndexMin, stored + 1));
         _group.SetProblem(LogEvent.ReplicaPaused, $"this replica has paused, and only replicates: {reason}");
         WakeUp();
     }

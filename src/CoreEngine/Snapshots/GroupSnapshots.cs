@@ -111,8 +111,10 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     }
 
     /// <summary>Recovery found a snapshot: it goes into the machine before anything is applied.</summary>
-    internal void BeginWith(SnapshotFile file) =>
-        _restoring = new(shard, group, applier.Store, Bell(), file) { MayLeaveToRebuild = group.Options.Rebuild };
+    internal void BeginWith(SnapshotFile file) => _restoring = new(shard, group, applier.Store, Bell(), file)
+    {
+        MayLeaveToRebuild = group.Options.Rebuild || group.IsRebuilding,
+    };
 
     /// <summary>Goes on with whatever is under way. Comes last in a turn. Returns true when something was
     /// done.</summary>

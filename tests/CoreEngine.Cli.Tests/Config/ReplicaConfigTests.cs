@@ -188,7 +188,7 @@ public sealed class ReplicaConfigTests : IDisposable
         "spinMicros: is 1001, must be from 0 to 1000")]
     [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"peerTransport\": \"pigeons\"",
         "peerTransport: must be \"auto\", \"pipelines\", \"io_uring\" or \"fabric\"")]
-    [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"cluster\": \"abc\"",
+    [InlineData("\"heartbeatMs\": 50", "\"heartbeatMs\": 50, \"cluster\": \"0123456789abcdef0123456789abcde\"",
         "cluster: must be the 32 hexadecimal digits")]
     [InlineData("\"heartbeatMs\"", "\"hartbeatMs\"",
         "line 8: hartbeatMs: is not a known setting; remove it, or use one of: replica, directory")]

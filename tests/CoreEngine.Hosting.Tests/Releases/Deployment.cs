@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
+using CoreEngine.Hosting.Admin;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using Xunit;
@@ -45,6 +46,15 @@ internal sealed class Deployment(StateKind kind, IReadOnlyList<GroupKeys>? keys)
         await Task.WhenAll(Replicas.Select(StopAsync));
         await _cluster.DisposeAsync();
         Directory.Delete(_root, recursive: true);
+    }
+
+    /// <summary>Rebuilds a replica's state without restarting its engine.</summary>
+    internal async Task RebuildAsync(uint replica)
+    {
+        Assert.Null(GroupRebuild.Obstacle(_cluster[replica], this[replica]));
+        ulong index = await GroupRebuild.StartAsync(_cluster[replica], this[replica]);
+        await this[replica].WaitAsync(Frontier.Applied, index).WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.Same(this[replica], Assert.Single(_cluster[replica].Groups));
     }
 
     internal IAccount MachineOf(uint replica) => _running[replica].Machine;

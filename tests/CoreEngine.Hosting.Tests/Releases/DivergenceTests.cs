@@ -28,6 +28,27 @@ public class DivergenceTests
         await service.ExpectAsync(11);
     }
 
+    [Theory]
+    [MemberData(nameof(ReleaseTests.Kinds), MemberType = typeof(ReleaseTests))]
+    public async Task A_stopped_or_running_replica_is_rebuilt_behind_its_handle(StateKind kind, bool isByzantine)
+    {
+        await using Deployment service = await StartAsync(kind, isByzantine);
+
+        // The first round has no snapshot of its own, and the second has the one that it was sent.
+        for (int round = 0; round < 2; round++)
+        {
+            await DriftAsync(service, (3, 7));
+            await service.KeepBusyAsync(1, Nothing, () => service[3].Fault is not null);
+            await service.RebuildAsync(3);
+            await service.ExpectAsync(10);
+        }
+
+        await service.RebuildAsync(1);
+        await service.DeployAsync<Change>(new(), 3);
+        Assert.Equal("11", (await service.SendAsync(1, new Deposit(1))).Reply);
+        await service.ExpectAsync(11);
+    }
+
     [Fact]
     public async Task Without_a_majority_nobody_stops_and_a_rebuild_takes_the_leaders_state()
     {

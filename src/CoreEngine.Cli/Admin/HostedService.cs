@@ -1,0 +1,158 @@
+using System;
+using System.CommandLine;
+using System.IO;
+using System.Linq;
+using System.Net.Http;
+using System.Net.Http.Headers;
+using System.Net.Http.Json;
+using System.Security.Authentication;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Server;
+using CoreEngine.Diagnostics;
+
+namespace CoreEngine.Cli.Admin;
+
+/// <summary>Calls the endpoint that a service maps with <c>MapCoreEngineAdmin</c>.</summary>
+internal sealed class HostedService : IDisposable
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+
+    private readonly HttpClient _http;
+
+    /// <exception cref="BadInputException">The URL, an option or the token is wrong.</exception>
+    internal HostedService(ParseResult parsed)
+    {
+        if (!Uri.TryCreate(AdminConnection.AddressOf(parsed), UriKind.Absolute, out Uri? url)
+            || url is not { Scheme: "http" or "https", UserInfo: "", Query: "", Fragment: "" })
+        {
+            throw new BadInputException("--url: expected https://HOST:PORT[/PATH], without a user name or query");
+        }
+
+        bool isPlain = url.Scheme == "http";
+        AdminConnection.Refuse(parsed, "a URL", "--password-file", "--key");
+        AdminConnection.Refuse(parsed, "an http URL", isPlain ? ["--tls", "--tls-trust", "--tls-name"] : []);
+        string? token = parsed.GetValue(AdminConnection.TokenFile) is { } file
+            ? ClientSecurity.ReadPasswords(AdminConnection.TokenFile.Name, file)[0]
+            : Environment.GetEnvironmentVariable("COREENGINE_TOKEN")?.Trim();
+        AuthenticationHeaderValue? credentials = CredentialsOf(token);
+        if (credentials is not null && isPlain && !url.IsLoopback && !parsed.GetValue(AdminConnection.AllowHttp))
+        {
+            throw new BadInputException("--url: http would expose the token; use https, or pass --allow-http");
+        }
+
+        _http = new HttpClient(new SocketsHttpHandler
+        {
+            AllowAutoRedirect = false,
+            UseProxy = !isPlain && !url.IsLoopback,
+            ConnectTimeout = Patience,
+            SslOptions = AdminConnection.TlsOf(parsed, url.Host) ?? new(),
+        })
+        {
+            BaseAddress = new(url, url.AbsolutePath == "/" ? "coreengine/admin/" : $"{url.AbsolutePath.TrimEnd('/')}/"),
+            Timeout = Timeout.InfiniteTimeSpan,
+            DefaultRequestHeaders = { Authorization = credentials, Host = parsed.GetValue(AdminConnection.Name) },
+        };
+    }
+
+    public void Dispose() => _http.Dispose();
+
+    /// <summary>Runs a command, and prints its progress to standard error.</summary>
+    /// <returns>The result, or an object with <c>error</c> and <c>message</c>.</returns>
+    /// <exception cref="IOException">The service is unreachable.</exception>
+    internal async Task<JsonObject> CallAsync(string[] words, CancellationToken stop)
+    {
+        using HttpResponseMessage response = await SendAsync(words, stop);
+        return await ReadAsync(response, stop);
+    }
+
+    /// <exception cref="BackupException">The service refused, or did not send all of it.</exception>
+    internal async Task DownloadAsync(Stream file, bool allowStale, CancellationToken stop)
+    {
+        using HttpResponseMessage response = await SendAsync(allowStale ? ["BACKUP", "stale"] : ["BACKUP"], stop);
+        if (!response.IsSuccessStatusCode)
+        {
+            JsonObject error = await ReadAsync(response, stop);
+            string message = HostLog.Escape($"{error["message"]}");
+            throw $"{error["error"]}" == "error" ? new BadInputException(message) : new BackupException(message);
+        }
+
+        try
+        {
+            await response.Content.CopyToAsync(file, stop);
+        }
+        catch (HttpRequestException error)
+        {
+            throw new BackupException(
+                $"no backup was saved: {error.GetBaseException().Message} See also the service's log.", error);
+        }
+    }
+
+    /// <summary>A service with its own authentication may need another scheme, as in "Basic YTpi".</summary>
+    private static AuthenticationHeaderValue? CredentialsOf(string? token) => string.IsNullOrEmpty(token) ? null
+        : token.All(static letter => letter is >= ' ' and <= '~') && AuthenticationHeaderValue.TryParse(
+            token.Contains(' ', StringComparison.Ordinal) ? token : $"Bearer {token}", out var value) ? value
+        : throw new BadInputException("the token must be one line of printable ASCII");
+
+    private async Task<HttpResponseMessage> SendAsync(string[] words, CancellationToken stop)
+    {
+        bool isQuery = words[0] is "STATUS" or "MEMBERS";
+        using var request = new HttpRequestMessage(isQuery ? HttpMethod.Get : HttpMethod.Post, words[0]);
+        request.Content = isQuery ? null : JsonContent.Create(words[1..]);
+        try
+        {
+            return await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, stop)
+                .WaitAsync(isQuery ? Patience : Timeout.InfiniteTimeSpan, stop);
+        }
+        catch (HttpRequestException error) when (error.InnerException is AuthenticationException cause)
+        {
+            throw new BadInputException(
+                $"the TLS handshake failed ({cause.Message}); check the URL, --tls-trust and --tls-name", error);
+        }
+        catch (Exception error) when (error is HttpRequestException or TimeoutException
+            or OperationCanceledException { InnerException: TimeoutException })
+        {
+            throw new IOException($"no reply from {_http.BaseAddress}: {error.GetBaseException().Message}", error);
+        }
+    }
+
+    private async Task<JsonObject> ReadAsync(HttpResponseMessage response, CancellationToken stop)
+    {
+        int status = (int)response.StatusCode;
+        if (response.Content.Headers.ContentType?.MediaType != "application/x-ndjson")
+        {
+            string advice = status switch
+            {
+                401 or 403 => "check --token-file or COREENGINE_TOKEN, and the service's authorization policy",
+                >= 300 and < 400 => $"redirects are not followed; check the token, or use {response.Headers.Location}",
+                >= 500 => "see the service's log, and check 'admin status' before repeating the command",
+                _ => "is this where the service maps MapCoreEngineAdmin?",
+            };
+            return Error(status >= 500 ? "unknown" : "error", $"HTTP {status} from {_http.BaseAddress}; {advice}");
+        }
+
+        try
+        {
+            using var reader = new StreamReader(await response.Content.ReadAsStreamAsync(stop));
+            while (await reader.ReadLineAsync(stop) is { } text && JsonNode.Parse(text) is JsonObject line)
+            {
+                if (line["progress"] is not { } progress)
+                {
+                    return line;
+                }
+
+                await Console.Error.WriteLineAsync(HostLog.Escape($"{progress}"));
+            }
+        }
+        catch (Exception error) when (error is IOException or JsonException)
+        {
+            await Console.Error.WriteLineAsync(HostLog.Escape(error.Message));
+        }
+
+        return Error("unknown", "the reply broke off, and the command may still be running; check 'admin status'");
+    }
+
+    private static JsonObject Error(string kind, string message) => new() { ["error"] = kind, ["message"] = message };
+}

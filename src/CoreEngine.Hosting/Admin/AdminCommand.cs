@@ -1,0 +1,214 @@
+using System;
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Linq;
+using System.Net;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Threading;
+using System.Threading.Channels;
+using System.Threading.Tasks;
+using CoreEngine.Diagnostics;
+using CoreEngine.Hosting.Dashboard;
+using CoreEngine.Model;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
+
+namespace CoreEngine.Hosting.Admin;
+
+/// <summary>Runs one command. The reply is a backup, or JSON lines: progress, then the result or an error.</summary>
+/// <param name="waiting">Ends when the client has gone. It may stop a wait or a backup, but never a change.</param>
+/// <param name="stopping">Ends when the host stops.</param>
+internal sealed class AdminCommand(
+    Engine engine, HttpResponse response, CancellationToken waiting, CancellationToken stopping) : IProgress<string>
+{
+    private const int Refused = StatusCodes.Status409Conflict;
+    private const int Unknown = StatusCodes.Status504GatewayTimeout;
+    private const string Lines = "application/x-ndjson";
+
+    private static readonly SemaphoreSlim Rebuilding = new(1);
+
+    /// <summary>The engine must never wait for a slow client.</summary>
+    private readonly Channel<string> _progress =
+        Channel.CreateBounded<string>(new BoundedChannelOptions(1024) { FullMode = BoundedChannelFullMode.DropOldest });
+
+    public void Report(string value) => _progress.Writer.TryWrite(value);
+
+    internal static void Require(bool holds, int status, string message)
+    {
+        if (!holds)
+        {
+            throw new BadHttpRequestException(message, status);
+        }
+    }
+
+    internal async Task ShowAsync(string name)
+    {
+        DashboardStatus status =
+            await DashboardStatus.ReadAsync(engine, QueryCollection.Empty, [], int.MaxValue).ConfigureAwait(false);
+        JsonNode page = JsonSerializer.SerializeToNode(status, DashboardJson.Default.DashboardStatus)!;
+        JsonObject result = page["engine"]!.DeepClone().AsObject();
+        result["groups"] = page["groups"]!["rows"]!.DeepClone();
+        result = name == "STATUS" ? result : new() { ["members"] = new JsonArray([.. engine.Members.Select(RowOf)]) };
+        result["change"] = engine.PendingReplicaChange is { } change ? $"{change} ({change.Status})" : null;
+        await WriteAsync(result).ConfigureAwait(false);
+    }
+
+    internal async Task RunAsync(string name, string[] words)
+    {
+        if ((name, words) is ("BACKUP", [] or ["stale"]))
+        {
+            response.ContentType = "application/octet-stream";
+            _ = await engine.BackupAsync(response.Body, null, words is [_], waiting).ConfigureAwait(false);
+            return;
+        }
+
+        Task<string> result = StartAsync(name, words);
+        _ = result.ContinueWith(_ => _progress.Writer.TryComplete(), TaskScheduler.Default);
+        await foreach (string line in _progress.Reader.ReadAllAsync(CancellationToken.None).ConfigureAwait(false))
+        {
+            await WriteAsync(new() { ["progress"] = line }).ConfigureAwait(false);
+        }
+
+        await WriteAsync(new() { ["result"] = await result.ConfigureAwait(false) }).ConfigureAwait(false);
+    }
+
+    internal Task FailAsync(Exception error, ILogger logger)
+    {
+        int status = (error as BadHttpRequestException)?.StatusCode
+            ?? (error is BackupException ? Refused : error is ArgumentException or FormatException ? 400 : Unknown);
+        if (!response.HasStarted)
+        {
+            response.StatusCode = status;
+            response.Headers.WWWAuthenticate = status == 401 ? "Bearer" : default;
+        }
+        else if (response.ContentType != Lines)
+        {
+            logger.BackupFailed(LogLevel.Warning, HostLog.Escape(error.Message));
+            response.HttpContext.Abort();
+            return Task.CompletedTask;
+        }
+
+        return WriteAsync(new()
+        {
+            ["error"] = status is Refused or 429 ? "refused" : status is Unknown ? "unknown" : "error",
+            ["message"] = error is OperationCanceledException ? "the host is stopping; see its status" : error.Message,
+        });
+    }
+
+    private static JsonObject RowOf(Member member) => new()
+    {
+        ["replica"] = member.Replica,
+        ["kind"] = JsonNamingPolicy.CamelCase.ConvertName($"{member.Kind}"),
+        ["address"] = member.EndPoint is DnsEndPoint name ? $"{name.Host}:{name.Port}" : member.EndPoint?.ToString(),
+    };
+
+    private static uint Number(string word) => uint.TryParse(word, CultureInfo.InvariantCulture, out uint number)
+        ? number
+        : throw new FormatException($"'{word}' is not a whole number; expected, for example: add 4 node4:7101");
+
+    private static async Task<string> EndAsync(Task<ReplicaChangeResult> change)
+    {
+        (Outcome outcome, string message) = await change.ConfigureAwait(false);
+        Require(outcome == Outcome.Committed, outcome == Outcome.Refused ? Refused : Unknown, message);
+        return message;
+    }
+
+    private Task WriteAsync(JsonObject line)
+    {
+        if (!response.HasStarted)
+        {
+            response.ContentType = Lines;
+        }
+
+        return response.WriteAsync($"{line.ToJsonString()}\n", CancellationToken.None);
+    }
+
+    private Task<string> StartAsync(string name, string[] words) => (name, words) switch
+    {
+        ("ADD", [_, _, ..]) when words.Length % 2 == 0 => ChangeAsync(words, []),
+        ("REMOVE", [_, ..]) => ChangeAsync([], words),
+        ("REPLACE", [var old, _, _]) => ChangeAsync(words[1..], [old]),
+        ("ABANDON", []) => AbandonAsync(),
+        ("TRANSFER", [var to, var ms, .. { Length: < 2 } group]) => TransferAsync(Number(to), Number(ms), group),
+        ("SNAPSHOT", [] or [_]) => ForEachAsync(Select(words), SnapshotAsync),
+        ("REBUILD", [_]) => RebuildAsync(words),
+        ("FORCE-RECOVER", ["accept-data-loss"]) => EndAsync(engine.ForceRecoverAsync(true, stopping)),
+        _ => throw new FormatException(
+            "a hosted service has only: status, members, add ID ADDRESS..., remove ID..., replace OLD NEW ADDRESS, "
+            + "abandon, transfer ID MS [GROUP], snapshot [GROUP], rebuild GROUP, backup [stale] and force-recover "
+            + "accept-data-loss"),
+    };
+
+    private Task<string> ChangeAsync(string[] add, string[] remove) => EndAsync(engine.ChangeReplicasAsync(
+        [.. add.Chunk(2).Select(it => Peer.Parse(Number(it[0]), it[1]))], [.. remove.Select(Number)], this, waiting));
+
+    private async Task<string> AbandonAsync()
+    {
+        bool wasPending = await engine.AbandonReplicaChangeAsync().ConfigureAwait(false);
+        Require(wasPending, Refused, "this replica coordinates no change; ask the one at which the change began");
+        return "the change was abandoned; its completed steps remain";
+    }
+
+    private Task<string> TransferAsync(uint to, uint withinMs, string[] name)
+    {
+        Require(withinMs is > 0 and <= 600_000, 400, "the timeout must be 1 to 600000 milliseconds");
+
+        // With neither a group nor a target, this relieves the replica and leaves the other leaders alone.
+        Group[] groups = [.. Select(name).Where(it => to != 0 || name is [_] || it.Status.Leader == engine.Replica)];
+        return ForEachAsync(groups, async group =>
+        {
+            TransferResult result = await group.TransferLeadershipAsync(
+                to == 0 ? null : to, TimeSpan.FromMilliseconds(withinMs), stopping).ConfigureAwait(false);
+            return (result.IsDone, $"{result}");
+        });
+    }
+
+    private async Task<(bool, string)> SnapshotAsync(Group group)
+    {
+        SnapshotResult result = await group.SnapshotAsync(stopping).ConfigureAwait(false);
+        return (result.IsTaken, result.IsTaken ? $"{result.Bytes} bytes at index {result.Index}" : $"{result.Refusal}");
+    }
+
+    private async Task<string> RebuildAsync(string[] name)
+    {
+        Task rebuilt;
+        await Rebuilding.WaitAsync(waiting).ConfigureAwait(false);
+        try
+        {
+            Group group = Select(name)[0];
+            string? obstacle = GroupRebuild.Obstacle(engine, group);
+            Require(obstacle is null, Refused, obstacle!);
+            ulong index = await GroupRebuild.StartAsync(engine, group).ConfigureAwait(false);
+            Report($"{group.Name}: paused until a peer has sent a snapshot of index {index} or later");
+            rebuilt = group.WaitAsync(Frontier.Applied, index, waiting);
+        }
+        finally
+        {
+            _ = Rebuilding.Release();
+        }
+
+        await rebuilt.ConfigureAwait(false);
+        return $"{name[0]} was rebuilt from a peer's snapshot";
+    }
+
+    /// <summary>Continues past a group that refuses, and then fails with the first refusal.</summary>
+    private async Task<string> ForEachAsync(Group[] groups, Func<Group, Task<(bool, string)>> run)
+    {
+        ConcurrentQueue<string> refused = [];
+        await Parallel.ForEachAsync(groups, stopping, async (group, _) =>
+        {
+            (bool isDone, string text) = await run(group).ConfigureAwait(false);
+            (isDone ? Report : (Action<string>)refused.Enqueue)($"{group.Name}: {text}");
+        }).ConfigureAwait(false);
+        Require(refused.IsEmpty, Refused, $"{refused.Count} of {groups.Length}: {string.Join("; ", refused.Take(20))}");
+        return $"done for {groups.Length} group(s)";
+    }
+
+    private Group[] Select(string[] name)
+    {
+        Group[] groups = [.. engine.Groups.Where(group => name is [] || group.Name == name[0])];
+        Require(groups.Length > 0, 400, "this replica has no such group; 'admin status' lists its groups");
+        return groups;
+    }
+}

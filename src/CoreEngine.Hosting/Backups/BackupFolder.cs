@@ -1,0 +1,56 @@
+using System;
+using System.Collections.Generic;
+using System.Globalization;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Backup;
+
+namespace CoreEngine.Hosting.Backups;
+
+/// <summary>The backups that one data directory has written into a folder.</summary>
+/// <remarks>The names include the incarnation, so a replica that was wiped cannot rotate out the backups of the data
+/// that it lost.</remarks>
+internal sealed class BackupFolder(Engine engine, string path)
+{
+    private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
+
+    private readonly string _suffix = $"-r{engine.Replica}-{engine.Incarnation:x16}.backup";
+
+    /// <summary>The times of the backups, newest first.</summary>
+    internal DateTimeOffset[] List() =>
+        Directory.Exists(path) ? [.. Find(_suffix).Select(static file => file.Time).OrderDescending()] : [];
+
+    internal Task<BackupSummary> WriteAsync(DateTimeOffset now, CancellationToken stop)
+    {
+        _ = Directory.CreateDirectory(path);
+        Delete(Find($"{_suffix}.tmp"));
+        string file = PathOf(now);
+        return BackupFile.WriteAsync(
+            file, $"{file}.tmp", stream => engine.BackupAsync(stream, null, false, stop).AsTask(), stop);
+    }
+
+    /// <summary>Keeps the backup that was just written, even if the clock has been set back.</summary>
+    internal void Prune(DateTimeOffset written, int keep) => Delete(Find(_suffix)
+        .Where(file => file.Path != PathOf(written)).OrderByDescending(static file => file.Time).Skip(keep - 1));
+
+    private static void Delete(IEnumerable<(string Path, DateTimeOffset)> files) =>
+        files.ToList().ForEach(static file => File.Delete(file.Path));
+
+    private string PathOf(DateTimeOffset time) =>
+        Path.Combine(path, time.ToString(TimeFormat, CultureInfo.InvariantCulture) + _suffix);
+
+    private IEnumerable<(string Path, DateTimeOffset Time)> Find(string suffix)
+    {
+        foreach (string file in Directory.EnumerateFiles(path, $"*{suffix}"))
+        {
+            string stamp = Path.GetFileName(file)[..^suffix.Length];
+            if (DateTimeOffset.TryParseExact(
+                stamp, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out var time))
+            {
+                yield return (file, time);
+            }
+        }
+    }
+}

@@ -1,0 +1,133 @@
+using System;
+using System.Diagnostics.Metrics;
+using System.IO;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Diagnostics;
+using CoreEngine.Hosting.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace CoreEngine.Hosting.Backups;
+
+/// <summary>Takes the scheduled backups, and reports the age of the last good one.</summary>
+internal sealed class BackupService(IServiceProvider services, TimeProvider time) : BackgroundService, IHealthCheck
+{
+    private static readonly TimeSpan RetryMin = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RetryMax = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan TimeoutMin = TimeSpan.FromHours(6);
+
+    /// <summary>A replica that has just started normally lacks a quorum for a while.</summary>
+    private static readonly TimeSpan Startup = TimeSpan.FromMinutes(1);
+
+    private readonly long _started = time.GetTimestamp();
+    private readonly ILogger _logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
+    private BackupFolder? _folder;
+    private string _cause = "none has failed";
+
+    /// <summary>When the last good backup began, relative to the start. Zero if none is known.</summary>
+    private long _goodTicks;
+
+    private BackupSchedule? Schedule => services.GetRequiredService<HostSettings>().Backups;
+
+    private TimeSpan Uptime => time.GetElapsedTime(_started);
+
+    private TimeSpan Age => Uptime - TimeSpan.FromTicks(Volatile.Read(ref _goodTicks));
+
+    public Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken) =>
+        Task.FromResult(Age > 2 * Schedule?.Interval
+            ? HealthCheckResult.Degraded($"No good backup for {Age.TotalSeconds:0} seconds: {_cause}")
+            : HealthCheckResult.Healthy());
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        if (Schedule is not { } schedule)
+        {
+            return;
+        }
+
+        Engine engine = services.GetRequiredService<Engine>();
+        _folder = schedule.Directory is null ? null : new BackupFolder(engine, schedule.Directory);
+        TimeSpan wait = FirstWait(schedule);
+        using var meter = new Meter(Engine.MeterName);
+        _ = meter.CreateObservableGauge(
+            "coreengine.backup.age",
+            () => new Measurement<double>(Age.TotalSeconds, [new("replica.id", $"{engine.Replica}")]),
+            "s",
+            "Time since the last good scheduled backup began, or since the host started if none is known.");
+        for (TimeSpan retry = RetryMin; ;)
+        {
+            await Task.Delay(wait, time, stoppingToken).ConfigureAwait(false);
+            (wait, retry) = await TryBackUpAsync(engine, schedule, stoppingToken).ConfigureAwait(false)
+                ? (Max(schedule.Interval - Age, schedule.Interval / 10), RetryMin)
+                : (Min(retry, schedule.Interval), Min(2 * retry, RetryMax));
+        }
+    }
+
+    private static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
+
+    private static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
+
+    /// <summary>Continues the schedule of earlier runs. A file from the future says nothing about the present.
+    /// </summary>
+    private TimeSpan FirstWait(BackupSchedule schedule)
+    {
+        DateTimeOffset now = time.GetUtcNow();
+        try
+        {
+            if (_folder?.List().Where(taken => taken <= now).ToArray() is [var last, ..])
+            {
+                Volatile.Write(ref _goodTicks, (Uptime - (now - last)).Ticks);
+                return Max(schedule.Interval - Age, TimeSpan.Zero);
+            }
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            _logger.BackupFailed(LogLevel.Warning, HostLog.Escape(error.Message));
+        }
+
+        return TimeSpan.Zero;
+    }
+
+    private async Task<bool> TryBackUpAsync(Engine engine, BackupSchedule schedule, CancellationToken stopping)
+    {
+        using var timeout = new CancellationTokenSource(Max(schedule.Interval, TimeoutMin), time);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(stopping, timeout.Token);
+        bool isGood = false;
+        try
+        {
+            // A document that is still opening would be left out.
+            _cause = "a document is not open yet";
+            await Task.WhenAll(services.GetRequiredService<EngineService>().Documents.Select(it => it.Opening))
+                .WaitAsync(stop.Token).ConfigureAwait(false);
+            _cause = "the current one has not finished";
+            (TimeSpan began, DateTimeOffset now) = (Uptime, time.GetUtcNow());
+            BackupSummary summary = await (_folder?.WriteAsync(now, stop.Token)
+                ?? UploadAsync(engine, schedule, stop.Token)).ConfigureAwait(false);
+            Volatile.Write(ref _goodTicks, began.Ticks);
+            isGood = true;
+            _logger.BackedUp(summary.Id, summary.Bytes);
+            _folder?.Prune(now, schedule.Keep);
+        }
+        catch (Exception error) when (!stopping.IsCancellationRequested)
+        {
+            _cause = HostLog.Escape(isGood ? $"it was saved, but older ones remain: {error.Message}" : error.Message);
+            bool isExpected = error is BackupException && Uptime < Startup;
+            _logger.BackupFailed(isExpected ? LogLevel.Information : LogLevel.Warning, _cause);
+        }
+
+        return isGood;
+    }
+
+    private static async Task<BackupSummary> UploadAsync(Engine engine, BackupSchedule schedule, CancellationToken stop)
+    {
+        BackupSummary? summary = null;
+        await schedule.Upload!(
+            async stream => summary = await engine.BackupAsync(stream, null, false, stop).ConfigureAwait(false),
+            stop).ConfigureAwait(false);
+        return summary ?? throw new InvalidOperationException("Upload returned without a complete backup.");
+    }
+}

@@ -97,7 +97,8 @@ public sealed class FeedCommandTests
         {
             Run(wire, $"SET {key} 1 > +OK");
             Assert.Matches(
-                $"^1-1-[0-9]+-[0-9a-f]{{16}} 20[-0-9]+T[0-9:.]+Z set key=\"{key}\" value=\"1\"$",
+                $"^1-{replica.State.Group.Status.Term}-[0-9]+-[0-9a-f]{{16}} 20[-0-9]+T[0-9:.]+Z "
+                + $"set key=\"{key}\" value=\"1\"$",
                 await lines.Reader.ReadAsync().AsTask().WaitAsync(Timeout));
         }
 

@@ -139,6 +139,12 @@ internal static class DocumentRefusalText
             "causal order",
             "the delta depends on changes that have not arrived here; import them first, or export again for the "
             + "receiver's current version; nothing was changed"),
+        RefusalCode.AnotherHistory => new(
+            "a token or delta of the document's present history",
+            "which events it names",
+            "the changes of other writers",
+            "the cluster was restored, formatted again or force-recovered; discard the token, or have the client "
+            + "import a replica's delta for its version and then export again; nothing was changed"),
         RefusalCode.DeltaExpired => new(
             "a record of the client's session",
             "whether the change was imported before",

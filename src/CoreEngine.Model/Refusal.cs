@@ -292,6 +292,9 @@ public enum RefusalCode : byte
     /// <summary>A local document has too many changes that no replica has confirmed.</summary>
     TooManyPendingChanges = 177,
 
+    /// <summary>A document's token or delta is from before a restore, a new format or a forced recovery.</summary>
+    AnotherHistory = 178,
+
     /// <summary>The command uses a member or kind that a replica's release lacks. Argument: that replica.</summary>
     NotDeployed = 180,
 

@@ -96,9 +96,12 @@ internal sealed class VersionVector : IEquatable<VersionVector>
 
     /// <summary>Writes <c>varint count</c>, then for each known actor <c>varint gap to the actor before | varint
     /// sequence</c>: equal vectors are equal bytes.</summary>
-    internal void Write(ByteBuffer target)
+    /// <param name="target">Receives the bytes.</param>
+    /// <param name="tag">Unless 0, written as the sequence of the highest actor ID, which is never assigned. Every
+    /// release can parse that.</param>
+    internal void Write(ByteBuffer target, ulong tag = 0)
     {
-        int count = 0;
+        int count = tag == 0 ? 0 : 1;
         foreach (ulong sequence in Sequences)
         {
             count += sequence > 0 ? 1 : 0;
@@ -115,12 +118,22 @@ internal sealed class VersionVector : IEquatable<VersionVector>
                 next = actor + 1;
             }
         }
+
+        if (tag != 0)
+        {
+            target.Varint((ulong)(CrdtLimits.ActorsMax - next));
+            target.Varint(tag);
+        }
     }
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
     /// <returns>False when the bytes make no sense; the vector is then not to be used.</returns>
-    internal bool TryRead(scoped ref ByteReader source)
+    internal bool TryRead(scoped ref ByteReader source) => TryRead(ref source, isTagged: false, out _);
+
+    /// <inheritdoc cref="TryRead(ref ByteReader)"/>
+    internal bool TryRead(scoped ref ByteReader source, bool isTagged, out ulong tag)
     {
+        tag = 0;
         Clear();
         if (!source.TryCount(CrdtLimits.ActorsMax + 1, 2, out int count))
         {
@@ -140,6 +153,12 @@ internal sealed class VersionVector : IEquatable<VersionVector>
             if (next > CrdtLimits.ActorsMax)
             {
                 return false;
+            }
+
+            if (isTagged && next == CrdtLimits.ActorsMax)
+            {
+                tag = sequence;
+                return i == count - 1;
             }
 
             this[(int)next] = sequence;

@@ -92,7 +92,7 @@ internal sealed class DocumentLoad
             return;
         }
 
-        var token = new DocumentToken(DocumentPart.Number, new VersionVector(seen));
+        DocumentToken token = new(DocumentPart.Number, new VersionVector(seen)) { History = part.Replication!.History };
         _world.Monitors.Documents.Promises.Await(replica, seen, DocumentRead.AtLeast(token));
     }
 

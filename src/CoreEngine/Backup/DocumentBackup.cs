@@ -25,7 +25,7 @@ internal sealed class DocumentBackup(BackupWriter writer)
         QueryResult<ulong> last = await ControlGroup.LastOrderAsync(new Group(document.Control), document.Number, stop)
             .ConfigureAwait(false);
         EngineBackup.ThrowIfRefused(document.Log, last.Point.Refusal);
-        var token = new DocumentToken(document.Number, last.Value == 0 ? default : new Dot(0, last.Value));
+        DocumentToken token = document.TokenOf(last.Value == 0 ? default : new Dot(0, last.Value));
         EngineBackup.ThrowIfRefused(
             document.Log, await document.ReachAsync(DocumentRead.AtLeast(token), stop).ConfigureAwait(false));
     }

@@ -17,6 +17,9 @@ internal sealed class GroupView
 
     internal bool IsStopped => Volatile.Read(ref _isStopped);
 
+    /// <summary>One aligned word, so it is read without the sequence lock.</summary>
+    internal ulong Term => _status.Term;
+
     /// <summary>The entries that the slowest voter lacks, if this replica leads.</summary>
     internal ulong ReplicationLag => ReadAll().Notes.Core.LagMax;
 

@@ -39,7 +39,8 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             DocumentIdentity identity = document.Identity;
             Span<byte> cluster = stackalloc byte[ClusterId.Bytes];
             identity.Cluster.Write(cluster);
-            return new(identity.Name, StateHash.Of(cluster, (identity.Generation << 32) ^ identity.Number) | 1);
+            ulong instance = StateHash.Of(cluster, (identity.Generation << 32) ^ identity.Number) | 1;
+            return new DeltaSubject(identity.Name, instance).In(document.Replication.History);
         }
     }
 
@@ -48,9 +49,11 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
 
     private async ValueTask<Reading<byte[]>> ExportAsync(ClientVersion? since, DocumentRead read)
     {
-        if (since is null || !since.BelongsTo(Subject))
+        Refusal refusal = since is null ? new Refusal(RefusalCode.DeltaInvalid)
+            : !since.BelongsTo(Subject) ? new Refusal(RefusalCode.DeltaForeign)
+            : await ConfirmHistoryAsync(since.Subject).ConfigureAwait(false);
+        if (since is null || refusal.Code != RefusalCode.None)
         {
-            var refusal = new Refusal(since is null ? RefusalCode.DeltaInvalid : RefusalCode.DeltaForeign);
             return new Reading<byte[]>(null, default, Guarantee.Floor, refusal);
         }
 
@@ -58,8 +61,9 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             document.Root,
             (_, root) =>
             {
-                ByteBuffer target = ClientDelta.Begin(Subject, []);
-                StateDelta.Write(target, State, root, since, State.LatestStamp);
+                DeltaSubject subject = Subject;
+                ByteBuffer target = ClientDelta.Begin(subject, []);
+                StateDelta.Write(target, State, root, since, State.LatestStamp, subject.Succeeds(since.Subject));
                 return target;
             },
             read,
@@ -117,10 +121,25 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         return last with { Result = _applied, Sum = _applied, Refusal = IsDone(last) ? _dropped : last.Refusal };
     }
 
+    /// <summary>Asks a majority if the client is in another history, because this replica may be the outdated one.
+    /// </summary>
+    private async ValueTask<Refusal> ConfirmHistoryAsync(DeltaSubject client) => Subject.SharesHistory(client)
+        ? default
+        : (await document.Control.ReadAsync(Read.Linearizable, cancellationToken).ConfigureAwait(false)).Refusal;
+
     /// <summary>Waits for the events that the clients had seen, and finds the changes to apply.</summary>
     private async ValueTask<(Refusal Refusal, List<ClientChange> Changes)> PrepareAsync(ClientDelta delta)
     {
-        (VersionVector seen, HashSet<ulong> writers) = (delta.Basis(), delta.Writers());
+        Refusal refusal = await ConfirmHistoryAsync(delta.Subject).ConfigureAwait(false);
+
+        // If the history changes after this, the read below is refused.
+        ulong history = document.Replication.History;
+        if (refusal.Code != RefusalCode.None || (delta.Changes.Count > 0 && !Subject.SharesHistory(delta.Subject)))
+        {
+            return (refusal.Code == RefusalCode.None ? new Refusal(RefusalCode.AnotherHistory) : refusal, []);
+        }
+
+        (VersionVector seen, HashSet<ulong> writers) = (ClientChange.BasisOf(delta.Changes), delta.Writers());
         Reading<VersionVector> basis = await document
             .ReadAsync(_ledger, (_, _) => ClientDelta.WithoutLostEvents(seen, State), default, cancellationToken)
             .ConfigureAwait(false);
@@ -132,7 +151,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         Reading<Func<ChangeId, ChangeStatus>> ledger = await document.ReadAsync(
             _ledger,
             (store, row) => ClientLedger.Extract(store, row, writers),
-            DocumentRead.AtLeast(new DocumentToken(document.Number, basis.Value!)),
+            DocumentRead.AtLeast(new DocumentToken(document.Number, basis.Value!) { History = history }),
             cancellationToken).ConfigureAwait(false);
         return ledger.IsGranted ? FindNew(delta, ledger.Value!) : (ledger.Refusal, []);
     }

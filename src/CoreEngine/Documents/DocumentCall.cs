@@ -57,7 +57,7 @@ internal sealed class DocumentCall
     }
 
     /// <summary>What the local log's receipt and the machine's reply say together.</summary>
-    internal DocumentReceipt ToReceipt(uint document, in Receipt receipt, DocumentMachine machine)
+    internal DocumentReceipt ToReceipt(DocumentReplication document, in Receipt receipt)
     {
         if (receipt.Outcome != Outcome.Committed)
         {
@@ -76,13 +76,14 @@ internal sealed class DocumentCall
         return new DocumentReceipt
         {
             Outcome = Outcome.Acknowledged,
-            Coordinate = new DagCoordinate(document, Effect == ChangeEffect.Written ? dot : default),
+            Coordinate = new DagCoordinate(document.Number, Effect == ChangeEffect.Written ? dot : default),
             Basis = Effect switch
             {
-                ChangeEffect.None => new DocumentToken(document, dot),
-                ChangeEffect.NoneAfterRemoteEvents => new DocumentToken(document, machine.Observed),
+                ChangeEffect.None => new DocumentToken(document.Number, dot),
+                ChangeEffect.NoneAfterRemoteEvents => new DocumentToken(document.Number, document.Machine.Observed),
                 _ => default,
             },
+            History = document.History,
             Result = Varint.UnZigZag(result),
             Sum = Varint.UnZigZag(sum),
             Copies = 1,

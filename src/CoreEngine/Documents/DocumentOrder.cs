@@ -132,7 +132,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         }
 
         ulong last = ulong.Max(newest.Value, wanted);
-        var shown = new DocumentToken(document.Number, last == 0 ? default : new Dot(0, last));
+        DocumentToken shown = document.TokenOf(last == 0 ? default : new Dot(0, last));
         Refusal refusal = await document.ReachAsync(DocumentRead.AtLeast(shown), cancellationToken)
             .ConfigureAwait(false);
         if (refusal.Code != RefusalCode.None)
@@ -154,7 +154,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
         // All replicas will need what it rests on before they can go on: it must not be lost with this one.
         int majority = (document.Members / 2) + 1;
-        var own = new DocumentToken(document.Number, attempt.Own);
+        DocumentToken own = document.TokenOf(attempt.Own);
         int held = await document.HeldByAsync(own, majority, cancellationToken).ConfigureAwait(false);
         return held < majority
             ? new Refusal(RefusalCode.NoQuorum, (ulong)(document.Loop.ProposalTimeoutNs / 1_000_000))
@@ -169,6 +169,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         {
             Outcome = Outcome.Committed,
             Coordinate = new DagCoordinate(document.Number, new Dot(0, last)),
+            History = document.History,
             Result = attempt.Result,
             Sum = attempt.Sum,
             Copies = BitOperations.PopCount(receipt.Certificate.Voters),

@@ -39,7 +39,10 @@ public readonly record struct DocumentReceipt
 
     /// <summary>A token for reads at any replica that must see this change. If there was nothing to write, it covers
     /// the state in which that was decided.</summary>
-    public DocumentToken Token => Basis.IsValid ? Basis : new(Coordinate.Document, Coordinate.Dot);
+    public DocumentToken Token =>
+        (Basis.IsValid ? Basis : new(Coordinate.Document, Coordinate.Dot)) with { History = History };
+
+    internal ulong History { get; init; }
 
     /// <summary>For a change that wrote no event, the state that made it unnecessary.</summary>
     internal DocumentToken Basis { get; init; }
@@ -81,7 +84,7 @@ public readonly record struct DocumentRead
     public static DocumentRead Local => default;
 
     /// <summary>Reads a state that includes everything the token covers. A token of another document is refused with
-    /// TokenOfAnotherDocument.</summary>
+    /// TokenOfAnotherDocument, and one from before a restore, format or forced recovery with AnotherHistory.</summary>
     public static DocumentRead AtLeast(in DocumentToken token) => new(token, 0);
 
     /// <summary>Reads a state that includes everything this many replicas had when the call began. It includes every

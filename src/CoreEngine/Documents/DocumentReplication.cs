@@ -90,6 +90,9 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>The control group's part here, which may run in another shard.</summary>
     internal GroupRuntime Control { get; }
 
+    /// <summary>Any thread: the history that the dots belong to. The term is on disk, so it is known offline.</summary>
+    internal ulong History => HistoryTerms.IdOf(Control.View.Term);
+
     /// <summary>Any command of the control group may matter, not only those about this document.</summary>
     internal bool AwaitsControl => _log.Fault is null && Keeper is { IsIdle: false };
 
@@ -129,6 +132,8 @@ internal sealed class DocumentReplication : ISyncPort
             ? 0
             : default(HybridClock).Next(_loop.FreshNow() + _turns.WallOffsetNs);
     }
+
+    internal DocumentToken TokenOf(Dot dot) => new(Number, dot) { History = History };
 
     /// <summary>Its part of a turn.</summary>
     /// <returns>True when something was done.</returns>

@@ -11,7 +11,7 @@ namespace CoreEngine;
 /// and reads and everything they depend on (Terry et al. 1994).</summary>
 /// <remarks>Tokens come from receipts and reads, and <see cref="Join"/> combines them. They are not signed. A read is
 /// refused with Behind if the token names events that do not arrive, including those that a removed replica had not
-/// replicated.</remarks>
+/// replicated. It is refused with AnotherHistory after a restore, a new format or a forced recovery.</remarks>
 public readonly struct DocumentToken : IEquatable<DocumentToken>
 {
     private readonly Dot _dot;
@@ -43,7 +43,11 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     /// <summary>The one event that the token stands for; not valid if it holds a vector.</summary>
     internal Dot Dot => _dot;
 
-    /// <summary>Returns a token that covers both this one and another. Either may be the default token.</summary>
+    /// <summary>The history that the events belong to.</summary>
+    internal ulong History { get; init; }
+
+    /// <summary>Returns a token that covers both this one and another. Either may be the default token. If they are
+    /// of different histories, the result is refused like the older one.</summary>
     /// <exception cref="ArgumentException">The tokens belong to different documents.</exception>
     public DocumentToken Join(in DocumentToken other)
     {
@@ -59,7 +63,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
 
         VersionVector joined = ToVector();
         joined.Join(other.ToVector());
-        return new DocumentToken(Document, joined);
+        return new DocumentToken(Document, joined) { History = ulong.Min(History, other.History) };
     }
 
     /// <summary>Parses the text that <see cref="ToString"/> returns for a valid token.</summary>
@@ -74,13 +78,13 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
 
         var reader = new ByteReader(bytes.AsSpan(0, length));
         var vector = new VersionVector();
-        if (!reader.TryVarint(out ulong document) || document is 0 or > uint.MaxValue || !vector.TryRead(ref reader)
-            || !reader.IsAtEnd)
+        if (!reader.TryVarint(out ulong document) || document is 0 or > uint.MaxValue
+            || !vector.TryRead(ref reader, isTagged: true, out ulong history) || !reader.IsAtEnd)
         {
             return false;
         }
 
-        token = new DocumentToken((uint)document, vector);
+        token = new DocumentToken((uint)document, vector) { History = history };
         return true;
     }
 
@@ -89,12 +93,13 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     {
         var bytes = new ByteBuffer(64);
         bytes.Varint(Document);
-        ToVector().Write(bytes);
+        ToVector().Write(bytes, History);
         return Base64Url.EncodeToString(bytes.Written);
     }
 
     /// <inheritdoc/>
-    public bool Equals(DocumentToken other) => Document == other.Document && ToVector().Equals(other.ToVector());
+    public bool Equals(DocumentToken other) =>
+        (Document, History) == (other.Document, other.History) && ToVector().Equals(other.ToVector());
 
     /// <inheritdoc/>
     public override bool Equals(object? obj) => obj is DocumentToken other && Equals(other);

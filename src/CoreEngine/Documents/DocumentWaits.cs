@@ -94,10 +94,13 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         for (int i = 0; i < _waits.Count; i++)
         {
             Wait wait = _waits[i];
-            bool isReached = IsReached(wait);
-            if (isReached || nowNs >= wait.DeadlineNs)
+
+            // A token of a later history waits, because this replica may not have heard of that history yet.
+            int age = wait.Copies == 0 && wait.Token.IsValid ? document.History.CompareTo(wait.Token.History) : 0;
+            bool isReached = age == 0 && IsReached(wait);
+            if (isReached || age > 0 || nowNs >= wait.DeadlineNs)
             {
-                End(wait, isReached ? default : new Refusal(RefusalCode.Behind));
+                End(wait, isReached ? default : new(age == 0 ? RefusalCode.Behind : RefusalCode.AnotherHistory));
             }
             else
             {

@@ -20,7 +20,7 @@ internal readonly struct DocumentWrite(
 
     public ValueTask<DocumentReceipt> FinishAsync(in Receipt first)
     {
-        DocumentReceipt made = call.ToReceipt(log.Number, first, document.Machine);
+        DocumentReceipt made = call.ToReceipt(document, first);
         bool threw = first.Outcome == Outcome.Committed && call.Effect == ChangeEffect.TypeThrew;
 
         // The lease may have ended while the process or its disk was paused.

@@ -21,6 +21,15 @@ public readonly record struct LocalResult(Refusal Refusal, long Result = 0)
 {
     /// <summary>Whether it was applied, in memory only.</summary>
     public bool IsApplied => Refusal.Code == RefusalCode.None;
+
+    /// <summary>Whether an import replaced the document with that of a cluster that was restored, formatted again or
+    /// force-recovered. Changes that had been confirmed may be gone. Pending ones are kept, and must be sent again.
+    /// </summary>
+    public bool HistoryChanged { get; init; }
+
+    /// <summary>After <see cref="HistoryChanged"/>, how many pending changes referred to something that is gone. They
+    /// are still delivered, but may remove less or insert elsewhere.</summary>
+    public int AffectedChanges { get; init; }
 }
 
 /// <summary>A document in memory, which needs no engine, disk or network. It exchanges deltas with replicas and with
@@ -181,14 +190,15 @@ public sealed class LocalDocument
 
     /// <summary>Merges a delta from a replica or another client, entirely or not at all. Repeating it is harmless.
     /// </summary>
-    /// <returns>DeltaInvalid, DeltaForeign, DeltaTooLarge, DeltaOutOfOrder or TooManyPendingChanges if it is
-    /// refused.</returns>
+    /// <returns>DeltaInvalid, DeltaForeign, DeltaTooLarge, DeltaOutOfOrder, AnotherHistory or TooManyPendingChanges
+    /// if it is refused.</returns>
     public LocalResult Import(ReadOnlySpan<byte> delta)
     {
         bool isNew = false;
         Refusal refusal = ClientDelta.Parse(delta, atReplica: false, out ClientDelta? parsed);
         refusal = parsed is null ? refusal : _client.Import(parsed, out isNew);
-        return new LocalResult(refusal, isNew ? 1 : 0);
+        int? affected = isNew ? _client.AffectedChanges : null;
+        return new(refusal, isNew ? 1 : 0) { HistoryChanged = affected is not null, AffectedChanges = affected ?? 0 };
     }
 
     /// <summary>Undoes all pending changes. Those that a replica or another client has imported can come back.

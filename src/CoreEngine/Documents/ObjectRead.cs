@@ -98,10 +98,11 @@ internal readonly record struct ObjectRead<TArgument, T>(
 
     private Reading<T> Evaluate(DocumentMachine machine) =>
         Scope?.Ended is { Code: not RefusalCode.None } ended ? Refused(ended)
-        : !Level.Token.IsValid || HasWaited || Level.Token.IsCoveredBy(machine.State.Vector)
+        : !Level.Token.IsValid || HasWaited
+            || (Level.Token.History == Document.History && Level.Token.IsCoveredBy(machine.State.Vector))
             ? new Reading<T>(
                 ValueIn(machine.State.Store),
-                new DocumentToken(Log.Number, machine.FreezeVector()),
+                new DocumentToken(Log.Number, machine.FreezeVector()) { History = Document.History },
                 IsSession ? Guarantee.DocumentSession : Guarantee.DocumentWrite,
                 default)
             : Refused(new Refusal(RefusalCode.Behind));

@@ -88,7 +88,24 @@ internal sealed class ClientChange
     /// <summary>The replicas' events that the client had seen; read with <see cref="EventCodec.TryNeed"/>.</summary>
     internal ReadOnlySpan<byte> Basis => Bytes.AsSpan(_basisStart.._stepsStart);
 
-    internal static void WriteHead(ByteBuffer target, ChangeId id, HashSet<ChangeId> parents, VersionVector basis)
+    /// <summary>The replicas' events that some changes depend on.</summary>
+    internal static VersionVector BasisOf(List<ClientChange> changes)
+    {
+        var basis = new VersionVector();
+        foreach (ClientChange change in changes)
+        {
+            var pairs = new ByteReader(change.Basis);
+            while (EventCodec.TryNeed(ref pairs, out int actor, out ulong sequence))
+            {
+                basis[actor] = ulong.Max(basis[actor], sequence);
+            }
+        }
+
+        return basis;
+    }
+
+    internal static void WriteHead(
+        ByteBuffer target, ChangeId id, IReadOnlyCollection<ChangeId> parents, VersionVector basis)
     {
         id.Write(target);
         target.Varint((ulong)parents.Count);
@@ -169,6 +186,20 @@ internal sealed class ClientChange
 
     /// <summary>The same change without effects, which takes the place of one that cannot be applied.</summary>
     internal ClientChange WithoutSteps() => Parse(Bytes.AsSpan(0, _stepsStart))!;
+
+    /// <summary>The same change without the parents that can no longer arrive.</summary>
+    internal ClientChange WithoutParents(Predicate<ChangeId> isLost)
+    {
+        if (!Array.Exists(Parents, isLost))
+        {
+            return this;
+        }
+
+        var target = new ByteBuffer(Bytes.Length);
+        WriteHead(target, Id, Array.FindAll(Parents, parent => !isLost(parent)), BasisOf([this]));
+        target.Raw(Steps);
+        return Parse(target.Written)!;
+    }
 
     private static bool IsBasis(ReadOnlySpan<byte> basis)
     {

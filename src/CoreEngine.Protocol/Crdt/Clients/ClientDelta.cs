@@ -80,22 +80,6 @@ internal sealed record ClientDelta(DeltaSubject Subject, List<ClientChange> Chan
         return found;
     }
 
-    /// <summary>The replicas' events that the changes depend on.</summary>
-    internal VersionVector Basis()
-    {
-        var basis = new VersionVector();
-        foreach (ClientChange change in Changes)
-        {
-            var pairs = new ByteReader(change.Basis);
-            while (EventCodec.TryNeed(ref pairs, out int actor, out ulong sequence))
-            {
-                basis[actor] = ulong.Max(basis[actor], sequence);
-            }
-        }
-
-        return basis;
-    }
-
     /// <summary>Removes from a basis the events that a retired actor never replicated.</summary>
     internal static VersionVector WithoutLostEvents(VersionVector basis, DocumentState state)
     {

@@ -26,6 +26,7 @@ internal sealed class ClientState
 
     /// <summary>Each writer's last pending timestamp.</summary>
     private readonly Dictionary<ulong, ulong> _writers = [];
+    private readonly Predicate<ChangeId> _isUnknown;
     private List<HashedRange> _ranges = [];
     private ulong _writer;
     private ulong _confirmedStamp;
@@ -39,6 +40,7 @@ internal sealed class ClientState
         _mutation = new Mutation(State) { IsTentative = true };
         _recorder = new StepRecorder(State, _mutation);
         _pending = new PendingChanges(State, _mutation);
+        _isUnknown = id => StatusIn(State.Store, id) == ChangeStatus.New;
     }
 
     /// <summary>The entries include the pending changes; the vector does not.</summary>
@@ -47,6 +49,9 @@ internal sealed class ClientState
     internal DeltaSubject Subject { get; private set; }
 
     internal int PendingCount => _pending.Count;
+
+    /// <summary>If the last import changed the history, the pending changes that may now have another effect.</summary>
+    internal int? AffectedChanges { get; private set; }
 
     internal ClientVersion Version =>
         new() { Subject = Subject, Vector = State.Vector, Ranges = _ranges, Pending = _writers };
@@ -116,11 +121,18 @@ internal sealed class ClientState
     /// <param name="isNew">Whether anything in it was unknown.</param>
     internal Refusal Import(ClientDelta delta, out bool isNew)
     {
-        isNew = false;
+        (isNew, AffectedChanges) = (false, null);
         StateDelta confirmed = delta.State!;
         if (!Subject.Matches(delta.Subject))
         {
             return new Refusal(RefusalCode.DeltaForeign);
+        }
+
+        if (!Subject.SharesHistory(delta.Subject))
+        {
+            isNew = confirmed.Succeeds == delta.Subject.Succeeds(Subject) && delta.Changes.Count == 0;
+            AffectedChanges = isNew ? ChangeHistory(delta.Subject, confirmed) : null;
+            return isNew ? default : new Refusal(RefusalCode.AnotherHistory);
         }
 
         if (!State.Vector.Includes(confirmed.From) || delta.FindNew(id => StatusOf(id, confirmed)) is not { } changes)
@@ -174,6 +186,26 @@ internal sealed class ClientState
         return here == ChangeStatus.New || there == ChangeStatus.Applied ? there : here;
     }
 
+    /// <summary>Replaces the confirmed entries with those of another history, and keeps the pending changes.</summary>
+    /// <returns>The number of pending changes that referred to something that is gone.</returns>
+    private int ChangeHistory(DeltaSubject subject, StateDelta confirmed)
+    {
+        List<ClientChange> changes = _pending.PopAfter(default);
+        var history = new HistoryChange(State.Store, confirmed);
+        int affected = 0;
+        for (int i = 0; i < changes.Count; i++)
+        {
+            changes[i] = history.Carry(changes[i], out bool isExact);
+            affected += isExact || StatusIn(confirmed.Entries, changes[i].Id) == ChangeStatus.Applied ? 0 : 1;
+        }
+
+        // In the ledger, the old ID's next change would hide lost ones that another client can still deliver.
+        (Subject, _writer) = (subject, StateHash.Mix(_writer, subject.Instance) | 1);
+        State.Vector.Clear();
+        Rebase(confirmed, changes);
+        return affected;
+    }
+
     private void Rebase(StateDelta? confirmed, List<ClientChange> changes)
     {
         changes.AddRange(_pending.PopAfter(confirmed is null ? changes[0].Id : default));
@@ -196,6 +228,8 @@ internal sealed class ClientState
 
     private void Push(ClientChange change)
     {
+        // Parents sort first, so one that is not in the ledger by now was confirmed and then lost by the cluster.
+        change = change.WithoutParents(_isUnknown);
         _pending.Push(change);
         _heads.ExceptWith(change.Parents);
         _ = _heads.Add(change.Id);

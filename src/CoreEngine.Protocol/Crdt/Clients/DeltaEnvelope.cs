@@ -8,11 +8,22 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Clients;
 
 /// <summary>The document that a delta or version belongs to.</summary>
-/// <param name="Instance">Tells documents of the same name apart; 0 until a client has heard from a replica.</param>
+/// <param name="Instance">Its low half tells documents of the same name apart, and its high half the histories of one
+/// document. It is 0 until a client has heard from a replica.</param>
 internal readonly record struct DeltaSubject(string Name, ulong Instance)
 {
     internal bool Matches(DeltaSubject other) =>
-        Name == other.Name && (Instance == other.Instance || Instance == 0 || other.Instance == 0);
+        Name == other.Name && ((Instance ^ other.Instance) << 32 == 0 || SharesHistory(other));
+
+    /// <summary>Whether the dots of a matching subject mean the same.</summary>
+    internal bool SharesHistory(DeltaSubject other) =>
+        Instance == other.Instance || Instance == 0 || other.Instance == 0;
+
+    /// <summary>History 0 leaves the instance as 0.2.0 computes it.</summary>
+    internal DeltaSubject In(ulong history) => this with { Instance = Instance ^ (history << 32) };
+
+    /// <summary>The <see cref="StateDelta.Succeeds"/> of this subject's delta for a client.</summary>
+    internal ulong Succeeds(DeltaSubject client) => SharesHistory(client) ? 0 : (client.Instance >> 32) + 1;
 }
 
 /// <summary>Frames a delta or version: <c>"CE" | u8 type | u8 format | name | u64 instance | body | u32 CRC-32C</c>.

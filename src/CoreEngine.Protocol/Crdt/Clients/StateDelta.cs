@@ -7,7 +7,8 @@ namespace CoreEngine.Protocol.Crdt.Clients;
 /// <summary>The difference between a client's version and a replica's state, or another client's copy of one.</summary>
 /// <remarks>
 /// <c>from vector | to vector | varint timestamp | varint lost actor | removal ranges | entries</c>. It can be joined
-/// into any state that includes <see cref="From"/>, any number of times.
+/// into any state that includes <see cref="From"/>, any number of times. A replica answers a version of another
+/// history with its whole state. The lost actor is then not 0, and the from vector holds only <see cref="Succeeds"/>.
 /// </remarks>
 internal sealed class StateDelta
 {
@@ -21,6 +22,10 @@ internal sealed class StateDelta
     internal VersionVector From { get; } = new();
 
     internal VersionVector To { get; } = new();
+
+    /// <summary>Names the history that this state replaces, or is 0. It keeps a late delta, or another client's, from
+    /// taking a client back to an abandoned history.</summary>
+    internal ulong Succeeds { get; private set; }
 
     /// <summary>No entry has a later timestamp.</summary>
     internal ulong Stamp { get; private set; }
@@ -61,9 +66,11 @@ internal sealed class StateDelta
 
     /// <summary>Writes what a client lacks of a state. This visits every entry of the document once.</summary>
     /// <param name="root">The document's row; -1 if it is empty.</param>
-    internal static void Write(ByteBuffer target, DocumentState state, int root, ClientVersion since, ulong stamp)
+    /// <param name="succeeds">See <see cref="Succeeds"/>.</param>
+    internal static void Write(
+        ByteBuffer target, DocumentState state, int root, ClientVersion since, ulong stamp, ulong succeeds = 0)
     {
-        int lostActor = 0;
+        int lostActor = succeeds == 0 ? 0 : 1;
         foreach ((int actor, ActorEnd end) in state.Ends)
         {
             lostActor = end.IsFinal && since.Vector[actor] > ulong.Max(end.Last, state.Vector[actor])
@@ -78,7 +85,7 @@ internal sealed class StateDelta
         }
 
         since = lostActor == 0 ? since : new ClientVersion();
-        since.Vector.Write(target);
+        (succeeds == 0 ? since.Vector : new VersionVector { [0] = succeeds }).Write(target);
         state.Vector.Write(target);
         target.Varint(stamp);
         target.Varint((ulong)lostActor);
@@ -104,6 +111,12 @@ internal sealed class StateDelta
         }
 
         (delta.Stamp, delta._lostActor) = (stamp, (int)lostActor);
+        if (lostActor != 0 && delta.From[0] != 0)
+        {
+            (delta.Succeeds, delta._lostActor) = (delta.From[0], 0);
+            delta.From.Clear();
+        }
+
         return delta.TryReadAbsent(ref source) && delta.TryReadEntries(ref source) ? delta : null;
     }
 

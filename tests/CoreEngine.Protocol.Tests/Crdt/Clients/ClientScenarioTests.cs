@@ -128,7 +128,7 @@ public sealed class ClientScenarioTests
         _client.Do(Op(Add, Cart, Name(5)));
         ((IDictionary<int, ActorEnd>)_replica.State.Ends)[2] = new ActorEnd(1, true);
         var delta = new ClientDelta(default, _client.Pending(), null);
-        Assert.True(_replica.State.Vector.Includes(ClientDelta.WithoutLostEvents(delta.Basis(), _replica.State)));
+        Assert.True(_replica.State.Vector.Includes(ClientDelta.WithoutLostEvents(ClientChange.BasisOf(delta.Changes), _replica.State)));
         _client.Sync(_replica);
         Assert.Equal("/cart:Set=[0],[1],[5]", Show(_client.State.Store));
     }

@@ -33,10 +33,11 @@ internal static class ClientSteps
     internal static ClientVersion SentVersion(this ClientState client) =>
         ClientVersion.Parse(client.Version.ToBytes())!;
 
-    internal static byte[] DeltaFor(this CrdtReplica replica, ClientState client)
+    internal static byte[] DeltaFor(this CrdtReplica replica, ClientState client, ulong history = 0)
     {
-        ByteBuffer target = ClientDelta.Begin(Subject, []);
-        StateDelta.Write(target, replica.State, 0, client.SentVersion(), replica.State.LatestStamp);
+        (DeltaSubject subject, ClientVersion since) = (Subject.In(history), client.SentVersion());
+        ByteBuffer target = ClientDelta.Begin(subject, []);
+        StateDelta.Write(target, replica.State, 0, since, replica.State.LatestStamp, subject.Succeeds(since.Subject));
         return DeltaEnvelope.End(target);
     }
 

@@ -1,0 +1,94 @@
+using System.Collections.Generic;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Wire;
+
+namespace CoreEngine.Protocol.Crdt.Clients;
+
+/// <summary>Rewrites pending changes for another history of their document, in which a dot can name something else.
+/// </summary>
+/// <remarks>A change keeps its ID, so the new history's ledger decides whether it has been applied.</remarks>
+internal sealed class HistoryChange
+{
+    private readonly DotStore _before;
+    private readonly DotStore _after;
+
+    /// <summary>The client knew every entry of the new state that this covers.</summary>
+    private readonly VersionVector _known;
+
+    /// <summary>The rows of the old state with an entry that the new one lacks.</summary>
+    private readonly HashSet<int> _altered = [];
+
+    /// <param name="before">The client's confirmed entries.</param>
+    /// <param name="after">The whole state of the new history.</param>
+    internal HistoryChange(DotStore before, StateDelta after)
+    {
+        (_before, _after, _known) = (before, after.Entries, new VersionVector(after.To));
+        foreach (int slot in StateDelta.SlotsByDot(_after, 0))
+        {
+            var dot = new Dot(_after[slot].Dot);
+            _known[dot.Actor] = IsShared(dot.Value) ? _known[dot.Actor] : ulong.Min(_known[dot.Actor], dot.Sequence - 1);
+        }
+
+        foreach (int slot in StateDelta.SlotsByDot(before, 0))
+        {
+            _ = !IsShared(before[slot].Dot) && _altered.Add(before[slot].Object);
+        }
+    }
+
+    /// <summary>Leaves out whatever could affect an entry that the change's writer never saw.</summary>
+    /// <param name="isExact">False if the change referred to something that the new history lacks.</param>
+    internal ClientChange Carry(ClientChange change, out bool isExact)
+    {
+        VersionVector basis = ClientChange.BasisOf([change]);
+        bool keepsBasis = _known.Includes(basis);
+        basis.Meet(_known);
+        var target = new ByteBuffer(change.Bytes.Length);
+        ClientChange.WriteHead(target, change.Id, change.Parents, basis);
+        isExact = true;
+        for (var steps = new ByteReader(change.Steps); Operation.TryRead(ref steps, out Operation step);)
+        {
+            isExact &= (ClientStep)step.Code == ClientStep.Drop
+                ? CarryDrop(step, target)
+                : CarryOther(step, target) && (keepsBasis || (ClientStep)step.Code != ClientStep.HideKey);
+        }
+
+        return ClientChange.Parse(target.Written)!;
+    }
+
+    private bool CarryDrop(in Operation step, ByteBuffer target)
+    {
+        (var gaps, bool isExact) = (new ByteBuffer(step.Value.Length), true);
+        var reader = new ByteReader(step.Value);
+        for (ulong dot = 0, kept = 0; reader.TryVarint(out ulong gap);)
+        {
+            dot = unchecked(dot + gap);
+            isExact &= IsShared(dot);
+            if (IsShared(dot))
+            {
+                gaps.Varint(unchecked(dot - kept));
+                kept = dot;
+            }
+        }
+
+        Operation.Write(target, step.Code, step.Path, step.Element, gaps.Written);
+        return isExact;
+    }
+
+    private bool CarryOther(in Operation step, ByteBuffer target)
+    {
+        bool isAltered = _altered.Contains(_before.Objects.Find(step.Path));
+        if (isAltered && (ClientStep)step.Code == ClientStep.ResetCounter)
+        {
+            // Its totals would take away increments that were made in the new history.
+            return false;
+        }
+
+        Operation.Write(target, step.Code, step.Path, step.Element, step.Value);
+
+        // Only these entries are placed relative to others.
+        return !isAltered || ObjectPath.KindOf(step.Path) is not (ObjectKind.Text or ObjectKind.Tree);
+    }
+
+    private bool IsShared(ulong dot) => _before.Find(dot) is >= 0 and int mine && _after.Find(dot) is >= 0 and int theirs
+        && _before[mine].Weight == _after[theirs].Weight;
+}

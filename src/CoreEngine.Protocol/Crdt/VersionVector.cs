@@ -96,9 +96,7 @@ internal sealed class VersionVector : IEquatable<VersionVector>
 
     /// <summary>Writes <c>varint count</c>, then for each known actor <c>varint gap to the actor before | varint
     /// sequence</c>: equal vectors are equal bytes.</summary>
-    /// <param name="target">Receives the bytes.</param>
-    /// <param name="tag">Unless 0, written as the sequence of the highest actor ID, which is never assigned. Every
-    /// release can parse that.</param>
+    /// <remarks>A tag is written for the highest actor ID, which is never assigned, so 0.2.0 can parse it.</remarks>
     internal void Write(ByteBuffer target, ulong tag = 0)
     {
         int count = tag == 0 ? 0 : 1;

@@ -121,8 +121,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         return last with { Result = _applied, Sum = _applied, Refusal = IsDone(last) ? _dropped : last.Refusal };
     }
 
-    /// <summary>Asks a majority if the client is in another history, because this replica may be the outdated one.
-    /// </summary>
+    /// <summary>Asks a majority if the client is in another history, because this replica may be outdated.</summary>
     private async ValueTask<Refusal> ConfirmHistoryAsync(DeltaSubject client) => Subject.SharesHistory(client)
         ? default
         : (await document.Control.ReadAsync(Read.Linearizable, cancellationToken).ConfigureAwait(false)).Refusal;

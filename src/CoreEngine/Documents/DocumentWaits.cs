@@ -94,9 +94,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         for (int i = 0; i < _waits.Count; i++)
         {
             Wait wait = _waits[i];
-
-            // A token of a later history waits, because this replica may not have heard of that history yet.
-            int age = wait.Copies == 0 && wait.Token.IsValid ? document.History.CompareTo(wait.Token.History) : 0;
+            int age = AgeOf(wait);
             bool isReached = age == 0 && IsReached(wait);
             if (isReached || age > 0 || nowNs >= wait.DeadlineNs)
             {
@@ -234,6 +232,10 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
             _ = document.TrySend(sync.Peers[i].Id, AskVector, round, Lane.Control);
         }
     }
+
+    /// <summary>Positive for a token of an earlier history. A later one waits: this replica may be outdated.</summary>
+    private int AgeOf(Wait wait) =>
+        wait.Copies == 0 && wait.Token.IsValid ? document.History.CompareTo(wait.Token.History) : 0;
 
     private bool IsReached(Wait wait)
     {

@@ -84,7 +84,7 @@ public sealed class DocumentHistoryTests
     }
 
     [Fact]
-    public async Task An_insertion_under_a_lost_node_is_reported()
+    public async Task An_insertion_under_a_lost_node_goes_to_the_root()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
         Document notes = await OpenAsync(cluster);
@@ -96,7 +96,7 @@ public sealed class DocumentHistoryTests
         notes = await ReplaceAsync(cluster, backup);
         Assert.Equal(1, (await FetchAsync(_alice, notes)).AffectedChanges);
         await SyncAsync(_alice, notes);
-        Console.WriteLine($"ORPHAN {(await notes.Tree("files").FindAsync(file)).Value} / {(await notes.Tree("files").ChildrenAsync()).Value!.Count}");
+        Assert.Equal(file, Assert.Single((await notes.Tree("files").ChildrenAsync()).Value!).Id);
     }
 
     [Fact]

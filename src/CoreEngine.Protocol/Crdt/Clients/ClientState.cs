@@ -26,7 +26,6 @@ internal sealed class ClientState
 
     /// <summary>Each writer's last pending timestamp.</summary>
     private readonly Dictionary<ulong, ulong> _writers = [];
-    private readonly Predicate<ChangeId> _isUnknown;
     private List<HashedRange> _ranges = [];
     private ulong _writer;
     private ulong _confirmedStamp;
@@ -40,7 +39,6 @@ internal sealed class ClientState
         _mutation = new Mutation(State) { IsTentative = true };
         _recorder = new StepRecorder(State, _mutation);
         _pending = new PendingChanges(State, _mutation);
-        _isUnknown = id => StatusIn(State.Store, id) == ChangeStatus.New;
     }
 
     /// <summary>The entries include the pending changes; the vector does not.</summary>
@@ -229,7 +227,7 @@ internal sealed class ClientState
     private void Push(ClientChange change)
     {
         // Parents sort first, so one that is not in the ledger by now was confirmed and then lost by the cluster.
-        change = change.WithoutParents(_isUnknown);
+        change = change.WithoutParents(id => StatusIn(State.Store, id) == ChangeStatus.New);
         _pending.Push(change);
         _heads.ExceptWith(change.Parents);
         _ = _heads.Add(change.Id);

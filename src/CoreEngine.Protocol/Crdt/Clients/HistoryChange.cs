@@ -1,11 +1,13 @@
+using System;
 using System.Collections.Generic;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Crdt.Sequences;
+using CoreEngine.Protocol.Crdt.Types;
 using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Clients;
 
-/// <summary>Rewrites pending changes for another history of their document, in which a dot can name something else.
-/// </summary>
+/// <summary>Rewrites pending changes for the whole state of another history, where a dot can name anything.</summary>
 /// <remarks>A change keeps its ID, so the new history's ledger decides whether it has been applied.</remarks>
 internal sealed class HistoryChange
 {
@@ -16,23 +18,19 @@ internal sealed class HistoryChange
     private readonly VersionVector _known;
 
     /// <summary>The rows of the old state with an entry that the new one lacks.</summary>
-    private readonly HashSet<int> _altered = [];
+    private readonly HashSet<int> _altered;
 
-    /// <param name="before">The client's confirmed entries.</param>
-    /// <param name="after">The whole state of the new history.</param>
     internal HistoryChange(DotStore before, StateDelta after)
     {
         (_before, _after, _known) = (before, after.Entries, new VersionVector(after.To));
         foreach (int slot in StateDelta.SlotsByDot(_after, 0))
         {
             var dot = new Dot(_after[slot].Dot);
-            _known[dot.Actor] = IsShared(dot.Value) ? _known[dot.Actor] : ulong.Min(_known[dot.Actor], dot.Sequence - 1);
+            _known[dot.Actor] = ulong.Min(_known[dot.Actor], IsShared(dot.Value) ? ulong.MaxValue : dot.Sequence - 1);
         }
 
-        foreach (int slot in StateDelta.SlotsByDot(before, 0))
-        {
-            _ = !IsShared(before[slot].Dot) && _altered.Add(before[slot].Object);
-        }
+        List<int> lost = StateDelta.SlotsByDot(before, 0).FindAll(slot => !IsShared(before[slot].Dot));
+        _altered = [.. lost.ConvertAll(slot => before[slot].Object)];
     }
 
     /// <summary>Leaves out whatever could affect an entry that the change's writer never saw.</summary>
@@ -76,6 +74,7 @@ internal sealed class HistoryChange
 
     private bool CarryOther(in Operation step, ByteBuffer target)
     {
+        (ObjectKind kind, byte[] value) = (ObjectPath.KindOf(step.Path), step.Value.ToArray());
         bool isAltered = _altered.Contains(_before.Objects.Find(step.Path));
         if (isAltered && (ClientStep)step.Code == ClientStep.ResetCounter)
         {
@@ -83,12 +82,20 @@ internal sealed class HistoryChange
             return false;
         }
 
-        Operation.Write(target, step.Code, step.Path, step.Element, step.Value);
+        if (kind == ObjectKind.Tree && (ClientStep)step.Code == ClientStep.Put
+            && SequenceEntries.IsPlacement(step.Element) && HasParent(_before, step) && !HasParent(_after, step))
+        {
+            // Under a lost parent the node would be collected, so it goes to the root.
+            value.AsSpan(LwwRule.StampBytes, sizeof(long)).Clear();
+        }
 
-        // Only these entries are placed relative to others.
-        return !isAltered || ObjectPath.KindOf(step.Path) is not (ObjectKind.Text or ObjectKind.Tree);
+        Operation.Write(target, step.Code, step.Path, step.Element, value);
+        return !isAltered || kind is not (ObjectKind.Text or ObjectKind.Tree);
     }
 
-    private bool IsShared(ulong dot) => _before.Find(dot) is >= 0 and int mine && _after.Find(dot) is >= 0 and int theirs
-        && _before[mine].Weight == _after[theirs].Weight;
+    private static bool HasParent(DotStore store, in Operation move) => SequenceEntries.Find(
+        store, store.Objects.Find(move.Path), SequenceEntries.ItemOf(move.Value[LwwRule.StampBytes..]), false) >= 0;
+
+    private bool IsShared(ulong dot) => _before.Find(dot) is >= 0 and int mine
+        && _after.Find(dot) is >= 0 and int theirs && _before[mine].Weight == _after[theirs].Weight;
 }

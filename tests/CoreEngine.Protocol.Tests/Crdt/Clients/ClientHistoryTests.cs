@@ -190,7 +190,7 @@ public sealed class ClientHistoryTests
             HashSet<string> actual = ItemsOf(_replica.State.Store);
             (string item, bool isRemoval, _) = made[change.Id];
             _ = isNew && (isRemoval ? !actual.Contains(item) && expected.Remove(item) : expected.Add(item));
-            Assert.True(expected.SetEquals(actual), $"seed {seed}: the change of {item} left {string.Join(',', actual)}");
+            Assert.True(expected.SetEquals(actual), $"seed {seed}: {item} left {string.Join(',', actual)}");
             Assert.Equal((seed, applied.Sum(id => made[id].Amount)), (seed, _replica.Counter("visits")));
         }
     }

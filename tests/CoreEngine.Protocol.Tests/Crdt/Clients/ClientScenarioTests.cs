@@ -127,8 +127,8 @@ public sealed class ClientScenarioTests
         _client.Pull(lost);
         _client.Do(Op(Add, Cart, Name(5)));
         ((IDictionary<int, ActorEnd>)_replica.State.Ends)[2] = new ActorEnd(1, true);
-        var delta = new ClientDelta(default, _client.Pending(), null);
-        Assert.True(_replica.State.Vector.Includes(ClientDelta.WithoutLostEvents(ClientChange.BasisOf(delta.Changes), _replica.State)));
+        VersionVector basis = ClientChange.BasisOf(_client.Pending());
+        Assert.True(_replica.State.Vector.Includes(ClientDelta.WithoutLostEvents(basis, _replica.State)));
         _client.Sync(_replica);
         Assert.Equal("/cart:Set=[0],[1],[5]", Show(_client.State.Store));
     }

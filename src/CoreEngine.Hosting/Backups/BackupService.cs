@@ -112,8 +112,9 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
             _logger.BackedUp(summary.Id, summary.Bytes);
             _folder?.Prune(now, schedule.Keep);
         }
-        catch (Exception error) when (!stopping.IsCancellationRequested)
+        catch (Exception error)
         {
+            stopping.ThrowIfCancellationRequested();
             _cause = HostLog.Escape(isGood ? $"it was saved, but older ones remain: {error.Message}" : error.Message);
             bool isExpected = error is BackupException && Uptime < Startup;
             _logger.BackupFailed(isExpected ? LogLevel.Information : LogLevel.Warning, _cause);

@@ -98,7 +98,7 @@ internal sealed class HostSettings
     /// <exception cref="IOException">The file is unreadable, or has no token or a weak one.</exception>
     internal static string[] ReadTokens(string path)
     {
-        string[] tokens = [.. File.ReadLines(path).Select(static line => line.Trim()).Where(static it => it != "")];
+        string[] tokens = [.. File.ReadLines(path).Select(static line => line.Trim()).Except([""])];
         return tokens.Length > 0
             && tokens.All(static it => it.Length >= 16 && !it.AsSpan().ContainsAnyExceptInRange('!', '~'))
             ? tokens

@@ -37,5 +37,6 @@ app.MapCoreEngineHealthChecks();
 var admin = app.MapGroup("/admin").RequireAuthorization();
 admin.MapGet("/backup", (Engine engine) => Results.Stream(async body => await engine.BackupAsync(body)));
 admin.MapCoreEngineDashboard("/dashboard");
+admin.MapCoreEngineAdmin("/engine");
 
 await app.RunAsync();

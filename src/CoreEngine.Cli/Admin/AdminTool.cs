@@ -245,7 +245,7 @@ internal static class AdminTool
 
         static string Text(JsonNode? value) => value is not JsonObject fields ? $"{value ?? "none"}" : string.Join(' ',
             from it in fields
-            where $"{it.Value}" != ""
+            where $"{it.Value}".Length > 0
             select it.Value is JsonObject ? Text(it.Value) : $"{it.Key}={it.Value}");
     }
 

@@ -20,6 +20,7 @@ internal sealed class HostedService : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
+    private readonly SocketsHttpHandler _handler;
     private readonly HttpClient _http;
 
     /// <exception cref="BadInputException">The URL, an option or the token is wrong.</exception>
@@ -43,13 +44,14 @@ internal sealed class HostedService : IDisposable
             throw new BadInputException("--url: http would expose the token; use https, or pass --allow-http");
         }
 
-        _http = new HttpClient(new SocketsHttpHandler
+        _handler = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
             UseProxy = !isPlain && !url.IsLoopback,
             ConnectTimeout = Patience,
             SslOptions = AdminConnection.TlsOf(parsed, url.Host) ?? new(),
-        })
+        };
+        _http = new HttpClient(_handler)
         {
             BaseAddress = new(url, url.AbsolutePath == "/" ? "coreengine/admin/" : $"{url.AbsolutePath.TrimEnd('/')}/"),
             Timeout = Timeout.InfiniteTimeSpan,
@@ -57,7 +59,11 @@ internal sealed class HostedService : IDisposable
         };
     }
 
-    public void Dispose() => _http.Dispose();
+    public void Dispose()
+    {
+        _http.Dispose();
+        _handler.Dispose();
+    }
 
     /// <summary>Runs a command, and prints its progress to standard error.</summary>
     /// <returns>The result, or an object with <c>error</c> and <c>message</c>.</returns>

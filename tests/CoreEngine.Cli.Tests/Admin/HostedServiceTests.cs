@@ -86,6 +86,7 @@ public sealed class HostedServiceTests : IDisposable
     [InlineData("--group: does not apply", "admin snapshot --connect 127.0.0.1:PORT --group g")]
     [InlineData("needs --url", "admin remove 4 5 --connect 127.0.0.1:PORT")]
     [InlineData("--accept-data-loss", "admin force-recover --url http://127.0.0.1:PORT")]
+    [InlineData("--directory and --replica", "restore -")]
     [InlineData("does not have this command", "feed --connect http://127.0.0.1:PORT")]
     public Task What_does_not_apply_is_refused_before_connecting(string error, string command) =>
         ExpectAsync(2, error, command.Replace("PORT", $"{_ports[0]}", StringComparison.Ordinal).Split(' '));

@@ -177,9 +177,30 @@ public sealed class AdminEndpointTests : IDisposable
     }
 
     [Fact]
+    public async Task A_backup_that_fails_after_its_first_byte_does_not_end_like_a_complete_one()
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally"))
+        {
+            Map = static app =>
+            {
+                app.Use(static (context, next) =>
+                {
+                    context.Response.Body = new FailingStream(context.Response.Body);
+                    return next(context);
+                });
+                app.MapCoreEngineAdmin();
+            },
+        };
+        cluster.Settings["AdminTokenFile"] = "token";
+        await File.WriteAllTextAsync(TokenFile(cluster), Token);
+        await cluster.StartAllAsync();
+        await Assert.ThrowsAsync<HttpRequestException>(() => SendAsync(cluster, "backup", "[]"));
+    }
+
+    [Fact]
     public async Task After_a_rebuild_the_injected_group_serves_and_its_outbox_delivers()
     {
-        var sink = new CountingSink();
+        var sink = new RecordingSink();
         await using HostCluster cluster = WithToken(3, engine => engine.AddOutbox<Fragile>("shop", _ => sink));
         await cluster.StartAllAsync();
         IGroup<Fragile> injected = cluster.Group<Fragile>();
@@ -229,7 +250,16 @@ public sealed class AdminEndpointTests : IDisposable
         return ((int)response.StatusCode, last.Length == 0 ? null : JsonNode.Parse(last));
     }
 
-    private sealed class CountingSink : IEffectSink
+    private sealed class FailingStream(Stream target) : MemoryStream
+    {
+        public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken)
+        {
+            await target.WriteAsync(buffer, cancellationToken);
+            throw new BackupException("the snapshot is corrupt");
+        }
+    }
+
+    private sealed class RecordingSink : IEffectSink
     {
         internal bool HasSecond { get; private set; }
 

@@ -117,9 +117,9 @@ internal sealed class HostedService : IDisposable
             throw new BadInputException(
                 $"the TLS handshake failed ({cause.Message}); check the URL, --tls-trust and --tls-name", error);
         }
-        catch (Exception error) when (error is HttpRequestException or TimeoutException
-            or OperationCanceledException { InnerException: TimeoutException })
+        catch (Exception error) when (error is HttpRequestException or TimeoutException or OperationCanceledException)
         {
+            stop.ThrowIfCancellationRequested();
             throw new IOException($"no reply from {_http.BaseAddress}: {error.GetBaseException().Message}", error);
         }
     }

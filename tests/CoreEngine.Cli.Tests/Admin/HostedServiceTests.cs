@@ -6,7 +6,6 @@ using System.IO;
 using System.Linq;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Demo;
@@ -97,11 +96,11 @@ public sealed class HostedServiceTests : IDisposable
     [InlineData("http://shop.test --allow-http", true)]
     [InlineData("https://shop.test", true)]
     [InlineData("http://[::1]", true)]
-    public void A_token_travels_in_plain_text_only_to_loopback_or_on_request(string url, bool isAccepted)
+    public void A_token_travels_in_plain_text_only_to_loopback_or_on_request(string target, bool isAccepted)
     {
         // Constructing the client sends nothing.
         System.CommandLine.ParseResult parsed = Cli.Admin.AdminTool.Create()
-            .Parse(["status", "--token-file", _files.File("token"), "--url", .. url.Split(' ')]);
+            .Parse(["status", "--token-file", _files.File("token"), "--url", .. target.Split(' ')]);
         Exception? error = Record.Exception(() => new Cli.Admin.HostedService(parsed).Dispose());
         Assert.Equal(isAccepted ? null : typeof(BadInputException), error?.GetType());
     }
@@ -120,7 +119,7 @@ public sealed class HostedServiceTests : IDisposable
     private string[] At(WebApplication app) => ["--url", app.Urls.Single(), "--token-file", _files.File("token")];
 
     /// <summary>Matches standard output, followed by standard error.</summary>
-    private async Task<string> ExpectAsync(int code, string pattern, string[] arguments)
+    private async Task ExpectAsync(int code, string pattern, string[] arguments)
     {
         List<string> lines = [];
         string log = _files.File($"{Guid.NewGuid()}.log");
@@ -130,7 +129,6 @@ public sealed class HostedServiceTests : IDisposable
         Assert.True(code == actual, $"{string.Join(' ', arguments)} exits with {actual}: {text}");
         Assert.Matches(pattern, text);
         Assert.DoesNotContain('\u001b', text);
-        return text;
     }
 
     private async Task<WebApplication> StartAsync(

@@ -11,8 +11,8 @@ internal static class PemFile
     private const UnixFileMode Private = UnixFileMode.UserRead | UnixFileMode.UserWrite;
     private const UnixFileMode Public = Private | UnixFileMode.GroupRead | UnixFileMode.OtherRead;
 
-    private const UnixFileMode Shared =
-        UnixFileMode.GroupRead | UnixFileMode.GroupWrite | UnixFileMode.OtherRead | UnixFileMode.OtherWrite;
+    /// <summary>The group may read: Kubernetes and systemd mount secrets with mode 0440.</summary>
+    private const UnixFileMode Shared = UnixFileMode.GroupWrite | UnixFileMode.OtherRead | UnixFileMode.OtherWrite;
 
     /// <summary>Parses a file, and adds its path to any <see cref="InvalidDataException"/>.</summary>
     internal static T Read<T>(string path, bool isSecret, Func<string, T> parse)
@@ -29,7 +29,8 @@ internal static class PemFile
         {
             throw new IOException(
                 $"{path}: Other users can {(isSecret ? "access this secret" : "change this file")} (mode "
-                + $"{Convert.ToString((int)mode, 8)}). Run 'chmod {(isSecret ? 600 : 644)}' on it.");
+                + $"{Convert.ToString((int)mode, 8)}). Run 'chmod {(isSecret ? 600 : 644)}' on it, or mount it with "
+                + "mode 0440.");
         }
 
         using var reader = new StreamReader(file);

@@ -49,7 +49,7 @@ public sealed class KeyFileTests : IDisposable
     }
 
     [Theory]
-    [InlineData("replica-1.key", UnixFileMode.GroupRead, 600)]
+    [InlineData("replica-1.key", UnixFileMode.GroupWrite, 600)]
     [InlineData("replica-1.share", UnixFileMode.OtherRead, 600)]
     [InlineData("members.pem", UnixFileMode.OtherWrite, 644)]
     public void Unsafe_permissions_are_refused(string file, UnixFileMode extra, int remedy)
@@ -74,6 +74,45 @@ public sealed class KeyFileTests : IDisposable
 
         File.WriteAllText(At(file), text[..^10]);
         AssertFails<InvalidDataException>($"{file}: .*truncated");
+    }
+
+    [Fact]
+    public void Keys_load_from_a_read_only_mount_of_symbolic_links()
+    {
+        // The kubelet's layout: NAME links to ..data/NAME, and ..data to the current version.
+        string version = Directory.CreateDirectory(At("..2026")).FullName;
+        Directory.CreateSymbolicLink(At("..data"), "..2026");
+        foreach (string file in Directory.GetFiles(_path))
+        {
+            File.SetUnixFileMode(file, UnixFileMode.UserRead | UnixFileMode.GroupRead);
+            File.Move(file, Path.Combine(version, Path.GetFileName(file)));
+            File.CreateSymbolicLink(file, Path.Combine("..data", Path.GetFileName(file)));
+        }
+
+        GroupKeys keys = KeyFiles.Load(_path, 1);
+        Assert.NotNull(keys.ShareFor(keys.Trusted.CreateRing(default)));
+        File.SetUnixFileMode(Path.Combine(version, "replica-1.key"), UnixFileMode.UserRead | UnixFileMode.OtherRead);
+        AssertFails<IOException>("replica-1.key: Other users");
+    }
+
+    [Fact]
+    public void A_version_2_key_loads_only_if_its_public_key_matches()
+    {
+        // RFC 8410, section 10.3: a key with an attribute and its public key.
+        byte[] encoded = Convert.FromBase64String(
+            "MHICAQEwBQYDK2VwBCIEINTuctv5E1hK1bbY8fdp+K06/nwoy/HU++CXqI9EdVhCoB8wHQYKKoZIhvcNAQkJFDEPDA1DdXJkbGUgQ2hh"
+            + "aXJzgSEAGb9ECWmEzf6FQbrBZ9w7lshQhqowtrbLDFw4rXAxZuE=");
+        using SigningKey key = Load(encoded);
+        Assert.Equal(VerifyingKey.Read(encoded.AsSpan(^32)), key.Key);
+        for (int length = 1; length < encoded.Length; length++)
+        {
+            Assert.Throws<InvalidDataException>(() => Load(encoded[..length]));
+        }
+
+        encoded[^1] ^= 1;
+        Assert.Matches("does not match", Assert.Throws<InvalidDataException>(() => Load(encoded)).Message);
+
+        static SigningKey Load(byte[] bytes) => SigningKey.FromPem(Pem.Write("PRIVATE KEY", bytes));
     }
 
     [Fact]

@@ -29,8 +29,9 @@ public class PackageContentTests(Feed feed)
         PackageFile package = PackageFile.Open(feed.PackageOf(project));
         Assert.Contains($"lib/net10.0/{project}.dll", package.Names);
         Assert.Contains($"lib/net10.0/{project}.xml", package.Names);
-        Assert.Equal(
-            await File.ReadAllBytesAsync(Path.Combine(Feed.Root, "README.md")), package.Files["README.md"]);
+        string readme = Encoding.UTF8.GetString(package.Files["README.md"]);
+        Assert.Equal(await File.ReadAllTextAsync(Path.Combine(Feed.Root, "tools/package-readme.md")), readme);
+        Assert.DoesNotMatch(@"\]\((?!https:)", readme);
 
         using var manifest = new MemoryStream(package.Files[$"{project}.nuspec"]);
         XElement metadata = XDocument.Load(manifest).Root!.Elements().Single();

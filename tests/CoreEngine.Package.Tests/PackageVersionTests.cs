@@ -16,7 +16,9 @@ public sealed class PackageVersionTests : IDisposable
 
     public PackageVersionTests()
     {
-        Array.ForEach([Source, "native/ring.c", "bench/CoreEngine.Load/Row.cs", "global.json", "README.md"], Change);
+        Array.ForEach(
+            [Source, "native/ring.c", "bench/CoreEngine.Load/Row.cs", "global.json", "tools/package-readme.md"],
+            Change);
         File.Copy(Path.Combine(Feed.Root, "Directory.Build.props"), Path.Combine(_root, "Directory.Build.props"));
     }
 

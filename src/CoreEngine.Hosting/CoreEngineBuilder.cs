@@ -21,6 +21,8 @@ public sealed class CoreEngineBuilder
 
     internal Func<BackupSchedule, BackupSchedule>? Backups { get; private set; }
 
+    internal HashSet<string> Names { get; } = [];
+
     /// <summary>Adds a group. Inject it as <see cref="IGroup{TMachine}"/>, with its name as the service key if several
     /// groups have this type.</summary>
     /// <typeparam name="TMachine">The state machine. The container creates it as a singleton keyed by the name, unless
@@ -78,6 +80,7 @@ public sealed class CoreEngineBuilder
     internal void Add<T>(string name, Func<IServiceProvider, T> create)
         where T : class
     {
+        _ = Names.Add(name);
         bool isOnly = !Services.Any(static service => service.ServiceType == typeof(T));
         Services.AddKeyedSingleton(name, (provider, _) => create(provider));
         Services.Replace(ServiceDescriptor.Singleton(provider => isOnly

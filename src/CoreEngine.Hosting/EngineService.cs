@@ -5,6 +5,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
+using CoreEngine.Recipes;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -26,14 +27,19 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
 
     internal bool HasAdmin { get; set; }
 
+    internal ShardedStore[] Stores { get; private set; } = [];
+
     internal bool IsRunning { get; private set; }
 
     public Task StartingAsync(CancellationToken cancellationToken)
     {
         HostSettings settings = services.GetRequiredService<HostSettings>();
         _engine = services.GetRequiredService<Engine>();
+        _engine.Host.ClusterName = settings.ClusterName;
         Groups = [.. settings.Groups.Keys.Select(services.GetRequiredKeyedService<Group>)];
         Documents = [.. settings.Documents.Keys.Select(services.GetRequiredKeyedService<HostedDocument>)];
+        Stores = [.. services.GetKeyedServices<ShardedStore>(KeyedService.AnyKey)];
+        Rollout.Serve(_engine, this);
         IsRunning = true;
         return Task.CompletedTask;
     }
@@ -44,7 +50,8 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         _ = HasAdmin ? services.GetRequiredService<EndpointDataSource>().Endpoints : null;
-        return Task.CompletedTask;
+        ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger(HostingLog.Category);
+        return Leftovers.HandleAsync(_engine!, services.GetRequiredService<HostSettings>(), logger, cancellationToken);
     }
 
     public Task StoppingAsync(CancellationToken cancellationToken)

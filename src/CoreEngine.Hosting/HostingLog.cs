@@ -9,8 +9,8 @@ internal static partial class HostingLog
 {
     internal const string Category = "CoreEngine.Hosting";
 
-    [LoggerMessage(5000, LogLevel.Warning, "Formatted {Directory} for replica {Replica} of cluster {Cluster}. If the "
-        + "cluster has run before, this replica cannot vote until it is added as a new member.")]
+    [LoggerMessage(5000, LogLevel.Information, "Formatted {Directory} for replica {Replica} of cluster {Cluster}. If "
+        + "the cluster has run before, this replica cannot vote until it is added as a new member.")]
     internal static partial void Formatted(this ILogger logger, string directory, uint replica, ClusterId cluster);
 
     [LoggerMessage(5001, LogLevel.Warning, "Restored {Directory} from the backup {Backup}.")]
@@ -37,4 +37,9 @@ internal static partial class HostingLog
 
     [LoggerMessage(5023, LogLevel.Information, "Saved the scheduled backup {Backup} of {Bytes} bytes.")]
     internal static partial void BackedUp(this ILogger logger, string backup, long bytes);
+
+    [LoggerMessage(EventId = 5030, Message = "'{Name}' is stored on this replica, but this release does not add it. "
+        + "Its data is kept and is not backed up. To bring it back, add it again. To delete it for good, list its name "
+        + "in {Section}:Delete on every replica.")]
+    internal static partial void StoredButNotAdded(this ILogger logger, LogLevel level, string name, string section);
 }

@@ -1,13 +1,17 @@
 using System;
+using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Recipes;
+using CoreEngine.Recipes.Sharding;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace CoreEngine.Hosting;
 
-/// <summary>Passes if every group serves a linearizable read and every document is open.</summary>
+/// <summary>Passes if every group and store serves a linearizable read and every document is open. While some do,
+/// those that a rolling upgrade adds or drops may wait.</summary>
 /// <remarks>The read proves at once that there is a leader with a quorum and that this replica has caught up.</remarks>
 internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
 {
@@ -22,22 +26,51 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
             return HealthCheckResult.Unhealthy("The host is starting or stopping.");
         }
 
+        Engine engine = services.GetRequiredService<Engine>();
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(ReadTimeout);
-        HealthCheckResult[] groups =
-            await Task.WhenAll(service.Groups.Select(group => CheckAsync(group, timeout.Token))).ConfigureAwait(false);
-        HealthCheckResult[] all = [HealthCheckResult.Healthy(), .. groups, .. service.Documents.Select(Check)];
-        return new HealthCheckResult(
-            all.Min(static result => result.Status),
-            string.Join("; ", all.Select(static result => result.Description).OfType<string>()));
+
+        // Ask first: a group that a peer reports as formed then has the whole timeout to serve here too.
+        uint[] up = [.. engine.Peers.Where(static peer => peer.IsReachable).Select(static peer => peer.Replica)];
+        Task<Rollout> asking = Rollout.AskAsync(engine, service, up);
+        Finding[] findings = await Task.WhenAll(
+        [
+            .. service.Groups.Select(group => CheckAsync(group.Name, group, timeout.Token)),
+            .. service.Documents.Select(document => CheckAsync(document, timeout.Token)),
+            .. service.Stores.SelectMany(store => Check(engine, store, timeout.Token)),
+        ]).ConfigureAwait(false);
+        if (up.Length > 0 && findings.Any(static it => it.Serves) && findings.Any(static it => !it.Serves))
+        {
+            Rollout rollout = await asking.ConfigureAwait(false);
+            findings = Array.ConvertAll(findings, it => it is { Serves: false, NeedsPeers: true }
+                && rollout.Excuse(it.Owner) is { } why ? new(it.Owner, true, $"{it.Cause} ({why})") : it);
+        }
+
+        return Summarize(engine, findings);
     }
 
-    private static async Task<HealthCheckResult> CheckAsync(Group group, CancellationToken timeout)
+    internal static string MapOf(ShardedStore store) => $"{store.Name}@map";
+
+    private static HealthCheckResult Summarize(Engine engine, Finding[] findings)
+    {
+        (IReadOnlyList<ReplicaStatus> peers, int? tolerance) = (engine.Peers, engine.FaultTolerance);
+        string[] down = [.. peers.Where(static peer => !peer.IsReachable)
+            .Select(static peer => $"replica {peer.Replica} is unreachable since {peer.Since:u}")];
+        string[] causes = [.. findings.Select(static it => it.Cause).OfType<string>(), .. down];
+        causes = down.Length > 0 && tolerance >= 0 ? [.. causes, $"fault tolerance: {tolerance}"] : causes;
+        return new HealthCheckResult(
+            findings.Any(static it => !it.Serves) ? HealthStatus.Unhealthy
+                : causes.Length > 0 ? HealthStatus.Degraded : HealthStatus.Healthy,
+            string.Join("; ", causes),
+            data: new Dictionary<string, object> { ["peers"] = peers, ["faultTolerance"] = tolerance ?? -1 });
+    }
+
+    private static async Task<Finding> CheckAsync(string owner, Group group, CancellationToken timeout)
     {
         if (group.Members.IsRemoved)
         {
-            return HealthCheckResult.Unhealthy(
-                $"{group.Name}: this replica is not a member. If its data was lost, remove it and add it again");
+            const string Cause = "this replica is not a member. If its data was lost, remove it and add it again";
+            return new(owner, false, $"{group.Name}: {Cause}");
         }
 
         string? refusal;
@@ -54,13 +87,37 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         ProgressReport progress = group.ExplainProgress();
         string? stall = progress.Failing == ProgressCondition.None ? refusal : progress.Statement;
         string causes = string.Join("; ", group.Problems.Prepend(stall).OfType<string>().Distinct());
-        return causes.Length == 0
-            ? HealthCheckResult.Healthy()
-            : new(refusal is null ? HealthStatus.Degraded : HealthStatus.Unhealthy, $"{group.Name}: {causes}");
+        bool needsPeers = progress.Failing is ProgressCondition.Quorum or ProgressCondition.Authority
+            || (progress.Failing == ProgressCondition.None && group.Status.Leader == 0);
+        return new(owner, refusal is null, causes.Length == 0 ? null : $"{group.Name}: {causes}", needsPeers);
     }
 
-    private static HealthCheckResult Check(HostedDocument document) =>
-        document is { Opening.IsCompletedSuccessfully: true, Fault: null }
-            ? HealthCheckResult.Healthy()
-            : HealthCheckResult.Unhealthy($"{document.Name}: {document.Fault ?? "the document is not open yet"}");
+    private static async Task<Finding> CheckAsync(HostedDocument document, CancellationToken timeout)
+    {
+        await ((Task)document.GetAsync(timeout)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        (string name, string? fault) = (document.Name, document.Fault);
+        return document.Opening.IsCompletedSuccessfully && fault is null
+            ? new(name, true, null)
+            : new(name, false, $"{name}: {fault ?? "the document is not open yet"}", fault is null);
+    }
+
+    /// <summary>A range's group that has not formed belongs to a move in progress, and holds no keys yet.</summary>
+    private static IEnumerable<Task<Finding>> Check(Engine engine, ShardedStore store, CancellationToken timeout) =>
+        engine.Groups.Where(group => group.Name.StartsWith($"{store.Name}@", StringComparison.Ordinal)
+                && (group.Name == MapOf(store) || group.Members is { Epoch: > 0, IsRemoved: false }))
+            .Select(group => CheckAsync(MapOf(store), group, timeout)).Append(CheckMapAsync(store, timeout));
+
+    private static async Task<Finding> CheckMapAsync(ShardedStore store, CancellationToken timeout)
+    {
+        Task<MapResult> read = store.GetMapAsync(timeout);
+        await ((Task)read).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        MapResult? map = read.IsCompletedSuccessfully ? await read.ConfigureAwait(false) : null;
+        return map?.Outcome == MapOutcome.Completed
+            ? new(MapOf(store), true, null)
+            : new(MapOf(store), false, $"{store.Name}: {map?.Refusal.ToString() ?? "the map cannot be read"}", true);
+    }
+
+    /// <param name="Owner">The name under which <see cref="Rollout"/> lists it.</param>
+    /// <param name="NeedsPeers">It is waiting for other replicas, rather than faulted or catching up.</param>
+    private sealed record Finding(string Owner, bool Serves, string? Cause, bool NeedsPeers = false);
 }

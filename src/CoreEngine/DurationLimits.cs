@@ -18,6 +18,7 @@ internal static class DurationLimits
         DiskStall = options.DiskStall is { } stall ? Cap(stall, TimeoutDaysMax) : null,
         ProposalTimeout = Cap(options.ProposalTimeout, TimeoutDaysMax),
         CloseTimeout = Cap(options.CloseTimeout, TimeoutDaysMax),
+        PeerWarningAfter = Cap(options.PeerWarningAfter, IntervalDaysMax),
         QuiesceAfter = Cap(options.QuiesceAfter, IntervalDaysMax),
         ScrubEvery = Cap(options.ScrubEvery, IntervalDaysMax),
     };

@@ -48,6 +48,20 @@ public sealed partial class Engine : IAsyncDisposable
     /// <summary>The IDs of this replica and its <see cref="EngineOptions.Peers"/>, in ascending order.</summary>
     public IReadOnlyList<uint> Replicas => _host.ConfiguredReplicas();
 
+    /// <summary>The other members of this replica's groups and documents, in order of ID. Until one has formed, they
+    /// are the <see cref="EngineOptions.Peers"/>.</summary>
+    public IReadOnlyList<ReplicaStatus> Peers =>
+    [
+        .. (FaultTolerance is null
+                ? Replicas.Except([Replica]).Select(_host.Loop.PeerMonitor!.StatusOf)
+                : _host.Shards.ToArray().SelectMany(static shard => shard.Meter.Peers))
+            .OrderBy(static peer => (peer.Replica, peer.IsReachable)).DistinctBy(static peer => peer.Replica),
+    ];
+
+    /// <summary>How many more replicas can fail, in the worst case, before one of this replica's groups loses its
+    /// quorum. It is -1 if a quorum is unreachable from here, and null until a group has formed.</summary>
+    public int? FaultTolerance => _host.Shards.ToArray().Min(static shard => shard.Meter.FaultTolerance);
+
     /// <summary>A random ID assigned at formatting, which distinguishes a wiped directory from its
     /// predecessor.</summary>
     public ulong Incarnation => _host.Incarnation;

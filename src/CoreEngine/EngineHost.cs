@@ -74,6 +74,9 @@ internal sealed class EngineHost
 
     internal ClusterId Cluster => Loop.Log.Identity.Cluster;
 
+    /// <summary>For display. Only the hosting layer knows it.</summary>
+    internal string? ClusterName { get; set; }
+
     internal ulong Incarnation => Loop.Log.Identity.Incarnation;
 
     internal string ScrubText
@@ -312,15 +315,17 @@ internal sealed class EngineHost
     private EngineHost Start(ShardStorage[] storages, UndoStack undo)
     {
         Array.ForEach(storages, RecallProtocol);
+
+        // A release that added the first document may have been rolled back before the control group formed.
+        bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Number) is { IsUnused: true };
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
         _log.Flush();
-        if (_placement.Contains(ControlGroup.Number))
+        bool hasPartitions = _placement.Contains(DocumentPartitions.NumberOf(0));
+        if (_placement.Contains(ControlGroup.Number) && (hasPartitions || !isControlUnused))
         {
             // Other replicas need this one's vote even if it opens no document. Opening one reports any failure.
-            _ = _placement.Contains(DocumentPartitions.NumberOf(0))
-                ? Catalog.StartAsync()
-                : (Task)ControlAsync(CancellationToken.None);
+            _ = hasPartitions ? Catalog.StartAsync() : (Task)ControlAsync(CancellationToken.None);
         }
 
         return this;
@@ -385,6 +390,7 @@ internal sealed class EngineHost
             AcceptsUnknown = true,
             DialsAll = options.Join,
             Listen = options.Listen,
+            WarningAfter = options.PeerWarningAfter,
             Credentials = credentials,
             TrustedNetwork = options.TrustedNetwork,
             FabricProvider = options.FabricProviderInUse,

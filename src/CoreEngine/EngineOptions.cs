@@ -97,6 +97,10 @@ public sealed record EngineOptions
     /// seconds.</summary>
     public TimeSpan CloseTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long a peer may be unreachable, or a new group may wait for its members, before that is logged as
+    /// a warning. The default of 30 seconds covers a normal restart.</summary>
+    public TimeSpan PeerWarningAfter { get; init; } = TimeSpan.FromSeconds(30);
+
     /// <summary>The log segment size, as formatted: a multiple of 1 MiB up to 1 GiB. The default is 64 MiB.</summary>
     public long SegmentBytes { get; init; } = 64L * 1024 * 1024;
 

@@ -48,6 +48,7 @@ internal sealed class EngineShard
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
         Loop.Services.Add(new GroupCatalog(Loop, storage.Recovery, Remove));
         Loop.Services.Add(new GroupReplay(Loop, storage.Recovery, storage.OpenReader));
+        Loop.Services.Add(Loop.PeerMonitor = new PeerMonitor(Loop.Shard));
         if (Number == 0)
         {
             Rpc = new CallService(Loop);
@@ -89,6 +90,8 @@ internal sealed class EngineShard
     /// <summary>Any thread: all open groups, with the control group and the logs of documents.</summary>
     internal IEnumerable<GroupRuntime> ObservedGroups => _meter.Groups;
 
+    internal EngineMeter Meter => _meter;
+
     internal void Start() => _thread.Start();
 
     /// <summary>Any thread.</summary>
@@ -111,6 +114,10 @@ internal sealed class EngineShard
         await Loop.Requests.CallAsync<StoredGroup[]?>(
             Loop.Service<GroupCatalog>().List, static () => null, cancellationToken).ConfigureAwait(false)
         ?? throw StoppedError();
+
+    /// <summary>Any thread. See <see cref="GroupCatalog.MarkDropped"/>.</summary>
+    internal Task<StoredGroup[]> MarkDroppedAsync(Predicate<StoredGroup> isDropped, CancellationToken token) =>
+        Loop.Requests.CallAsync(() => Loop.Service<GroupCatalog>().MarkDropped(isDropped), static () => [], token);
 
     /// <summary>Any thread: closes or deletes a group.</summary>
     internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>

@@ -67,6 +67,7 @@ internal static class OptionsCheck
             + "leaderships faster than elections are held");
         Require(options.QuiesceAfter >= TimeSpan.Zero, nameof(options.QuiesceAfter), "must not be negative");
         Require(options.ProposalTimeout > TimeSpan.Zero, nameof(options.ProposalTimeout), "must be positive");
+        Require(options.PeerWarningAfter >= TimeSpan.Zero, nameof(options.PeerWarningAfter), "must not be negative");
         Require(options.CloseTimeout >= TimeSpan.Zero, nameof(options.CloseTimeout), "must not be negative");
         Require(
             options.SpinFor >= TimeSpan.Zero && options.SpinFor <= TimeSpan.FromMilliseconds(1),
@@ -266,7 +267,7 @@ internal static class OptionsCheck
                 nameof(options.Advertise),
                 $"is {address}, must be an address and port that the other replicas can connect to");
             Require(
-                !options.IsLoopbackOnly || IPAddress.IsLoopback(address.Address),
+                !options.IsLoopbackOnly || IO.Transport.PeerAddress.IsLoopback(address.Address),
                 nameof(options.Advertise),
                 $"is {address}, but {IO.Transport.LoopbackRule.Explain(options.LoopbackCause)}");
         }

@@ -34,7 +34,8 @@ public class ConfigurationTests
     {
         EngineOptions options = Read(
             Valid, "TrustedNetwork=true", "PeerTransport=Fabric", "FabricProvider=efa", "FabricInterface=ib0").Engine;
-        Assert.Equal("0.0.0.0 efa ib0", $"{options.Listen.Address} {options.FabricProvider} {options.FabricInterface}");
+        string any = System.Net.Sockets.Socket.OSSupportsIPv6 ? "::" : "0.0.0.0";
+        Assert.Equal($"{any} efa ib0", $"{options.Listen.Address} {options.FabricProvider} {options.FabricInterface}");
     }
 
     [Fact]
@@ -49,6 +50,23 @@ public class ConfigurationTests
             new DocumentOptions { Number = 1 }.Snapshots with { Age = TimeSpan.FromDays(1) },
             settings.Documents["cart"].Snapshots);
     }
+
+    [Fact]
+    public void An_unrelated_variable_named_like_the_section_is_ignored()
+    {
+        IConfiguration configuration = new ConfigurationBuilder().AddCommandLine(
+            ["COREENGINE=/usr/bin/tool", "CoreEngine:Replica=1", "CoreEngine:Directory=d", "CoreEngine:Peers:1=a:1"])
+            .Build();
+        using ServiceProvider services =
+            new ServiceCollection().AddCoreEngine(configuration).Services.BuildServiceProvider();
+        Assert.Equal(1u, services.GetRequiredService<EngineOptions>().Replica);
+    }
+
+    [Theory]
+    [InlineData("orders", "orders")]
+    [InlineData("1c168adb00d208e42f93314529f1fa9c", null)]
+    public void A_cluster_has_a_name_unless_it_is_given_by_ID(string cluster, string? name) =>
+        Assert.Equal(name, Read(Valid, $"Cluster={cluster}").ClusterName);
 
     [Fact]
     public void The_options_of_a_deployment_are_keys_of_their_group()
@@ -83,6 +101,8 @@ public class ConfigurationTests
     [InlineData("", "Join=false", "Directory Peers Replica")]
     [InlineData("", "Peers=a:1,b:2", "Directory Peers Replica")]
     [InlineData(Valid, "Replica=3", "Replica")]
+    [InlineData(Valid, "Delete:0=cart", "Delete")]
+    [InlineData(Valid, "Delete=notes", "Delete")]
     [InlineData(Valid, "Peers:2=", "Peers:2")]
     [InlineData(Valid, "Peers:01=c:1", "Peers")]
     [InlineData(Valid, "Listen:Port=1", "Listen")]

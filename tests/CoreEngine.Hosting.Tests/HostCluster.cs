@@ -61,6 +61,28 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
 
     internal IGroup<T> Group<T>(int replica = 1) => this[replica].GetRequiredService<IGroup<T>>();
 
+    /// <summary>Creates keys and formats the directories, and makes a group use them.</summary>
+    internal async Task PrepareHotStuffAsync(string group)
+    {
+        var keys = new Crypto.KeyDirectory(Root);
+        for (int replica = 1; replica <= size; replica++)
+        {
+            using var key = Crypto.SigningKey.Generate();
+            await File.AppendAllTextAsync(keys.Members, await File.ReadAllTextAsync(keys.Add((uint)replica, key)));
+            Engine.Format(DirectoryOf(replica), new Model.ClusterId(4, 4), (uint)replica, 1 << 20);
+        }
+
+        Settings["Cluster"] = Settings["FormatIfEmpty"] = null;
+        UseHotStuff(group);
+    }
+
+    internal void UseHotStuff(string group)
+    {
+        Settings[$"Groups:{group}:Protocol"] = "hotstuff";
+        Settings[$"Groups:{group}:Keys"] = ".";
+        Settings[$"Groups:{group}:HotStuff:AllowUnauthenticatedPeers"] = "true";
+    }
+
     internal Task StartAsync(int replica)
     {
         IHostApplicationBuilder builder = Map is null

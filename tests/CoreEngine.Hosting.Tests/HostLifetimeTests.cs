@@ -2,8 +2,6 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Crypto;
-using CoreEngine.Model;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
@@ -145,22 +143,8 @@ public class HostLifetimeTests
     public async Task Configuration_alone_runs_typed_machines_on_HotStuff()
     {
         await using var cluster = new HostCluster(4, static add => add.AddGroup<Tally>("a").AddGroup<SqlRunner>("b"));
-        var keys = new KeyDirectory(cluster.Root);
-        for (int replica = 1; replica <= 4; replica++)
-        {
-            using var key = SigningKey.Generate();
-            await File.AppendAllTextAsync(keys.Members, await File.ReadAllTextAsync(keys.Add((uint)replica, key)));
-            Engine.Format(cluster.DirectoryOf(replica), new ClusterId(4, 4), (uint)replica, 1 << 20);
-        }
-
-        cluster.Settings["Cluster"] = cluster.Settings["FormatIfEmpty"] = null;
-        foreach (char name in "ab")
-        {
-            cluster.Settings[$"Groups:{name}:Protocol"] = "hotstuff";
-            cluster.Settings[$"Groups:{name}:Keys"] = ".";
-            cluster.Settings[$"Groups:{name}:HotStuff:AllowUnauthenticatedPeers"] = "true";
-        }
-
+        await cluster.PrepareHotStuffAsync("a");
+        cluster.UseHotStuff("b");
         await cluster.StartAllAsync();
         (IGroup<Tally> tally, IGroup<SqlRunner> sql) = (cluster.Group<Tally>(2), cluster.Group<SqlRunner>(3));
         Assert.NotNull(tally.Group.HotStuffStatus);

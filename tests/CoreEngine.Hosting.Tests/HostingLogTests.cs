@@ -1,5 +1,3 @@
-using System;
-using System.Collections.Concurrent;
 using System.Threading.Tasks;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
@@ -21,28 +19,5 @@ public class HostingLogTests
         cluster.Settings["RestoreFrom"] = "backup";
         await cluster.StartAllAsync();
         Assert.Contains("RestoreSkipped", log.Events);
-    }
-
-    private sealed class WarningLog : ILoggerProvider, ILogger
-    {
-        internal ConcurrentQueue<string?> Events { get; } = new();
-
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable? BeginScope<TState>(TState state)
-            where TState : notnull => null;
-
-        public bool IsEnabled(LogLevel logLevel) => logLevel == LogLevel.Warning;
-
-        public void Log<TState>(
-            LogLevel logLevel,
-            EventId eventId,
-            TState state,
-            Exception? exception,
-            Func<TState, Exception?, string> formatter) => Events.Enqueue(eventId.Name);
-
-        public void Dispose()
-        {
-        }
     }
 }

@@ -30,7 +30,7 @@ public class PackageContentTests(Feed feed)
         Assert.Contains($"lib/net10.0/{project}.dll", package.Names);
         Assert.Contains($"lib/net10.0/{project}.xml", package.Names);
         string readme = Encoding.UTF8.GetString(package.Files["README.md"]);
-        Assert.Equal(await File.ReadAllTextAsync(Path.Combine(Feed.Root, "tools/package-readme.md")), readme);
+        Assert.Equal(await File.ReadAllTextAsync(Path.Combine(Feed.Root, "tools", "package", "README.md")), readme);
         Assert.DoesNotMatch(@"\]\((?!https:)", readme);
 
         using var manifest = new MemoryStream(package.Files[$"{project}.nuspec"]);

@@ -16,9 +16,8 @@ public sealed class PackageVersionTests : IDisposable
 
     public PackageVersionTests()
     {
-        Array.ForEach(
-            [Source, "native/ring.c", "bench/CoreEngine.Load/Row.cs", "global.json", "tools/package-readme.md"],
-            Change);
+        string readme = Path.Combine("tools", "package", "README.md");
+        Array.ForEach([Source, "native/ring.c", "bench/CoreEngine.Load/Row.cs", "global.json", readme], Change);
         File.Copy(Path.Combine(Feed.Root, "Directory.Build.props"), Path.Combine(_root, "Directory.Build.props"));
     }
 

@@ -178,7 +178,7 @@ internal static class ReplicaConfigCheck
 
     private static void VerifyLoopback(string setting, EndPoint? endpoint, string remedy, Complaints complaints) =>
         complaints.Require(
-        endpoint is not IPEndPoint numeric || IPAddress.IsLoopback(numeric.Address),
+        endpoint is not IPEndPoint numeric || IO.Transport.PeerAddress.IsLoopback(numeric.Address),
         setting,
         $"{endpoint} is not a loopback address, and {remedy}");
 

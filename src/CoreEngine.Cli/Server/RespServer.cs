@@ -67,7 +67,7 @@ internal sealed class RespServer : IAsyncDisposable
     /// <exception cref="BadInputException">The address cannot be listened on.</exception>
     internal static RespServer Start(IPEndPoint endpoint, ServerState state)
     {
-        var listener = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        Socket listener = IO.Transport.PeerAddress.CreateSocket(endpoint);
         try
         {
             listener.Bind(endpoint);

@@ -50,7 +50,7 @@ internal sealed class RespConnection : IDisposable
     internal static async Task<RespConnection> ConnectAsync(
         IPEndPoint endpoint, TimeSpan patience, CancellationToken stop, Func<Socket>? open = null)
     {
-        open ??= () => new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        open ??= () => IO.Transport.PeerAddress.CreateSocket(endpoint);
         Socket socket = open();
         socket.NoDelay = true;
         try
@@ -72,7 +72,7 @@ internal sealed class RespConnection : IDisposable
     /// <exception cref="SocketException">The server is unreachable or the local address is invalid.</exception>
     internal static RespConnection Connect(IPEndPoint endpoint, IPAddress? local = null)
     {
-        var socket = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        Socket socket = IO.Transport.PeerAddress.CreateSocket(endpoint);
         try
         {
             socket.NoDelay = true;

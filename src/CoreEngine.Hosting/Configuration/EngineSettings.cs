@@ -4,6 +4,8 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
+using System.Net.Sockets;
+using CoreEngine.Peers;
 using Microsoft.Extensions.Configuration;
 
 namespace CoreEngine.Hosting.Configuration;
@@ -53,7 +55,7 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
     private void RequireReachable(EngineOptions options)
     {
         IPEndPoint? remote = options.Peers.Select(static peer => peer.EndPoint).Prepend(options.Listen)
-            .OfType<IPEndPoint>().FirstOrDefault(static address => !IPAddress.IsLoopback(address.Address));
+            .OfType<IPEndPoint>().FirstOrDefault(static address => !MemberAddress.IsLoopback(address));
         (string key, string remedy) = options.FabricProviderInUse switch
         {
             "shm" => (nameof(options.FabricProvider), "the default, shm, stays on one machine"),
@@ -107,7 +109,8 @@ internal sealed class EngineSettings(SettingsBinder binder, IConfigurationSectio
             section,
             "Replica",
             $"is {options.Replica}, which is not in Peers; add it there, or set Listen");
-        IPAddress local = options.IsLoopbackOnly ? IPAddress.Loopback : IPAddress.Any;
+        IPAddress local = options.IsLoopbackOnly ? IPAddress.Loopback
+            : Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;
         return self is null ? options : options with
         {
             Peers = [.. options.Peers.Where(peer => !ReferenceEquals(peer, self))],

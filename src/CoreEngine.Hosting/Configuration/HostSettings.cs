@@ -31,6 +31,10 @@ internal sealed class HostSettings
         RestoreFrom = ReadPath(section.GetSection(nameof(RestoreFrom)));
         RestoreFromCluster = binder.Get<ClusterId?>(section.GetSection(nameof(RestoreFromCluster)));
         AdminTokenFile = ReadPath(section.GetSection(nameof(AdminTokenFile)));
+        Delete = [.. binder.Children(section.GetSection(nameof(Delete))).Select(binder.Get<string>).OfType<string>()];
+        IConfigurationSection cluster = section.GetSection(nameof(engine.Cluster));
+        bool isNamed = binder.Get<ClusterId>(cluster) == engine.Cluster && !Guid.TryParse(cluster.Value, out _);
+        ClusterName = isNamed ? cluster.Value : null;
     }
 
     private enum ProtocolName
@@ -57,6 +61,12 @@ internal sealed class HostSettings
     /// <summary>Null if there are no scheduled backups, as in a test.</summary>
     internal BackupSchedule? Backups { get; private set; }
 
+    /// <summary>The groups, documents and stores to delete at startup.</summary>
+    internal string[] Delete { get; }
+
+    /// <summary>Null if the cluster is configured by its ID.</summary>
+    internal string? ClusterName { get; }
+
     internal Dictionary<string, GroupOptions> Groups { get; } = [];
 
     internal Dictionary<string, DocumentOptions> Documents { get; } = [];
@@ -71,7 +81,7 @@ internal sealed class HostSettings
         string[] ownKeys =
         [
             nameof(FormatIfEmpty), nameof(RestoreFrom), nameof(RestoreFromCluster), nameof(AdminTokenFile),
-            nameof(Backups), nameof(Groups), nameof(Documents),
+            nameof(Backups), nameof(Delete), nameof(Groups), nameof(Documents),
         ];
         var reader = new EngineSettings(binder, section);
         EngineOptions engine = test is null ? reader.Read(configure, ownKeys) : reader.Read(test, configure, ownKeys);
@@ -88,6 +98,8 @@ internal sealed class HostSettings
             settings.Documents[name] = settings.ReadDocument(name, configureDocument);
         }
 
+        string? added = Array.Find(settings.Delete, builder.Names.Contains);
+        binder.Require(added is null, section, nameof(Delete), $"lists '{added}', which the application still adds");
         settings.ValidateCombination();
         settings.ValidateTokens();
         settings.Backups = settings.ReadBackups(builder.Backups);
@@ -108,7 +120,7 @@ internal sealed class HostSettings
     }
 
     /// <summary>Stored data depends on this function. Bit 30 keeps the result apart from IDs set by hand.</summary>
-    private static uint IdOf(string name) =>
+    internal static uint IdOf(string name) =>
         BinaryPrimitives.ReadUInt32BigEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name))) >> 2 | 1u << 30;
 
     private GroupOptions ReadGroup(string name, Func<GroupOptions, GroupOptions>? configure)

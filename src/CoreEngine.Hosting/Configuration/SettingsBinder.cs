@@ -96,7 +96,8 @@ internal sealed class SettingsBinder(string? contentRoot)
 
     internal IEnumerable<IConfigurationSection> Children(IConfigurationSection section)
     {
-        if (!string.IsNullOrWhiteSpace(section.Value))
+        // Keys ignore case, so an unrelated variable such as COREENGINE gives the top-level section a value.
+        if (!string.IsNullOrWhiteSpace(section.Value) && section.Path != section.Key)
         {
             Fail(section, $"is '{section.Value}'; expected a section with one key for each entry");
         }

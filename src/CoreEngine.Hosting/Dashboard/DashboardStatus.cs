@@ -44,7 +44,10 @@ internal sealed record DashboardStatus(
             all.Count(static row => row.Role == "Leader"),
             all.Count(static row => row.Health == GroupHealth.Degraded),
             all.Count(static row => row.Health == GroupHealth.Stalled),
-            all.Count(static row => row.Health == GroupHealth.Stopped));
+            all.Count(static row => row.Health == GroupHealth.Stopped),
+            engine.Host.ClusterName,
+            engine.FaultTolerance,
+            engine.Peers);
         GroupPage page = PageOf(all, $"{query["filter"]}", int.TryParse(query["page"], out int at) ? at : 0, pageSize);
         GroupRow? selected = uint.TryParse(query["group"], out uint id) ? Array.Find(all, row => row.Id == id) : null;
         selected ??= page.Rows.FirstOrDefault();
@@ -89,7 +92,8 @@ internal sealed record DashboardStatus(
 }
 
 internal sealed record EngineSummary(
-    uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Degraded, int Stalled, int Stopped);
+    uint Replica, string Cluster, string? Fault, int Groups, int Leading, int Degraded, int Stalled, int Stopped,
+    string? ClusterName, int? FaultTolerance, IReadOnlyList<ReplicaStatus> Peers);
 
 internal sealed record GroupPage(int Page, int Skipped, int Matches, GroupRow[] Rows);
 

@@ -33,15 +33,24 @@ function fillTable(table, tags, items, fillRow) {
 }
 
 function showEngine(engine) {
-    const problems = engine.degraded + engine.stalled + engine.stopped;
+    const down = engine.peers.filter(peer => !peer.isReachable).length;
+    const problems = engine.degraded + engine.stalled + engine.stopped + down;
     document.title = `${problems ? `(${problems}) ` : ""}Replica ${engine.replica} · CoreEngine`;
     set($("replica"), `replica ${engine.replica}`);
-    set($("cluster"), `Cluster ${engine.cluster}`);
+    set($("cluster"), `Cluster ${engine.clusterName ? `${engine.clusterName} · ` : ""}${engine.cluster}`);
     set($("fault"), engine.fault ? `A shard has stopped: ${engine.fault}` : "");
     set($("total-groups"), exact(engine.groups));
     set($("total-leading"), exact(engine.leading));
     set($("total-stalled"), exact(engine.stalled), engine.stalled ? "warn" : "");
     set($("total-stopped"), exact(engine.stopped), engine.stopped ? "bad" : "");
+    const spare = engine.faultTolerance;
+    set($("tolerance"), spare < 0 ? "No quorum" : exact(spare), spare < 0 ? "bad" : down ? "warn" : "");
+    $("peers").replaceChildren(...engine.peers.map(({ replica, isReachable, since }) => {
+        const badge = document.createElement("span");
+        const state = `${isReachable ? "reachable" : "unreachable"} since ${new Date(since).toLocaleString()}`;
+        set(badge, `Replica ${replica} ${state}`, `badge ${isReachable ? "good" : "bad"}`);
+        return badge;
+    }));
 }
 
 function showGroups({ engine, groups, selected }) {
@@ -66,9 +75,10 @@ function showGroups({ engine, groups, selected }) {
     $("previous").hidden = $("next").hidden = groups.rows.length === groups.matches;
 }
 
-function connectionOf(peer) {
+function connectionOf(peer, engine) {
     if (!peer) return ["Unknown", "badge"];
     if (!peer.isConnected) return ["Disconnected", "badge bad"];
+    if (engine.peers.some(it => it.replica === peer.replica && !it.isReachable)) return ["Silent", "badge bad"];
     return peer.needsSnapshot ? ["Needs snapshot", "badge warn"] : ["Connected", "badge good"];
 }
 
@@ -90,7 +100,8 @@ function showDetail({ engine, selected: group, members }) {
         set(id, member.replica);
         set(role, member.replica === group.leader ? "Leader" : member.kind === "None" ? "Leaving" : member.kind);
         set(address, member.address ?? "–");
-        set(connection, ...(member.replica === engine.replica ? ["This replica", "badge"] : connectionOf(member.peer)));
+        const isHere = member.replica === engine.replica;
+        set(connection, ...(isHere ? ["This replica", "badge"] : connectionOf(member.peer, engine)));
         set(lag, exact(member.peer?.lag));
     });
 }

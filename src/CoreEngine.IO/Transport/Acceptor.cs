@@ -38,7 +38,7 @@ internal sealed class Acceptor : IDisposable
         _state = state;
         _doors = new Doorway?[state.Options.Shards];
         IPEndPoint listen = state.Options.Listen;
-        _listener = new Socket(listen.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        _listener = PeerAddress.CreateSocket(listen);
         try
         {
             _listener.Bind(listen);

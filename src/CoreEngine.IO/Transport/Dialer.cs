@@ -25,8 +25,10 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
     /// <summary>When the current series of refused handshakes began, or 0.</summary>
     private long _refusedSince;
-    private bool _silenced;
-    private string? _lookupProblem;
+
+    /// <summary>When the current series of failed attempts began, or 0.</summary>
+    private long _failingSince;
+    private (LogEvent Kind, string? LookupProblem) _logged;
 
     /// <summary>The thread's body.</summary>
     internal void Run()
@@ -94,18 +96,11 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         {
             _refusedSince = 0;
             Interlocked.Increment(ref state.Counters.DialsFailed);
-            if (problem != _lookupProblem && !state.Stopping)
-            {
-                state.Log(LogEvent.PeerUnreachable, Unreachable(problem));
-            }
+            LogUnreachable(problem, isLookup: true);
         }
 
-        _lookupProblem = addresses.Length == 0 ? problem : null;
         return addresses;
     }
-
-    private string Unreachable(string reason) =>
-        $"replica {link.Peer.Replica} ({lane}) cannot be reached at {link.Peer.Address}: {reason}";
 
     private bool TryMove(IConnection standing, IPEndPoint address)
     {
@@ -140,7 +135,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
 #pragma warning disable CA2000 // The port owns the socket.
     private static SocketPort NewPort(IPEndPoint address) =>
-        new(new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
+        new(PeerAddress.CreateSocket(address));
 #pragma warning restore CA2000
 
     private bool DialOnce(IPEndPoint address)
@@ -170,7 +165,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         Interlocked.Increment(ref state.Counters.DialsFailed);
         if (error is SocketException or ObjectDisposedException)
         {
-            Tell(Unreachable(error.Message));
+            LogUnreachable(error.Message, isLookup: false);
         }
         else
         {
@@ -196,7 +191,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             return false;
         }
 
-        _silenced = false;
+        (_failingSince, _logged) = (0, default);
         (_lastRefusal, _refusedSince) = (HelloRefusal.None, 0);
         connection.Run();
         connection.LetGo();
@@ -304,13 +299,17 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             $"handshake with replica {link.Peer.Replica} ({lane}) at {link.Peer.Address} refused: {refusal}{detail}");
     }
 
-    /// <summary>Says once per outage that nobody answers, not once per attempt.</summary>
-    private void Tell(string line)
+    /// <summary>Logs an outage when it begins, and as a warning once it has lasted longer than a restart.</summary>
+    private void LogUnreachable(string reason, bool isLookup)
     {
-        if (!_silenced && !state.Stopping)
+        _failingSince = _failingSince == 0 ? Stopwatch.GetTimestamp() : _failingSince;
+        bool isLong = Stopwatch.GetElapsedTime(_failingSince) >= state.Options.WarningAfter;
+        LogEvent kind = !isLong ? LogEvent.ConnectFailed
+            : link.HasBeenUp ? LogEvent.PeerDisconnected : LogEvent.PeerUnreachable;
+        if (_logged != (kind, isLookup ? reason : null) && !state.Stopping)
         {
-            _silenced = true;
-            state.Log(LogEvent.PeerUnreachable, line);
+            _logged = (kind, isLookup ? reason : null);
+            state.Log(kind, $"replica {link.Peer.Replica} ({lane}) cannot be reached at {link.Peer.Address}: {reason}");
         }
     }
 }

@@ -3,6 +3,7 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 
 namespace CoreEngine.IO.Transport;
 
@@ -47,6 +48,15 @@ internal static class PeerAddress
             + $"most {HostLengthMax} ASCII letters, digits, hyphens, underscores and dots.",
             nameof(endpoint)),
     };
+
+    /// <summary>Unlike the base library, this accepts all of 127.0.0.0/8 in IPv4-mapped form.</summary>
+    internal static bool IsLoopback(IPAddress address) =>
+        IPAddress.IsLoopback(address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address);
+
+    /// <summary>An IPv6 socket is dual-mode, so that [::] accepts IPv4 and IPv4-mapped addresses work.</summary>
+    internal static Socket CreateSocket(IPEndPoint address) => address.AddressFamily == AddressFamily.InterNetworkV6
+        ? new(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { DualMode = true }
+        : new(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
 
     private static bool IsHostName(string host)
     {

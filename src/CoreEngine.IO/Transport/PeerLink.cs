@@ -37,7 +37,6 @@ internal sealed class PeerLink
     private readonly Lock _gate = new();
     private readonly IConnection?[] _lanes = new IConnection?[2];
     private ulong _session;
-    private bool _hasBeenUp;
     private readonly ulong _firstSession;
     private TransportPeer _peer;
     private bool _isDialer;
@@ -66,6 +65,8 @@ internal sealed class PeerLink
     }
 
     internal ConnectionSlots Accepted { get; }
+
+    internal bool HasBeenUp { get; private set; }
 
     /// <summary>The other end. Set when it has moved: the next attempt to dial goes there.</summary>
     internal TransportPeer Peer
@@ -288,8 +289,8 @@ internal sealed class PeerLink
                 Invariant.Holds(control.Identity.Incarnation == bulk.Identity.Incarnation);
                 Volatile.Write(ref _current, new LinkLanes(control, bulk));
                 up = true;
-                again = _hasBeenUp;
-                _hasBeenUp = true;
+                again = HasBeenUp;
+                HasBeenUp = true;
             }
         }
 
@@ -425,7 +426,7 @@ internal sealed class PeerLink
 
         if (wasUp)
         {
-            LogEvent kind = _state.Stopping ? LogEvent.ConnectionClosed : LogEvent.PeerDisconnected;
+            LogEvent kind = _state.Stopping ? LogEvent.ConnectionClosed : LogEvent.LinkDown;
             _state.Log(kind, $"link to replica {Peer.Replica} is down");
         }
     }

@@ -76,6 +76,9 @@ internal sealed record TransportOptions
     /// <summary>A connection that has not completed its hello by then is closed.</summary>
     public TimeSpan HandshakeTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long attempts to connect may fail before that is a warning.</summary>
+    public TimeSpan WarningAfter { get; init; }
+
     /// <summary>First pause before a connection is dialled again.</summary>
     public TimeSpan BackoffMin { get; init; } = TimeSpan.FromMilliseconds(10);
 
@@ -140,7 +143,7 @@ internal sealed record TransportOptions
     }
 
     /// <summary>Applies <see cref="LoopbackRule"/>.</summary>
-    internal bool Allows(IPAddress address) => LoopbackCause == LoopbackCause.None || IPAddress.IsLoopback(address);
+    internal bool Allows(IPAddress address) => LoopbackCause == LoopbackCause.None || PeerAddress.IsLoopback(address);
 
     /// <summary>A host name passes here: its addresses are checked each time it is resolved.</summary>
     internal bool Allows(EndPoint address) => address is not IPEndPoint numeric || Allows(numeric.Address);

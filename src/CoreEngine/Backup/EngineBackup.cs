@@ -29,8 +29,9 @@ internal static class EngineBackup
             Shards = host.Options.Shards,
         };
         await host.Catalog.SettleAsync(cancellationToken).ConfigureAwait(false);
+        List<string> omitted = [];
         (List<GroupBackup> groups, List<DocumentReplication> documents, IGroupOwner[] owners) =
-            await SelectAsync(host, names, cancellationToken).ConfigureAwait(false);
+            await SelectAsync(host, names, omitted, cancellationToken).ConfigureAwait(false);
 
         // Refusals come before the first byte, while an HTTP handler can still report them.
         var pace = new ParallelOptions
@@ -60,6 +61,7 @@ internal static class EngineBackup
 
         await new DocumentBackup(writer).WriteAsync(documents).ConfigureAwait(false);
         await writer.EndAsync().ConfigureAwait(false);
+        info.Warnings = [.. info.Warnings, .. names is null ? omitted : []];
         return info;
     }
 
@@ -106,14 +108,14 @@ internal static class EngineBackup
     }
 
     private static async Task<(List<GroupBackup>, List<DocumentReplication>, IGroupOwner[])> SelectAsync(
-        EngineHost host, HashSet<string>? names, CancellationToken cancellationToken)
+        EngineHost host, HashSet<string>? names, List<string> omitted, CancellationToken cancellationToken)
     {
         List<GroupBackup> groups = [];
         List<DocumentReplication> documents = [];
         List<(uint Id, string Name)> unopened = [];
         foreach (EngineShard shard in host.Shards.ToArray())
         {
-            unopened.AddRange(await OnShardAsync(shard.Loop, () => Collect(shard, groups, documents))
+            unopened.AddRange(await OnShardAsync(shard.Loop, () => Collect(shard, groups, documents, omitted))
                 .WaitAsync(cancellationToken).ConfigureAwait(false));
         }
 
@@ -138,7 +140,8 @@ internal static class EngineBackup
             throw new BackupException(
                 $"'{name}' with ID {id} is stored on this replica but is not open, so the backup would be incomplete. "
                 + "Open this group or document, or the sharded store that it belongs to. If the application has "
-                + $"dropped the group, delete it with Engine.DeleteGroupAsync({id}). Or pass the names to back up.");
+                + $"dropped the group, delete it with Engine.DeleteGroupAsync({id}) or the host's Delete setting. Or "
+                + "pass the names to back up.");
         }
 
         // A Byzantine peer could prevent every backup with a false answer.
@@ -161,10 +164,12 @@ internal static class EngineBackup
 
     /// <returns>What is stored in the shard but not open.</returns>
     private static (uint Id, string Name)[] Collect(
-        EngineShard shard, List<GroupBackup> groups, List<DocumentReplication> documents)
+        EngineShard shard, List<GroupBackup> groups, List<DocumentReplication> documents, List<string> omitted)
     {
         GroupCatalog catalog = shard.Loop.Service<GroupCatalog>();
-        HashSet<uint> unopened = [.. catalog.Unopened];
+        HashSet<uint> unopened = [.. catalog.Unopened.Except(catalog.Dropped)];
+        omitted.AddRange(catalog.Unopened.Intersect(catalog.Dropped)
+            .Select(id => $"'{catalog.NameOf(id)}' is left out, because the application no longer adds it."));
         foreach (GroupRuntime group in shard.Loop.Groups)
         {
             if (group.Options.IsLocal)

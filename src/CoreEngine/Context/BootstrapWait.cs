@@ -25,10 +25,12 @@ internal static class BootstrapWait
     internal static void Log(ShardContext shard, GroupContext group, in ProgressSample before, in ProgressSample now)
     {
         ulong missing = now.Core.MissingInitialMembers;
-        long due = now.LeaderlessSinceNs + shard.LeaderlessPatienceNs;
+        long warning = now.LeaderlessSinceNs + ShardContext.Nanoseconds(shard.Options.PeerWarningAfter);
+        long due = now.TurnNs >= warning ? warning : now.LeaderlessSinceNs + shard.LeaderlessPatienceNs;
         if (missing != 0 && now.TurnNs >= due && (before.TurnNs < due || before.Core.MissingInitialMembers != missing))
         {
-            group.Report(LogEvent.BootstrapWaiting, Describe(group, missing));
+            LogEvent kind = due == warning ? LogEvent.BootstrapWaiting : LogEvent.BootstrapPending;
+            group.Report(kind, Describe(group, missing));
         }
     }
 

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using System.Globalization;
+using System.Linq;
 using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
@@ -59,6 +60,13 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
     }
 
     internal IEnumerable<GroupRuntime> Groups => _groups;
+
+    internal int? FaultTolerance => _groups.Min(_loop.PeerMonitor!.ToleranceOf);
+
+    /// <summary>The other members of the shard's groups.</summary>
+    internal IEnumerable<ReplicaStatus> Peers => _groups.Where(static group => !group.Options.IsLocal)
+        .SelectMany(static group => group.Configuration.Members.ToArray(), static (_, member) => member.Replica)
+        .Except([_loop.Replica]).Select(_loop.PeerMonitor!.StatusOf);
 
     /// <summary>The shard's thread: a group takes part.</summary>
     internal void Add(GroupRuntime group) => _groups = [.. _groups, group];
@@ -140,6 +148,13 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             () => Array.FindAll(_groups, IsStalled).Length);
         Gauge("coreengine.groups.degraded", "{group}", "Running groups that report a problem; the log says which.",
             () => Array.FindAll(_groups, static group => group is { Fault: null, Context.Problems.Count: > 0 }).Length);
+        Gauge("coreengine.peers.unreachable", "{replica}", "Members that this replica does not hear from.",
+            () => Peers.Count(static peer => !peer.IsReachable));
+        _ = _meter.CreateObservableGauge<long>(
+            "coreengine.fault_tolerance",
+            () => FaultTolerance is { } count ? [new Measurement<long>(count, _tags)] : [],
+            "{replica}",
+            "Further replicas that can fail before a group loses its quorum; -1 if one has lost it.");
         Gauge("coreengine.leaders", "{group}", "Groups led here.", () => Sum(static (_, s) => IsLeader(s) ? 1 : 0));
         _ = _meter.CreateObservableGauge(
             "coreengine.mode", Modes, "{group}", "Groups by mode: how much they may promise now.");

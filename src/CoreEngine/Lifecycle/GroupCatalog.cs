@@ -24,7 +24,12 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
 
     /// <summary>The groups and documents that are stored here but not open.</summary>
     internal IEnumerable<uint> Unopened => recovery.Closed.Names.Keys
-        .Concat(recovery.Groups.Where(id => !recovery.Peek(id)!.IsUntouched)).Except(recovery.Deleted);
+        .Concat(recovery.Groups.Where(id => recovery.Peek(id) is { IsUntouched: false, IsUnused: false }))
+        .Except(recovery.Deleted);
+
+    /// <summary>Groups and documents that the application no longer uses. Backups omit them unless they are open.
+    /// </summary>
+    internal HashSet<uint> Dropped { get; } = [];
 
     public bool Turn()
     {
@@ -63,6 +68,14 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
             .Concat(recovery.Closed.Names.Keys).Concat(recovery.Groups).Select(Describe).OfType<StoredGroup>(),
     ];
 
+    /// <summary>Lists the unopened groups and documents, and adds those that match to <see cref="Dropped"/>.</summary>
+    internal StoredGroup[] MarkDropped(Predicate<StoredGroup> isDropped)
+    {
+        StoredGroup[] unopened = [.. Unopened.Select(id => new StoredGroup(id, NameOf(id) ?? $"{id}", false))];
+        Dropped.UnionWith(Array.FindAll(unopened, isDropped).Select(static group => group.Id));
+        return unopened;
+    }
+
     internal string? NameOf(uint id) =>
         loop.Find(id)?.Name ?? recovery.Closed.Names.GetValueOrDefault(id) ?? recovery.Peek(id)?.Descriptor?.Name
         ?? RestorePoint.Of(recovery.Peek(id)?.Snapshot)?.Name;
@@ -70,7 +83,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     /// <summary>Starts to close or delete a group, or joins the removal that is in flight.</summary>
     internal Task RemoveAsync(uint id, bool deletes)
     {
-        if (Describe(id) is null && !recovery.Deleted.Contains(id))
+        if (Describe(id) is null && !recovery.Deleted.Contains(id) && !(Dropped.Contains(id) && loop.Find(id) is null))
         {
             return Task.FromException(NotFound(id));
         }

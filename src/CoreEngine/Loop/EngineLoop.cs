@@ -66,6 +66,9 @@ internal sealed class EngineLoop
 
     internal PeerConnections PeerConnections { get; }
 
+    /// <summary>Null in the simulator.</summary>
+    internal PeerMonitor? PeerMonitor { get; set; }
+
     internal IdentityCheck Identities { get; }
 
     internal ShardServices Services { get; } = new();

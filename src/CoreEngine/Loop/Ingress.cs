@@ -147,6 +147,11 @@ internal static class Ingress
             return true;
         }
 
+        if (loop.PeerMonitor?.Absorb(header) == true)
+        {
+            return true;
+        }
+
         if (loop.Services.HandlerOf((MessageType)header.Type) is { } service)
         {
             loop.Counters.Count(service.Receive(header, body));

@@ -10,6 +10,8 @@ internal static class MemberAddress
     internal static bool IsWildcard(EndPoint endpoint) => endpoint is IPEndPoint { Address: var ip }
         && (ip.Equals(IPAddress.IPv6Any) || ip.MapToIPv6().Equals(IPAddress.Any.MapToIPv6()));
 
+    internal static bool IsLoopback(IPEndPoint endpoint) => PeerAddress.IsLoopback(endpoint.Address);
+
     /// <summary>Parses the address in a stored configuration; null if it is missing or a wildcard.</summary>
     internal static EndPoint? Parse(string text)
     {

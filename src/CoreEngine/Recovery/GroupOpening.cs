@@ -158,11 +158,10 @@ internal static class GroupOpening
     /// can be corrected by opening it again.</summary>
     private static void ForgetUnusedIdentity(RecoveredGroup recovered, GroupDescriptor wanted)
     {
-        if (recovered.Descriptor is { Members.Length: not 1 } found && !recovered.IsDamaged
+        if (recovered.Descriptor is { Members.Length: not 1 } found && recovered.IsUnused
             && (found.Name != wanted.Name || found.Contract != wanted.Contract))
         {
             recovered.Descriptor = null;
-            recovered.Descriptor = recovered.IsUntouched ? null : found;
         }
     }
 

@@ -68,7 +68,12 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
     internal bool IsDamaged => Doubt != StateLoss.None || Suffix.Holes.Count > 0;
 
     /// <summary>Nothing of it stands in the log, nor in a snapshot.</summary>
-    internal bool IsUntouched => Descriptor is null && First is null && Snapshot is null && Term == 0
+    internal bool IsUntouched => Descriptor is null && IsBlank;
+
+    /// <summary>It was opened but never formed, so it holds no data and has promised nothing.</summary>
+    internal bool IsUnused => IsBlank && !IsDamaged;
+
+    private bool IsBlank => First is null && Snapshot is null && Term == 0
         && Suffix.LastIndex == 0 && Trimmed.Index == 0 && LostBase == 0 && !IsRestarted && ProtocolState is null;
 
     /// <summary>The log was replaced by a snapshot at this place; at 0 by nothing.</summary>

@@ -133,7 +133,8 @@ internal sealed class GroupReleases : IReleaseStage
         }
 
         string during = Rise is null ? "" : $" while it entered version {failed.ApplicationVersion}";
-        cause = $"the state machine of group '{_group.Name}' threw at index {failed.Index}{during}: {cause}";
+        cause = $"the state machine of group '{_group.Name}' threw at index {failed.Index}{during}: {cause}"
+            .TrimEnd('.');
         string remedy = $"If every replica has this fault, fix the cause and restart, or {SkipAdvice(failed)}";
         if (_group.Options.Rebuild || _group.IsRebuilding)
         {

@@ -69,6 +69,8 @@ public sealed class BrowserTests : IAsyncLifetime
         Task load = LoadAsync(groups[..4], 5);
         await ShowsAsync("#members tbody tr:nth-child(1)", "Leader");
         await ShowsAsync("#members tbody tr:nth-child(3)", @"127.0.0.1:\d+Disconnected[1-9]");
+        await ShowsAsync("#peers", "Replica 2 reachable since .*Replica 3 unreachable since");
+        await ShowsAsync("#tolerance", "^No quorum$");
         await ShowsAsync("#p99", "[1-9]");
         await ShowsAsync("#applied", "[1-9]");
         Assert.True(await IsAsync("document.querySelector('path.applied').getBBox().height > 10"));

@@ -85,6 +85,28 @@ public sealed class DashboardTests
             .ToString().Contains("'orders' is blocking", StringComparison.Ordinal));
     }
 
+    [Fact]
+    public async Task The_overview_shows_a_lost_peer_and_a_fault_in_one_sentence()
+    {
+        await using var cluster = new MonitoredCluster { Error = "Attempted to divide by zero." };
+        await cluster.StartAsync(3, shards: 2);
+        Group group = await cluster.OpenAsync("orders");
+        await cluster.ServeAsync(static app => app.MapCoreEngineDashboard());
+        await cluster.UntilAsync(async () => await OverviewAsync() == "1 true true");
+        await cluster.Engines[2].DisposeAsync();
+        await cluster.UntilAsync(async () => await OverviewAsync() == "0 true false");
+        await cluster.FaultAsync(group);
+        Assert.Equal("-1 true false", await OverviewAsync());
+        Assert.Contains("zero; the group", group.Fault!.Reason, StringComparison.Ordinal);
+
+        async Task<string> OverviewAsync()
+        {
+            JsonNode engine = (await StatusAsync(cluster, ""))["engine"]!;
+            JsonArray peers = engine["peers"]!.AsArray();
+            return $"{engine["faultTolerance"]} {peers[0]!["isReachable"]} {peers[1]!["isReachable"]}";
+        }
+    }
+
     private static async Task<JsonNode> StatusAsync(MonitoredCluster cluster, string query) =>
         JsonNode.Parse(await cluster.Http.GetStringAsync(new Uri(cluster.Url, $"coreengine?format=json&{query}")))!;
 }

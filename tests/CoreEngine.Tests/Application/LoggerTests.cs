@@ -33,7 +33,8 @@ public sealed class LoggerTests
     public async Task A_normal_run_logs_no_error_and_a_lost_peer_is_a_warning()
     {
         using var logger = new RecordingLogger();
-        await using Cluster cluster = await Cluster.OpenAsync(2, options => options with { LoggerFactory = logger });
+        await using Cluster cluster = await Cluster.OpenAsync(
+            2, options => options with { LoggerFactory = logger, PeerWarningAfter = TimeSpan.FromSeconds(1) });
         _ = await cluster.LeaderAsync();
         await cluster.StopAsync(2);
 

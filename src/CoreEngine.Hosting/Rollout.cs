@@ -1,0 +1,54 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Text;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Hosting;
+
+/// <summary>What each peer's release adds, which differs during a rolling upgrade.</summary>
+/// <remarks>A reply lists groups, documents and stores by name, separated by NUL. The prefix is '+' if one has formed
+/// on that replica and '-' if not.</remarks>
+internal sealed class Rollout(string[] own, (uint Replica, string[] Entries)[] peers)
+{
+    private const string Call = "coreengine.hosting.release";
+
+    internal static void Serve(Engine engine, EngineService service) => engine.Calls.Register(
+        Call, (_, _, _) => new(Encoding.UTF8.GetBytes(string.Join('\0', Describe(engine, service)))));
+
+    internal static async Task<Rollout> AskAsync(Engine engine, EngineService service, uint[] peers)
+    {
+        string[] own = [.. Describe(engine, service)];
+        CallResult[] results = await Task.WhenAll(
+            peers.Select(peer => engine.Calls.CallAsync(peer, Call, default, TimeSpan.FromSeconds(2))))
+            .ConfigureAwait(false);
+        return new(own, [.. peers.Zip(results).Where(static call => call.Second.Status == CallStatus.Replied)
+            .Select(static call => (call.First, Encoding.UTF8.GetString(call.Second.Reply.Span).Split('\0')))]);
+    }
+
+    /// <summary>Says why a group, document or store without a quorum need not keep this replica from being ready.
+    /// </summary>
+    /// <returns>Null if it must.</returns>
+    internal string? Excuse(string name)
+    {
+        bool isNew = !own.Concat(peers.SelectMany(static peer => peer.Entries)).Contains($"+{name}");
+        string without = string.Join(", ", peers
+            .Where(peer => !peer.Entries.Any(entry => entry.Length > 0 && entry[1..] == name))
+            .Select(static peer => $"replica {peer.Replica}"));
+        return without.Length > 0 ? $"{(isNew ? "new, and not yet" : "not")} in the release of {without}"
+            : isNew ? "new, and waiting for every replica to add it"
+            : null;
+    }
+
+    private static IEnumerable<string> Describe(Engine engine, EngineService service)
+    {
+        // A document gets its local log once the cluster has registered it.
+        var formed = engine.Host.Shards.ToArray().SelectMany(static shard => shard.ObservedGroups)
+            .Where(static group => group.Options.IsLocal || new Group(group).Members.Epoch != 0)
+            .Select(static group => group.Name).ToHashSet();
+        return service.Groups.Select(static group => group.Name)
+            .Concat(service.Documents.Select(static document => document.Name))
+            .Concat(service.Stores.Select(ReadinessCheck.MapOf))
+            .Select(name => (formed.Contains(name) ? '+' : '-') + name);
+    }
+}

@@ -1,0 +1,207 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests;
+
+/// <summary>Deploys releases that add or drop a group, locks, a document and a store, one replica at a time.</summary>
+public sealed class RolloutTests : IAsyncLifetime, IDisposable
+{
+    private static readonly string[] Extras = ["cart", "locks", "notes", "store"];
+
+    private readonly WarningLog _log = new();
+    private HostCluster _cluster = null!;
+    private bool _hasExtras;
+
+    public Task InitializeAsync()
+    {
+        _cluster = new HostCluster(3, AddRelease);
+        return Task.CompletedTask;
+    }
+
+    public Task DisposeAsync() => _cluster.DisposeAsync().AsTask();
+
+    public void Dispose() => _log.Dispose();
+
+    [Fact]
+    public async Task Replicas_are_ready_throughout_a_release_that_adds_and_rolling_it_back_leaves_no_trace()
+    {
+        await _cluster.StartAllAsync();
+        await DeployAsync(3, hasExtras: true);
+        string waiting = await DegradedAsync(3, "not yet in the release of replica 1, replica 2");
+        Assert.All(Extras, name => Assert.Contains($"{name}: ", waiting, StringComparison.Ordinal));
+        Receipt early = (await GroupOf(3, "notes").ProposeAsync(new Add("a"))).Receipt;
+        Assert.Contains("bootstrap needs every", early.Refusal.Statement, StringComparison.Ordinal);
+
+        await DeployAsync(3, hasExtras: false);
+        await _cluster.StartAllAsync();
+        Assert.Equal(["main"], (await BackUpAsync(3)).Items.Select(static item => item.Name));
+        int before = _cluster.Log.Count;
+        await DeployAsync(3, hasExtras: false);
+        await _cluster.StopAsync(3);
+        Assert.DoesNotContain(
+            _cluster.Log.Skip(before), static line => line.Contains("coreengine.control", StringComparison.Ordinal));
+        await _cluster.StartAsync(3);
+
+        await DeployAsync(3, hasExtras: true);
+        await DeployAsync(2, hasExtras: true);
+        await _cluster.StopAsync(1);
+        await Task.WhenAll(DegradedAsync(2, "waiting for every replica"), DegradedAsync(3, "replica 1 is unreachable"));
+        await _cluster.StartAllAsync();
+        Assert.Equal(1, (await HostCluster.CommitAsync(GroupOf(1, "notes"), new Add("a"))).Reply.Value);
+        Assert.Empty(_log.Lines);
+    }
+
+    [Fact]
+    public async Task Replicas_are_ready_throughout_a_release_that_drops_and_the_data_stays_until_it_is_deleted()
+    {
+        _hasExtras = true;
+        await _cluster.StartAllAsync();
+        _ = await HostCluster.CommitAsync(GroupOf(1, "notes"), new Add("a", 7));
+        await DeployAsync(3, hasExtras: false);
+        Assert.Equal(Extras, _log.Lines.Select(static line => line.Split('\'')[1]).Order());
+        await DeployAsync(2, hasExtras: false);
+        string waiting = await DegradedAsync(1, "not in the release of replica 2, replica 3");
+        Assert.Contains("notes: ", waiting, StringComparison.Ordinal);
+        await DeployAsync(1, hasExtras: false);
+        await _cluster.StartAllAsync();
+        BackupSummary backup = await BackUpAsync(1);
+        Assert.Equal(["main"], backup.Items.Select(static item => item.Name));
+        Assert.All(
+            Extras, name => Assert.Contains($"'{name}", string.Concat(backup.Warnings), StringComparison.Ordinal));
+
+        for (int replica = 1; replica <= 3; replica++)
+        {
+            await DeployAsync(replica, hasExtras: true);
+        }
+
+        await _cluster.StartAllAsync();
+        Assert.Equal(8, (await HostCluster.CommitAsync(GroupOf(1, "notes"), new Add("a"))).Reply.Value);
+
+        Array.ForEach(Extras, name => _cluster.Settings[$"Delete:{Array.IndexOf(Extras, name)}"] = name);
+        await DeployAsync(1, hasExtras: false);
+        Assert.Equal(["main"], (await EngineOf(1).ListGroupsAsync()).Select(static group => group.Name));
+        _log.Lines.Clear();
+        Array.ForEach(Extras, name => _cluster.Settings.Remove($"Delete:{Array.IndexOf(Extras, name)}"));
+        await DeployAsync(1, hasExtras: false);
+        Assert.Empty(_log.Lines);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_replica_that_is_missing_from_an_established_group_is_not_ready()
+    {
+        _hasExtras = true;
+        await _cluster.StartAllAsync();
+        System.Net.IPEndPoint address = Monitoring.MonitoredCluster.FreeAddress();
+        _cluster.Settings["Peers:4"] = $"{address}";
+        _cluster.Settings["Join"] = "true";
+        await _cluster.StartAsync(4);
+        Assert.Equal(HealthStatus.Unhealthy, (await _cluster.CheckAsync(4, "ready")).Status);
+
+        Group main = GroupOf(1, "main").Group;
+        await UntilAsync(async () => main.Members.Members.Count == 4
+            || (await main.AddLearnerAsync(4, address)).Outcome == Outcome.Committed);
+        await UntilAsync(async () => (await GroupOf(4, "main").Group.ReadAsync(Read.Linearizable)).IsGranted);
+        Assert.Equal(HealthStatus.Unhealthy, (await _cluster.CheckAsync(4, "ready")).Status);
+        Assert.Empty(_log.Lines);
+    }
+
+    [Fact]
+    public async Task Starts_and_restarts_log_no_warning_but_a_peer_that_stays_down_does()
+    {
+        _hasExtras = true;
+        _cluster.Settings["CloseTimeout"] = "5s";
+        await _cluster.StartAsync(1);
+        await UntilAsync(() => _cluster.Log.Any(static line => line.Contains("bootstrap", StringComparison.Ordinal)));
+        await _cluster.StartAllAsync();
+        for (int replica = 1; replica <= 3; replica++)
+        {
+            await DeployAsync(replica, hasExtras: true);
+            await _cluster.StartAllAsync();
+        }
+
+        Assert.Empty(_log.Lines);
+        _cluster.Settings["PeerWarningAfter"] = "1s";
+        await DeployAsync(3, hasExtras: true);
+        await _cluster.StartAllAsync();
+        await _cluster.StopAsync(1);
+        _ = await DegradedAsync(2, "fault tolerance: 0");
+        await UntilAsync(() => _log.Events.Contains("PeerDisconnected"));
+    }
+
+    [Theory]
+    [InlineData("Join", "false", "PeerUnreachable")]
+    [InlineData("Cluster", "another", "ConnectionRejected")]
+    public async Task An_absent_or_misconfigured_peer_is_a_warning(string key, string value, string warning)
+    {
+        _cluster.Settings["PeerWarningAfter"] = "100ms";
+        await _cluster.StartAsync(3);
+        _cluster.Settings[key] = value;
+        await _cluster.StartAsync(1);
+        await UntilAsync(() => _log.Events.Contains(warning) && _log.Events.Contains("BootstrapWaiting"));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_HotStuff_group_is_added_one_replica_at_a_time()
+    {
+        await using var cluster = new HostCluster(4, engine =>
+            _ = _hasExtras ? engine.AddGroup<Tally>("a").AddGroup<Tally>("b") : engine.AddGroup<Tally>("a"));
+        await cluster.PrepareHotStuffAsync("a");
+        await cluster.StartAllAsync();
+        _hasExtras = true;
+        cluster.UseHotStuff("b");
+        for (int replica = 4; replica >= 1; replica--)
+        {
+            await cluster.StopAsync(replica);
+            await cluster.StartAsync(replica);
+            await cluster.UntilAsync(replica, "ready", replica > 2 ? HealthStatus.Degraded : HealthStatus.Healthy);
+        }
+    }
+
+    [Fact]
+    public async Task A_store_without_a_quorum_is_not_ready()
+    {
+        await using var cluster = new HostCluster(2, static engine => engine.AddShardedStore());
+        await cluster.StartAllAsync();
+        await cluster.StopAsync(2);
+        HealthReportEntry health = await cluster.CheckAsync(1, "ready");
+        Assert.Equal(HealthStatus.Unhealthy, health.Status);
+        Assert.Contains("store@map: ", health.Description, StringComparison.Ordinal);
+    }
+
+    private void AddRelease(CoreEngineBuilder engine)
+    {
+        _ = engine.AddGroup<Tally>("main").Services.AddSingleton<ILoggerProvider>(_log);
+        _ = _hasExtras ? engine.AddGroup<Tally>("notes").AddLocks().AddDocument("cart").AddShardedStore() : engine;
+    }
+
+    private async Task DeployAsync(int replica, bool hasExtras)
+    {
+        await _cluster.StopAsync(replica);
+        _hasExtras = hasExtras;
+        await _cluster.StartAsync(replica);
+    }
+
+    private async Task<string> DegradedAsync(int replica, string text)
+    {
+        HealthReportEntry health = default;
+        await UntilAsync(async () => (health = await _cluster.CheckAsync(replica, "ready")).Status
+            == HealthStatus.Degraded && health.Description!.Contains(text, StringComparison.Ordinal));
+        return health.Description!;
+    }
+
+    private Engine EngineOf(int replica) => _cluster[replica].GetRequiredService<Engine>();
+
+    private IGroup<Tally> GroupOf(int replica, string name) =>
+        _cluster[replica].GetRequiredKeyedService<IGroup<Tally>>(name);
+
+    private Task<BackupSummary> BackUpAsync(int replica) => EngineOf(replica).BackupAsync(Stream.Null).AsTask();
+}

@@ -67,6 +67,8 @@ public class HostLifetimeTests
         Group leader = cluster.Group<Tally>().Group;
         Leadership leadership = await leader.WaitForLeadershipAsync();
 
+        // Until the members have announced their releases, a call waits two election timeouts for a missing one.
+        _ = await HostCluster.CommitAsync(cluster.Group<Tally>(2), new Add("b"));
         await cluster.StopAsync(1);
         Assert.True(leadership.Lost.IsCancellationRequested);
         Assert.True(leader.Status.Term > leadership.FencingToken);

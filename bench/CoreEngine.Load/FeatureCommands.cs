@@ -161,6 +161,12 @@ internal static class FeatureCommands
             new Option<long>("--mib") { Description = "MiB of log at least" },
             1_024,
             RestartRows.RunAsync),
+        Of(
+            "backup",
+            "memory and writes while a sharded store is backed up, and without",
+            new Option<long>("--mib") { Description = "MiB of values" },
+            1_024,
+            BackupRows.RunAsync),
         OutageCommand.Create(),
         Of(
             "catchup",

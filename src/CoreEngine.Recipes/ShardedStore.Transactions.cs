@@ -77,8 +77,8 @@ public sealed partial class ShardedStore
     /// call aborts it.</summary>
     /// <param name="id">An ID from this store.</param>
     /// <param name="cancellationToken">Stops the wait.</param>
-    /// <returns>Committed or Refused. It is Unknown if the decision's group is unavailable or the ID has expired.
-    /// </returns>
+    /// <returns>Committed or Refused. It is Unknown if the decision's group is unavailable, or the ID has expired or is
+    /// from before a restore or format.</returns>
     /// <exception cref="ArgumentException">The ID is <c>default</c>.</exception>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     public ValueTask<TransactionResult> ResolveAsync(TransactionId id, CancellationToken cancellationToken = default) =>

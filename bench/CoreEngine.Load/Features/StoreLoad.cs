@@ -44,15 +44,17 @@ internal sealed class StoreLoad(int callers, CancellationToken stop) : IAsyncDis
 
     internal int Callers => callers;
 
-    internal async Task OpenAsync(string home)
-    {
-        var options = new ShardedStoreOptions
-        {
-            InitialRanges = [new(new(default, "m")), new(new("m", null))],
+    internal Engine Engine => _engines[0];
 
-            // A stall of a shared machine should not end a long run.
-            Timeout = TimeSpan.FromMinutes(2),
-        };
+    internal ShardedStore Store => _stores[0];
+
+    /// <param name="placed">The store's ranges, if not two on all replicas.</param>
+    internal async Task OpenAsync(string home, ShardedStoreOptions? placed = null)
+    {
+        ShardedStoreOptions options = placed ?? new() { InitialRanges = [new(new(default, "m")), new(new("m", null))] };
+
+        // A stall of a shared machine should not end a long run.
+        options = options with { Timeout = TimeSpan.FromMinutes(2) };
         foreach (EngineOptions settings in DocumentTrio.Format(home))
         {
             _engines.Add(await Engine.OpenAsync(settings, stop));

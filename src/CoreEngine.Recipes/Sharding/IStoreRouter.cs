@@ -20,6 +20,12 @@ internal interface IStoreRouter
     /// <summary>The store was disposed, and every request is refused.</summary>
     bool IsClosed { get; }
 
+    /// <summary>The history of the map's group when it was last read; 0 before that.</summary>
+    ulong History { get; }
+
+    /// <summary>Whether the map is known to be in another history. It reads the map once if need be.</summary>
+    ValueTask<bool> HasLeftAsync(ulong history, CancellationToken cancellationToken);
+
     /// <summary>Returns a random ID, which a test can seed.</summary>
     UInt128 NewId();
 

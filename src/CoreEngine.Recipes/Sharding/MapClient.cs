@@ -82,8 +82,7 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
         StoreRefusalCode.MapFull => $"The map would exceed {MapState.MaxRanges} ranges, {MapState.MaxBytes} bytes or "
             + "its group IDs. Merge some ranges.",
         StoreRefusalCode.MapOutdated => "The map is older than the data groups, so it can no longer be used. Keys "
-            + "are still served. Restore a backup of all groups that was taken while nothing moved, or copy the keys "
-            + "to a new store.",
+            + "are still served. Back the store up and restore it, which gives it a new map.",
         StoreRefusalCode.Cancelled => "The move was cancelled. Move the remaining keys again if you need to.",
         StoreRefusalCode.StoreFull => "The target group is full. Move the remaining keys to another group.",
         _ => "The map's group did not answer. Check that a quorum of its replicas has opened the store, and that "

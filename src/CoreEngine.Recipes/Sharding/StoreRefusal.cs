@@ -57,11 +57,14 @@ public enum StoreRefusalCode : byte
     /// <summary>The transaction ID was used for other writes.</summary>
     IdReused = 17,
 
-    /// <summary>The transaction ID is older than the outcomes that the group retains.</summary>
+    /// <summary>The transaction ID is older than the outcomes that the group retains, or than a restore.</summary>
     Expired = 18,
 
     /// <summary>The group has reached its limit of locks, pins or unfinished transactions.</summary>
     Busy = 19,
+
+    /// <summary>The transaction ID is from before the store was restored, formatted or recovered by force.</summary>
+    HistoryChanged = 20,
 }
 
 /// <summary>The reason that a call to a store had no effect, or that a move stopped early.</summary>

@@ -20,6 +20,7 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
     private readonly GroupHosts _mapHosts = new(mapReplicas, port.Replica);
     private volatile CachedMap? _map;
     private volatile bool _isClosed;
+    private ulong _history;
     private int _isReading;
     private int _isSurveying;
 
@@ -27,11 +28,24 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
 
     public bool IsClosed => _isClosed;
 
+    public ulong History => Volatile.Read(ref _history);
+
     internal RouteCache Routes { get; } = new(port.Replica);
 
     internal uint MapGroup => mapGroup;
 
     public UInt128 NewId() => port.NewId();
+
+    public async ValueTask<bool> HasLeftAsync(ulong history, CancellationToken cancellationToken)
+    {
+        if (history == 0 || history == History)
+        {
+            return false;
+        }
+
+        _ = await ReadMapAsync(cancellationToken).ConfigureAwait(false);
+        return History != 0 && History != history;
+    }
 
     public Route Locate(StoreKey key) => Routes.Locate(key);
 
@@ -106,6 +120,7 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
             return null;
         }
 
+        Volatile.Write(ref _history, reply.Coordinate.History);
         if (!reply.Payload.IsEmpty)
         {
             _map = new CachedMap(map, ShardingWire.Hash(reply.Payload.Span));

@@ -15,6 +15,7 @@ internal sealed class Coordinator
     private readonly StoreClient _client;
     private readonly StoreCall _call;
     private readonly LockOwner _owner;
+    private readonly ulong _history;
     private readonly List<EntryCoordinate> _prepares = [];
 
     /// <summary>Where the transaction may hold locks, including where a prepare got no reply.</summary>
@@ -39,7 +40,7 @@ internal sealed class Coordinator
     internal Coordinator(
         StoreClient client,
         StoreCall call,
-        RequestId id,
+        TransactionId id,
         IReadOnlyList<RangeCheck> checks,
         IReadOnlyList<KeyWrite> writes,
         bool isIdSupplied)
@@ -51,13 +52,19 @@ internal sealed class Coordinator
         }
 
         (_client, _call, _checks, _writes, _isInDoubt) = (client, call, checks, writes, isIdSupplied);
-        _owner = new LockOwner(id, hash | 1);
+        _owner = new LockOwner(id.Value, hash | 1);
+        _history = id.History;
     }
 
-    private TransactionId Id => new(_owner.Id);
+    private TransactionId Id => new(_owner.Id, _history);
 
     internal async ValueTask<TransactionResult> RunAsync()
     {
+        if (_isInDoubt && await _call.HasLeftAsync(_history).ConfigureAwait(false))
+        {
+            return (await AbortAsync(Refusals.HistoryChanged).ConfigureAwait(false)).InOtherHistory();
+        }
+
         while (true)
         {
             uint home = _call.Router.Locate(_owner.Id.Anchor).Group;
@@ -196,6 +203,6 @@ internal sealed class Coordinator
         _client.Clock.Observe(decision.CommitTimestampOf(_owner));
         return decision.Status != StoreStatus.Ok && reason is { } own
             ? TransactionResult.Refused(Id, own)
-            : TransactionResult.Of(decision);
+            : TransactionResult.Of(Id, decision);
     }
 }

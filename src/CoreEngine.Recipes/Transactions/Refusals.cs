@@ -14,6 +14,11 @@ internal static class Refusals
         StoreRefusalCode.IdReused,
         "The transaction ID was already used for other writes. Resolve it to learn their outcome, or use a new ID.");
 
+    internal static StoreRefusal HistoryChanged => new(
+        StoreRefusalCode.HistoryChanged,
+        "The store was restored, formatted or recovered by force after this transaction ID was made, and the ID can "
+        + "no longer commit. Read the keys to learn whether its writes are there.");
+
     internal static StoreRefusal Of(StoreStatus status) => status switch
     {
         StoreStatus.Conflict => new(
@@ -27,8 +32,8 @@ internal static class Refusals
             "The versions at this timestamp were collected. Start again, and pin the snapshot if it is needed long."),
         StoreStatus.Expired => new(
             StoreRefusalCode.Expired,
-            "The transaction ID is older than the outcomes that its group retains, and can no longer commit. Read "
-            + "the keys to learn what happened, or use a new ID."),
+            "The transaction ID is older than the outcomes that its group retains, or than a restore, and can no "
+            + "longer commit. Read the keys to learn what happened, or use a new ID."),
         StoreStatus.Locked => new(
             StoreRefusalCode.Unavailable,
             "A key stayed locked by other transactions. Retry, and check that all groups of the store have a quorum."),

@@ -21,6 +21,8 @@ internal sealed class StoreCall(
 
     internal bool IsOver => router.IsClosed || router.Time.GetElapsedTime(_start) >= timeout;
 
+    internal ValueTask<bool> HasLeftAsync(ulong history) => router.HasLeftAsync(history, cancellationToken);
+
     /// <summary>The reason for giving up after a reply, or after none.</summary>
     internal StoreRefusal RefusalOf(StoreReply? reply) =>
         router.IsClosed ? StoreRefusal.Closed : reply is null ? Refusals.Unavailable : Refusals.Of(reply.Status);

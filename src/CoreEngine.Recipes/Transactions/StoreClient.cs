@@ -35,7 +35,7 @@ internal sealed class StoreClient
     {
         Refusals.ThrowIf(Refusals.IfTooLarge(anchor));
         ulong timestamp = ulong.Max(Clock.Wall, Clock.Groups + 1);
-        return new(new RequestId(anchor, timestamp, (ulong)(_router.NewId() & ulong.MaxValue)));
+        return new(new RequestId(anchor, timestamp, (ulong)(_router.NewId() & ulong.MaxValue)), _router.History);
     }
 
     /// <summary>Reads a key linearizably.</summary>
@@ -143,13 +143,12 @@ internal sealed class StoreClient
         StoreCall call = NewCall(cancellationToken);
         var abort = new StoreRequest(StoreOperation.Abort) { Owner = new LockOwner(id.Value, 0) };
         StoreReply? reply = await call.AskAsync(id.Anchor, abort).ConfigureAwait(false);
-        if (reply?.Decisions is not [var decision])
-        {
-            return TransactionResult.Unknown(id, call.RefusalOf(reply));
-        }
-
-        Clock.Observe(decision.CommitTimestampOf(decision.Owner));
-        return TransactionResult.Of(decision);
+        Decision? decision = reply?.Decisions is [var found] ? found : null;
+        Clock.Observe(decision?.CommitTimestampOf(decision.Owner) ?? 0);
+        TransactionResult result = decision is null
+            ? TransactionResult.Unknown(id, call.RefusalOf(reply))
+            : TransactionResult.Of(id, decision);
+        return await call.HasLeftAsync(id.History).ConfigureAwait(false) ? result.InOtherHistory() : result;
     }
 
     internal StoreSnapshot OpenSnapshot(ulong? timestamp = null) => new(this, SnapshotTimestamp(timestamp), null);
@@ -206,7 +205,7 @@ internal sealed class StoreClient
         do
         {
             // The refusal of an expired ID brings the group's clock, so the next ID is new enough.
-            result = await new Coordinator(this, call, NewId(write.Key).Value, [], [write], isIdSupplied: false)
+            result = await new Coordinator(this, call, NewId(write.Key), [], [write], isIdSupplied: false)
                 .RunAsync().ConfigureAwait(false);
         }
         while (result is { Outcome: Outcome.Refused, Refusal.Code: StoreRefusalCode.Expired } && !call.IsOver);

@@ -161,7 +161,7 @@ public sealed class Transaction
                 : TransactionResult.Unknown(Id, error.Refusal);
         }
 
-        return await new Coordinator(_client, call, Id.Value, checks, writes, _options.Id.HasValue).RunAsync()
+        return await new Coordinator(_client, call, Id, checks, writes, _options.Id.HasValue).RunAsync()
             .ConfigureAwait(false);
     }
 

@@ -10,7 +10,9 @@ namespace CoreEngine.Recipes.Transactions;
 /// </summary>
 public readonly record struct TransactionId
 {
-    internal TransactionId(RequestId value) => Value = value;
+    private const byte HistoryVersion = 2;
+
+    internal TransactionId(RequestId value, ulong history = 0) => (Value, History) = (value, history);
 
     /// <summary>The key whose group keeps the decision.</summary>
     public StoreKey Anchor => Value.Anchor;
@@ -19,6 +21,12 @@ public readonly record struct TransactionId
     public bool IsValid => Value.Timestamp != 0;
 
     internal RequestId Value { get; }
+
+    /// <summary>The history of the store's map; 0 if it was not known yet, or if 0.2.0 began it. The text then has
+    /// the format of 0.2.0, so that IDs can pass between replicas during an upgrade.</summary>
+    internal ulong History { get; }
+
+    private ulong Checksum => default(StableHash).Add(Value).Value ^ History;
 
     /// <summary>Reads what <see cref="ToString"/> returned for a valid ID.</summary>
     /// <exception cref="FormatException">The text is not a transaction ID.</exception>
@@ -30,12 +38,12 @@ public readonly record struct TransactionId
     public static bool TryParse(string? text, out TransactionId id)
     {
         var reader = new WireReader(Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text) : []);
-        reader.Require(reader.ReadByte() == StoreWire.Version);
-        RequestId value = reader.ReadId();
+        ulong version = reader.ReadVarint(HistoryVersion);
+        var parsed = new TransactionId(reader.ReadId(), version == HistoryVersion ? reader.ReadUInt64() : 0);
 
         // A mistyped ID would resolve as aborted, whatever happened to the real one.
-        reader.Require(reader.ReadUInt64() == default(StableHash).Add(value).Value);
-        id = reader.IsComplete ? new TransactionId(value) : default;
+        reader.Require(version != 0 && reader.ReadUInt64() == parsed.Checksum);
+        id = reader.IsComplete ? parsed : default;
         return id.IsValid;
     }
 
@@ -43,9 +51,14 @@ public readonly record struct TransactionId
     public override string ToString()
     {
         var writer = new ArrayBufferWriter<byte>();
-        writer.WriteByte(StoreWire.Version);
+        writer.WriteByte(History == 0 ? StoreWire.Version : HistoryVersion);
         writer.WriteId(Value);
-        writer.WriteUInt64(default(StableHash).Add(Value).Value);
+        if (History != 0)
+        {
+            writer.WriteUInt64(History);
+        }
+
+        writer.WriteUInt64(Checksum);
         return Base64Url.EncodeToString(writer.WrittenSpan);
     }
 }

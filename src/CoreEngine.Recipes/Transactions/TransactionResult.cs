@@ -52,15 +52,19 @@ public sealed record TransactionResult
     internal static TransactionResult Unknown(TransactionId id, StoreRefusal reason) =>
         new() { Outcome = Outcome.Unknown, Id = id, Refusal = reason };
 
-    internal static TransactionResult Of(Decision decision)
-    {
-        var id = new TransactionId(decision.Id);
-        return decision.Status != StoreStatus.Ok ? Refused(id, Refusals.Of(decision.Status)) : new TransactionResult
+    internal static TransactionResult Of(TransactionId id, Decision decision) =>
+        decision.Status != StoreStatus.Ok ? Refused(id, Refusals.Of(decision.Status)) : new TransactionResult
         {
             Outcome = Outcome.Committed,
             Id = id,
             Timestamp = decision.Timestamp,
             Certificate = new(id, decision.Timestamp, decision.Entry, [.. decision.Prepares, decision.Entry]),
         };
-    }
+
+    /// <summary>For an ID of another history: only a commit that this one holds is an answer about it.</summary>
+    internal TransactionResult InOtherHistory() =>
+        IsCommitted
+        || Refusal.Code is StoreRefusalCode.IdReused or StoreRefusalCode.Unavailable or StoreRefusalCode.Closed
+            ? this
+            : Unknown(Id, Refusals.HistoryChanged);
 }

@@ -51,11 +51,22 @@ internal sealed class FakeCluster
     private readonly List<Task> _background = [];
     private readonly List<FakeCall> _held = [];
     private readonly StoreLimits? _limits;
+    private readonly Dictionary<uint, byte[]> _backup;
     private uint _clients = 100;
 
     /// <summary>Starts the replicas, and runs until the store exists.</summary>
-    internal FakeCluster(int seed, ShardedStoreOptions? options = null, StoreLimits? limits = null, int replicas = 5)
+    /// <param name="backup">The snapshots that groups start from, by ID.</param>
+    /// <param name="start">The virtual time at the start.</param>
+    internal FakeCluster(
+        int seed,
+        ShardedStoreOptions? options = null,
+        StoreLimits? limits = null,
+        int replicas = 5,
+        Dictionary<uint, byte[]>? backup = null,
+        TimeSpan start = default)
     {
+        _backup = backup ?? [];
+        Scheduler.Run(() => Scheduler.DelayAsync(start));
         _limits = limits;
         Random = new Random(seed);
         Replicas = [.. Enumerable.Range(1, replicas).Select(static id => (uint)id)];
@@ -63,7 +74,7 @@ internal sealed class FakeCluster
         Settings = new StoreSettings("fake", options with { MapGroup = 10 }, Replicas) { ChunkBytes = 512 };
         MapGroup = new FakeGroup(new Placement(10, [.. Settings.MapReplicas]), static () => new MapMachine(10));
         MapGroup.Opened.UnionWith(Settings.MapReplicas);
-        Groups[10] = MapGroup;
+        Groups[10] = Restored(MapGroup);
         Run(async () =>
         {
             Array.ForEach([.. Replicas], id => Restart(id));
@@ -159,7 +170,8 @@ internal sealed class FakeCluster
     {
         if (!Groups.TryGetValue(placement.Group, out FakeGroup? group))
         {
-            group = Groups[placement.Group] = new FakeGroup(placement, () => new DataMachine(placement, _limits));
+            group = Restored(new FakeGroup(placement, () => new DataMachine(placement, _limits)));
+            Groups[placement.Group] = group;
         }
 
         Assert.Equal(group.Placement.Replicas, placement.Replicas);
@@ -200,6 +212,16 @@ internal sealed class FakeCluster
 
         void Reply(TimeSpan delay, GroupReply reply) =>
             Scheduler.Schedule(delay, () => _ = call.From.IsAlive && done.TrySetResult(reply));
+    }
+
+    private FakeGroup Restored(FakeGroup group)
+    {
+        if (_backup.TryGetValue(group.Placement.Group, out byte[]? snapshot))
+        {
+            group.Restore(snapshot);
+        }
+
+        return group;
     }
 
     private TimeSpan Latency() => TimeSpan.FromMicroseconds(Random.Next(100, 1000));

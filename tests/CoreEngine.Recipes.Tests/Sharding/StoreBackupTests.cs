@@ -170,6 +170,43 @@ public sealed class StoreBackupTests
     }
 
     [Fact]
+    public async Task An_ID_from_before_a_restore_or_format_is_neither_resolved_nor_committed()
+    {
+        await using StoreCluster source = await StartAsync(1, new());
+        TransactionId saved = (await source[1].PutAsync("saved", [1])).Id;
+        byte[] backup = await BackUpAsync(source.Engines[1]);
+        TransactionId lost = (await source[1].PutAsync("lost", [1])).Id;
+        AssertCommitted(await source[1].ResolveAsync(TransactionId.Parse(lost.ToString())));
+
+        await using var restored = new DiskCluster(new(), 1);
+        _ = await restored.RestoreAsync(backup);
+        _ = await restored.StartAllAsync();
+        await using StoreCluster formatted = await StartAsync(1, new());
+        foreach (ShardedStore store in (ShardedStore[])[restored[1], formatted[1]])
+        {
+            foreach (TransactionId id in new[] { saved, lost }.Select(static id => TransactionId.Parse(id.ToString())))
+            {
+                Transaction retry = store.BeginTransaction(new() { Id = id });
+                retry.Put(id.Anchor, [2]);
+                Assert.All([await retry.CommitAsync(), await store.ResolveAsync(id)], result => Assert.Equal(
+                    (Outcome.Unknown, StoreRefusalCode.HistoryChanged, id),
+                    (result.Outcome, result.Refusal.Code, result.Id)));
+            }
+
+            Assert.Null(await store.GetAsync("lost"));
+            AssertRefused(StoreRefusalCode.Aborted, await store.ResolveAsync(await NewIdAsync(store)));
+        }
+
+        Assert.Equal([1], await restored[1].GetAsync("saved"));
+
+        static async Task<TransactionId> NewIdAsync(ShardedStore store)
+        {
+            AssertCommitted(await store.PutAsync("new", [1]));
+            return store.NewTransactionId("new");
+        }
+    }
+
+    [Fact]
     public async Task A_backup_of_single_groups_as_older_releases_took_it_restores_with_a_warning()
     {
         await using StoreCluster source = await StartAsync(1, new() { MapGroup = 100 });

@@ -221,9 +221,19 @@ public sealed class ClientTests
     });
 
     [Fact]
-    public void A_mistyped_ID_does_not_parse()
+    public void An_ID_without_a_history_has_the_released_text()
     {
         var id = new TransactionId(new RequestId("account/1", 1UL << 56, 42));
+
+        Assert.Equal("GOLDEN", id.ToString());
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1UL << 34)]
+    public void A_mistyped_ID_does_not_parse(ulong history)
+    {
+        var id = new TransactionId(new RequestId("account/1", 1UL << 56, 42), history);
         string text = id.ToString();
 
         Assert.Equal(id, TransactionId.Parse(text));

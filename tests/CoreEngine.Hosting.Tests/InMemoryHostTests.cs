@@ -12,6 +12,7 @@ using CoreEngine.Model;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Locks;
 using CoreEngine.Recipes.Outbox;
+using CoreEngine.Recipes.Sharding;
 using Microsoft.AspNetCore.Mvc.Testing;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Configuration;
@@ -132,6 +133,31 @@ public sealed class InMemoryHostTests
 
         IGroup<Tally> restored = host.Services.GetRequiredService<IGroup<Tally>>();
         Assert.Equal(6, (await restored.ProposeAsync(new Add("tea"))).Reply.Value);
+    }
+
+    [Fact]
+    public async Task A_test_starts_from_a_backup_of_a_store_on_several_replicas()
+    {
+        var options = new ShardedStoreOptions
+        {
+            InitialRanges = [new(new(default, "m"), [1]), new(new("m", null), [2])],
+            Timeout = TimeSpan.FromMinutes(1),
+        };
+        await using var cluster = await InMemoryCluster.StartAsync(2, static it => it with { Shards = 2 });
+        await using ShardedStore first = await ShardedStore.OpenAsync(cluster[1], "store", options);
+        await using ShardedStore second = await ShardedStore.OpenAsync(cluster[2], "store", options);
+        Assert.True((await first.PutAsync("ada", [1])).IsCommitted);
+        Assert.True((await second.PutAsync("zoe", [2])).IsCommitted);
+        string path = Path.GetTempFileName();
+        await using var file = new FileStream(
+            path, FileMode.Open, FileAccess.Write, FileShare.Read, 0, FileOptions.DeleteOnClose);
+        _ = await cluster[1].BackupAsync(file);
+
+        using IHost host = await StartAsync(engine => engine.AddShardedStore(options: options), path);
+
+        ShardedStore restored = host.Services.GetRequiredService<ShardedStore>();
+        Assert.Equal([1], await restored.GetAsync("ada"));
+        Assert.Equal([2], await restored.GetAsync("zoe"));
     }
 
     private static async Task<IHost> StartAsync(Action<CoreEngineBuilder> add, string? backup = null)

@@ -5,6 +5,8 @@ using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Recipes;
+using CoreEngine.Recipes.Sharding;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Commands;
@@ -51,6 +53,32 @@ public sealed class VerifyTests
                 Assert.Contains("repairable from peers", output, StringComparison.Ordinal);
             }
         }
+    }
+
+    [Theory]
+    [InlineData(false, @"store 'shop', ID 100, 2 range\(s\) at one timestamp")]
+    [InlineData(true, "warning: .* store 'shop' .* each at its own moment")]
+    public async Task ABackupsStoreIsDescribed(bool isOld, string expected)
+    {
+        using var home = new TemporaryDirectory();
+        await using InMemoryCluster cluster = await InMemoryCluster.StartAsync(1);
+        var options = new ShardedStoreOptions
+        {
+            MapGroup = 100,
+            InitialRanges = [new(new(default, "m")), new(new("m", null))],
+            Timeout = TimeSpan.FromMinutes(1),
+        };
+        await using ShardedStore? store = isOld ? null : await ShardedStore.OpenAsync(cluster[1], "shop", options);
+        _ = isOld ? await cluster.OpenGroupAsync("shop@map", static () => new MapMachine(1)) : null;
+        await using (FileStream file = File.Create(home.File("backup")))
+        {
+            _ = await cluster[1].BackupAsync(file);
+        }
+
+        (int code, string output, _) = await ShowTests.Run("verify", home.File("backup"));
+
+        Assert.Equal(ExitCode.Ok, code);
+        Assert.Matches(expected, output);
     }
 
     private static async Task WriteAsync(string directory)

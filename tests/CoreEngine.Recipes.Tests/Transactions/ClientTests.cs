@@ -225,7 +225,7 @@ public sealed class ClientTests
     {
         var id = new TransactionId(new RequestId("account/1", 1UL << 56, 42));
 
-        Assert.Equal("GOLDEN", id.ToString());
+        Assert.Equal("AQlhY2NvdW50LzGAgICAgICAgAEqAAAAAAAAAOn65vopX-z0", id.ToString());
     }
 
     [Theory]

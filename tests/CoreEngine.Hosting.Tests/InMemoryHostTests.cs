@@ -153,7 +153,8 @@ public sealed class InMemoryHostTests
             path, FileMode.Open, FileAccess.Write, FileShare.Read, 0, FileOptions.DeleteOnClose);
         _ = await cluster[1].BackupAsync(file);
 
-        using IHost host = await StartAsync(engine => engine.AddShardedStore(options: options), path);
+        using IHost host = await StartAsync(
+            engine => engine.AddGroup<Tally>("shop").AddShardedStore(options: options), path);
 
         ShardedStore restored = host.Services.GetRequiredService<ShardedStore>();
         Assert.Equal([1], await restored.GetAsync("ada"));

@@ -13,7 +13,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Backup;
 
-/// <summary>Selects the groups, documents and group owners of a running engine and writes them into one backup.</summary>
+/// <summary>Selects the groups, documents and owners of a running engine and writes them into one backup.</summary>
 internal static class EngineBackup
 {
     private const int ConcurrentSnapshotsMax = 4;

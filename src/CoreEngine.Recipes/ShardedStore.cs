@@ -30,7 +30,8 @@ public sealed partial class ShardedStore : IAsyncDisposable
         _client = new StoreClient(_router, settings.Options.Timeout);
 
         // Registered while any of its groups is open, so that a backup never copies them one by one.
-        _registration = engine.Register(new StoreOwner(settings, new StoreBackup(_router, _client, Name)));
+        _registration = engine.Register(new StoreOwner(
+            replica, settings, new StoreBackup(_router, _client, Name), new RangePlacer(_router, _map, settings)));
         _disposal = new(() => StopAsync(replica));
     }
 
@@ -52,12 +53,15 @@ public sealed partial class ShardedStore : IAsyncDisposable
         Engine engine, string name, ShardedStoreOptions? options = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(engine);
-        var settings = new StoreSettings(name, options ?? new(), engine.Replicas);
+        IReadOnlyList<StoredGroup> stored = await engine.ListGroupsAsync(cancellationToken).ConfigureAwait(false);
+        bool exists = engine.Members.Count == 0 || stored.Any(it => it.Name == name + "@map"
+            || Placement.FromName(name, it) is not null);
+        var settings = new StoreSettings(name, options ?? new(), engine.Replicas, exists);
         var replica = new EngineReplica(engine, settings);
         var store = new ShardedStore(engine, replica, settings);
         try
         {
-            await replica.StartAsync(cancellationToken).ConfigureAwait(false);
+            await replica.StartAsync(stored, cancellationToken).ConfigureAwait(false);
         }
         catch
         {

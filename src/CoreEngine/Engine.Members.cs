@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Model;
 
 namespace CoreEngine;
 
@@ -11,11 +12,12 @@ public sealed partial class Engine
 {
     /// <summary>The cluster's current members as far as this replica knows, in order of ID. It is empty while this
     /// replica waits to be added.</summary>
-    public IReadOnlyList<Member> Members =>
-        [.. Groups.SelectMany(static it => it.Members.Members).DistinctBy(it => it.Replica).OrderBy(it => it.Replica)];
+    /// <remarks>They are the members of the groups that were opened without <see cref="GroupOptions.InitialMembers"/>.
+    /// Until such a group has formed, they are this replica and its peers.</remarks>
+    public IReadOnlyList<Member> Members => _host.Members;
 
     /// <summary>The unfinished change that this replica coordinates, or null.</summary>
-    public ReplicaChange? PendingReplicaChange => null;
+    public ReplicaChange? PendingReplicaChange => _host.Changes.Pending;
 
     /// <summary>Adds, replaces or retires machines in all groups, documents and stores.</summary>
     /// <remarks>New replicas become voters before old ones are removed. Once it has begun, the change continues in
@@ -34,17 +36,36 @@ public sealed partial class Engine
         IReadOnlyList<Peer> add,
         IReadOnlyList<uint> remove,
         IProgress<string>? progress = null,
-        CancellationToken cancellationToken = default) => throw new NotSupportedException();
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(add);
+        ArgumentNullException.ThrowIfNull(remove);
+        OptionsCheck.Require(add.Count + remove.Count > 0, nameof(add), "or remove must name a replica");
+        OptionsCheck.Require(AreValid([.. remove]), nameof(remove), "must have distinct replica IDs from 1");
+        OptionsCheck.Require(
+            AreValid([.. add.Select(static peer => peer?.Replica ?? 0)]) && add.All(static peer =>
+                Peer.TryParseEndPoint($"{peer.EndPoint}", out _) && !Peers.MemberAddress.IsWildcard(peer.EndPoint)),
+            nameof(add),
+            "must have distinct replica IDs from 1, and addresses that other replicas can connect to");
+        return _host.Changes.ChangeAsync(new(add, remove), progress, cancellationToken);
+
+        static bool AreValid(uint[] ids) => ids.Length <= Limits.ReplicasMax && ids.Except([0u]).Count() == ids.Length;
+    }
 
     /// <summary>Stops the <see cref="PendingReplicaChange"/>. Its completed steps are not undone.</summary>
     /// <returns>False if this replica coordinates no change.</returns>
-    public Task<bool> AbandonReplicaChangeAsync() => throw new NotSupportedException();
+    public Task<bool> AbandonReplicaChangeAsync() => _host.Changes.StopAsync(abandons: true);
 
-    /// <summary>After a majority is permanently lost, makes this replica the only member of each of its groups that
-    /// has no quorum. See <see cref="Group.ForceRecoverAsync"/>. Then call <see cref="ChangeReplicasAsync"/>.</summary>
+    /// <summary>After a majority is permanently lost, reduces every group without a quorum to one running voter: this
+    /// replica if it is one. Then call <see cref="ChangeReplicasAsync"/>.</summary>
+    /// <remarks>See <see cref="Group.ForceRecoverAsync"/>. It is refused if every group has a quorum.</remarks>
     /// <param name="acceptDataLoss">Must be true, to confirm that acknowledged commands may be lost.</param>
     /// <param name="cancellationToken">Stops the wait, not the recovery.</param>
     /// <exception cref="ArgumentException"><paramref name="acceptDataLoss"/> is false.</exception>
     public Task<ReplicaChangeResult> ForceRecoverAsync(
-        bool acceptDataLoss, CancellationToken cancellationToken = default) => throw new NotSupportedException();
+        bool acceptDataLoss, CancellationToken cancellationToken = default)
+    {
+        OptionsCheck.Require(acceptDataLoss, nameof(acceptDataLoss), "must be true: acknowledged commands may be lost");
+        return _host.Changes.ForceAsync(cancellationToken);
+    }
 }

@@ -45,7 +45,8 @@ public sealed partial class Engine : IAsyncDisposable
     /// <summary>This replica's ID.</summary>
     public uint Replica => _host.Options.Replica;
 
-    /// <summary>The IDs of this replica and its <see cref="EngineOptions.Peers"/>, in ascending order.</summary>
+    /// <summary>The IDs of this replica, its <see cref="EngineOptions.Peers"/> and the cluster's
+    /// <see cref="Members"/>, in ascending order.</summary>
     public IReadOnlyList<uint> Replicas => _host.ConfiguredReplicas();
 
     /// <summary>The other members of this replica's groups and documents, in order of ID. Until one has formed, they

@@ -16,6 +16,7 @@ using CoreEngine.IO.Transport;
 using CoreEngine.IO.Transport.Tls;
 using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Reconfiguration;
 using CoreEngine.Recovery;
 
 namespace CoreEngine;
@@ -45,6 +46,7 @@ internal sealed class EngineHost
         DirectoryLock? directoryLock,
         TransportListener? listener,
         CredentialStore? credentials,
+        ShardStorage[] storages,
         EngineShard[] shards,
         ShardPlacement placement)
     {
@@ -58,6 +60,9 @@ internal sealed class EngineHost
         Catalog = new DocumentCatalog(this, _documents);
         _seed = options.Seed != 0 ? options.Seed : BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
         _log = log;
+        Changes = new ReplicaChanges(this);
+        Roster = new Roster(options, [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()]);
+        Array.ForEach(shards, shard => shard.Loop.Shard.Roster = Roster);
         _stopped = EndAsync();
     }
 
@@ -66,6 +71,20 @@ internal sealed class EngineHost
     internal DocumentCatalog Catalog { get; }
 
     internal GroupOwners Owners { get; } = new();
+
+    internal Roster Roster { get; }
+
+    internal ReplicaChanges Changes { get; }
+
+    /// <inheritdoc cref="Engine.Members"/>
+    internal Member[] Members =>
+    [
+        .. (Roster.Rows is [_, ..] rows ? rows.DistinctBy(static row => row.Replica).Select(Member.Of)
+            : _shards.SelectMany(static shard => shard.Groups).FirstOrDefault() is
+                { Runtime.Options.Byzantine: not null } group ? group.Members.Members
+            : (Roster.IsJoining ? [] : Roster.InitialMembers).Select(static id => new Member { Replica = id }))
+            .Select(member => member with { EndPoint = member.EndPoint ?? Loop.Shard.AddressOf(member.Replica) }),
+    ];
 
     /// <summary>The first shard's loop.</summary>
     internal EngineLoop Loop => _shards[0].Loop;
@@ -151,7 +170,7 @@ internal sealed class EngineHost
     }
 
     internal uint[] ConfiguredReplicas() =>
-        [.. Options.Peers.Select(static peer => peer.Replica).Append(Options.Replica).Order()];
+        [.. Roster.Configured.Union(Roster.Rows.Select(static row => row.Replica)).Order()];
 
     /// <summary>Any thread.</summary>
     internal bool ReloadCredentials()
@@ -172,7 +191,9 @@ internal sealed class EngineHost
     internal ValueTask<Group> OpenGroupAsync(
         string name, IStateMachine machine, GroupOptions options, CancellationToken cancellationToken)
     {
-        var membership = new GroupMembership(ConfiguredReplicas(), _seed, Incarnation);
+        bool isCurrent = Roster.Spans(options) && Roster.HasGroups && !Roster.IsJoining;
+        uint[] members = isCurrent ? Roster.InitialMembers : Roster.Configured;
+        var membership = new GroupMembership(members, _seed, Incarnation) { IsCurrent = isCurrent };
         EngineShard shard = _shards[_placement.Place(options.Group, options.Shard)];
         RequireProtocol(options.Factory.Kind, name);
         return shard.OpenGroupAsync(new GroupRequest(name, machine, options), membership, cancellationToken);
@@ -228,6 +249,7 @@ internal sealed class EngineHost
                 "the engine cannot be disposed from inside Apply or a query: the shard would wait for itself");
         }
 
+        _ = await Changes.StopAsync(abandons: false).ConfigureAwait(false);
         if (Interlocked.Exchange(ref _disposed, 1) == 0)
         {
             Array.ForEach(_shards, static shard => shard.Close());
@@ -283,7 +305,7 @@ internal sealed class EngineHost
 
         Array.ForEach(transports, static opened => opened.Start());
         listener.Acceptor.Start();
-        var host = new EngineHost(options, log, directoryLock, listener, credentials, shards, placement);
+        var host = new EngineHost(options, log, directoryLock, listener, credentials, storages, shards, placement);
         return host.Start(storages, undo);
     }
 
@@ -301,7 +323,7 @@ internal sealed class EngineHost
             shards[shard] = new EngineShard(options, storage, transport);
         }
 
-        return new EngineHost(options, log, null, null, null, shards, placement).Start(storages, undo);
+        return new EngineHost(options, log, null, null, null, storages, shards, placement).Start(storages, undo);
     }
 
     private static void RecallGroups(ShardPlacement placement, ShardStorage storage)
@@ -321,6 +343,7 @@ internal sealed class EngineHost
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
         _log.Flush();
+        Changes.Start();
         bool hasPartitions = _placement.Contains(DocumentPartitions.NumberOf(0));
         if (_placement.Contains(ControlGroup.Number) && (hasPartitions || !isControlUnused))
         {

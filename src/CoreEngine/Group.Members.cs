@@ -21,28 +21,10 @@ public sealed partial class Group
         get
         {
             Configuration configuration = _runtime.Configuration;
-            List<Member> members = [];
-            foreach (ConfigurationMember row in configuration.Members)
-            {
-                members.Add(new Member
-                {
-                    Replica = row.Replica,
-                    Kind = row.Kind,
-                    Incarnation = row.Incarnation,
-                    Priority = row.Priority,
-                    Weight = row.Weight,
-                    Domain = row.Domain,
-                    EndPoint = MemberAddress.Parse(row.Address),
-                    IsPromoted = row.IsPromoted,
-                    IsOutgoing = row.IsOutgoingVoter,
-                    Key = row.Key,
-                });
-            }
-
             return new Membership(
                 configuration.Epoch,
                 configuration.IsJoint,
-                members,
+                Array.ConvertAll(configuration.Members.ToArray(), Member.Of),
                 configuration.ElectionSize,
                 configuration.CommitSize,
                 configuration.ForcedEpoch,

@@ -1,5 +1,6 @@
 using System.Collections.Generic;
 using System.Threading;
+using System.Threading.Tasks;
 
 namespace CoreEngine;
 
@@ -12,6 +13,25 @@ public interface IGroupOwner
 
     /// <summary>Whether a group of this name belongs to the component.</summary>
     bool Owns(string group);
+
+    /// <summary>Whether the component replaces one of its groups instead of changing its members. Otherwise
+    /// <see cref="Engine.ChangeReplicasAsync"/> treats the group like any other.</summary>
+    bool HasFixedMembers(string group) => false;
+
+    /// <summary>Takes a short step towards placing the groups with fixed members. It is called repeatedly on the
+    /// coordinating replica, after the new replicas were added and before the old ones are removed.</summary>
+    /// <param name="change">The change.</param>
+    /// <param name="members">The cluster's members after it.</param>
+    /// <param name="degraded">The IDs of the groups that have lost a member's disk or were recovered by force.</param>
+    /// <param name="isCheck">True before the change begins: change nothing, and return a reason to refuse it.</param>
+    /// <param name="cancellationToken">Fires when the change is abandoned or the engine closes.</param>
+    /// <returns>A progress line, or null if nothing is left to do.</returns>
+    Task<string?> MoveGroupsAsync(
+        ReplicaChange change,
+        IReadOnlyList<uint> members,
+        IReadOnlySet<uint> degraded,
+        bool isCheck,
+        CancellationToken cancellationToken) => Task.FromResult<string?>(null);
 
     /// <summary>Supplies the component's whole state to <see cref="Engine.BackupAsync"/>, as at least one group.
     /// </summary>

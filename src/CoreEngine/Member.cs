@@ -43,6 +43,20 @@ public sealed record Member
 
     /// <summary>The member's public key in a HotStuff group.</summary>
     public Model.Signing.MemberKey? Key { get; init; }
+
+    internal static Member Of(Protocol.Membership.ConfigurationMember row) => new()
+    {
+        Replica = row.Replica,
+        Kind = row.Kind,
+        Incarnation = row.Incarnation,
+        Priority = row.Priority,
+        Weight = row.Weight,
+        Domain = row.Domain,
+        EndPoint = Peers.MemberAddress.Parse(row.Address),
+        IsPromoted = row.IsPromoted,
+        IsOutgoing = row.IsOutgoingVoter,
+        Key = row.Key,
+    };
 }
 
 /// <summary>A group's configuration.</summary>

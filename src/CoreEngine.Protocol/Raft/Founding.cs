@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using CoreEngine.Model;
+using CoreEngine.Protocol.Log;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Wire;
 
@@ -24,6 +25,23 @@ internal static class Founding
     /// <summary>This replica is to found its group, and has not: it neither votes nor acknowledges.</summary>
     internal static bool IsOpen(RaftState state) =>
         state.ConfigEpoch == 0 && state.Founders is not null && !state.IsFoundedElsewhere;
+
+    /// <summary>Starts again with other initial members, unless the group is known to have formed.</summary>
+    /// <remarks>One that has formed with the earlier members says so when asked, and the new ones must all agree.
+    /// </remarks>
+    /// <param name="mayBegin">Whether an empty replica that was waiting to be added becomes an initial member.</param>
+    internal static void Replan(RaftState state, ReadOnlySpan<uint> voters, int level, bool mayBegin)
+    {
+        bool isEmpty = state is { ConfigEpoch: 0, Term: 0, LastIndex: 0, Repair.Doubt: StateLoss.None };
+        if (state.Options.Founders is { } plan
+            ? IsOpen(state) && !state.IsFounded && IdDigest(plan) != IdDigest(Configuration.OfVoters(voters))
+            : mayBegin && isEmpty)
+        {
+            state.Options.Founders = Configuration.OfVoters(voters, level);
+            (state.Founders, state.FounderTables) = (new ulong[voters.Length], new uint[voters.Length]);
+            (state.PlanDigest, state.FoundingDeadlineNs, state.FoundingPauseNs) = (0, state.NowNs, 0);
+        }
+    }
 
     /// <summary>Time moves: asks who has not answered.</summary>
     internal static void Tick(RaftState state, Outputs outputs)
@@ -84,7 +102,9 @@ internal static class Founding
             foreach (ConfigurationMember member in agreed.Members)
             {
                 var row = new FoundReplyBody(agreed.Epoch, member.Incarnation, body.Plan, member.Replica);
-                Fill(state, ref outputs.Send(), MessageType.FoundReply, message.Header.From, row);
+                ref OutboundMessage reply = ref outputs.Send();
+                Fill(state, ref reply, MessageType.FoundReply, message.Header.From, row);
+                reply.Header = reply.Header with { Sequence = IdDigest(agreed) };
             }
 
             return ReceiveResult.Accepted;
@@ -133,7 +153,7 @@ internal static class Founding
             return ReceiveResult.Accepted;
         }
 
-        return TakeRow(state, place, body, message.Header.Term, outputs);
+        return TakeRow(state, place, body, message.Header, outputs);
     }
 
     /// <summary>Each initial member hears from all the others, so they agree on the highest proposal.</summary>
@@ -160,7 +180,7 @@ internal static class Founding
     }
 
     private static ReceiveResult TakeRow(
-        RaftState state, int place, in FoundReplyBody body, ulong term, Outputs outputs)
+        RaftState state, int place, in FoundReplyBody body, in MessageHeader header, Outputs outputs)
     {
         bool isOurs = body.Replica == state.Options.Replica;
         if (state.Options.Backup != 0 && body.Epoch != Configuration.FirstEpoch)
@@ -177,9 +197,11 @@ internal static class Founding
             return ReceiveResult.Accepted;
         }
 
-        if (body.Epoch != Configuration.FirstEpoch)
+        // Older builds send no digest. They never change the initial members.
+        bool isOurPlan = header.Sequence == 0 || header.Sequence == IdDigest(state.Options.Founders!);
+        if (body.Epoch != Configuration.FirstEpoch || !isOurPlan)
         {
-            // The members have changed since: the log will say who they are.
+            // The members have changed since, or our plan has: the log will say who they are.
             state.IsFoundedElsewhere = true;
             return ReceiveResult.Accepted;
         }
@@ -187,7 +209,7 @@ internal static class Founding
         if (!state.IsFounded)
         {
             state.IsFounded = true;
-            state.FoundingTerm = term;
+            state.FoundingTerm = header.Term;
             Array.Clear(state.Founders!);
         }
 
@@ -281,6 +303,18 @@ internal static class Founding
         }
 
         return uint.Max(1, digest);
+    }
+
+    /// <summary>Of the members' replica IDs; never 0.</summary>
+    private static ulong IdDigest(Configuration configuration)
+    {
+        ulong digest = 0;
+        foreach (ConfigurationMember member in configuration.Members)
+        {
+            digest = unchecked((digest + member.Replica) * 0x9E3779B97F4A7C15UL);
+        }
+
+        return ulong.Max(1, digest);
     }
 
     /// <summary>Both sides must have been told the same: incarnations apart, which they are about to learn.</summary>

@@ -22,7 +22,7 @@ internal sealed record RaftOptions
 
     /// <summary>What the first configuration is to be, without incarnations, where <see cref="First"/> is None: this
     /// replica founds the group together with the others named. Null: it waits until it is added.</summary>
-    internal Configuration? Founders { get; init; }
+    internal Configuration? Founders { get; set; }
 
     /// <summary>Identifies the backup that this replica was restored from, or 0. All initial members must agree.
     /// </summary>

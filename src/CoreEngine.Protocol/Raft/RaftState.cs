@@ -250,10 +250,10 @@ internal sealed class RaftState
 
     /// <summary>Incarnations of the founders heard so far, by place in the plan, 0 for none yet; null when we are
     /// no founder.</summary>
-    internal readonly ulong[]? Founders;
+    internal ulong[]? Founders;
 
     /// <summary>Digest of the lives that each of them has heard of, by place, 0 while it lacks some.</summary>
-    internal readonly uint[]? FounderTables;
+    internal uint[]? FounderTables;
 
     /// <summary>Bytes of entries that may be under way to one follower now, below the options' bound.</summary>
     internal int InflightCreditBytes = int.MaxValue;

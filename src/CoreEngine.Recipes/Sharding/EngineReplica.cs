@@ -36,6 +36,12 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
 
     public IReadOnlyList<uint> Replicas => engine.Replicas;
 
+    public IReadOnlyList<uint> Members => [.. engine.Members.Select(static member => member.Replica)];
+
+    /// <summary>Whether the store is new, and its map still waits for its initial members.</summary>
+    internal bool IsUnformed => settings.MapReplicas.Contains(Replica) && Hosted.Count == 0
+        && _groups.TryGetValue(settings.MapGroup, out var map) && map.Group.Members.Epoch == 0;
+
     public TimeProvider Time => TimeProvider.System;
 
     public bool LeadsMap => _groups.TryGetValue(settings.MapGroup, out var map) && map.Group.Status.Leader == Replica;
@@ -103,10 +109,9 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         TaskScheduler.Default);
 
     /// <summary>Opens the map's group and the stored data groups. It needs no other replica.</summary>
-    internal async Task StartAsync(CancellationToken cancellationToken)
+    internal async Task StartAsync(IReadOnlyList<StoredGroup> stored, CancellationToken cancellationToken)
     {
         _handler = engine.Calls.Register(_service, HandleAsync);
-        IReadOnlyList<StoredGroup> stored = await engine.ListGroupsAsync(cancellationToken).ConfigureAwait(false);
         string mapName = settings.Name + "@map";
         _restored.AddRange(stored.Where(group => group.Name == settings.Name + "@*"));
         bool lacksMap = settings.MapReplicas.Contains(Replica) && stored.All(group => group.Id != settings.MapGroup);
@@ -125,7 +130,9 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
             }
         }
 
-        if (settings.MapReplicas.Contains(Replica))
+        // A machine that joins may have to replace one of the map's replicas.
+        if (settings.MapReplicas.Contains(Replica) || engine.Members.Count == 0
+            || stored.Any(group => group.Id == settings.MapGroup && group.Name == mapName))
         {
             var options = new GroupOptions { Group = settings.MapGroup, InitialMembers = settings.Options.MapReplicas };
             await OpenGroupAsync(mapName, new MapMachine(settings.MapGroup), options, cancellationToken)
@@ -255,6 +262,8 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         {
             case CallKind.Survey:
                 return new(new GroupReply(GroupOutcome.Applied, GroupState.EncodeAll(Hosted)));
+            case CallKind.IsJoining when engine.Members.Count == 0:
+                return new(new GroupReply(GroupOutcome.Applied));
             case CallKind.Wake:
                 Woken?.Invoke();
                 return new(new GroupReply(GroupOutcome.Applied));

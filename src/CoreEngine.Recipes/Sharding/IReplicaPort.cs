@@ -18,6 +18,9 @@ internal enum CallKind : byte
 
     /// <summary>Makes the replica read the map now.</summary>
     Wake = 4,
+
+    /// <summary>Is refused unless the replica has yet to join the cluster's groups.</summary>
+    IsJoining = 5,
 }
 
 internal readonly record struct GroupCall(
@@ -28,8 +31,11 @@ internal interface IReplicaPort
 {
     uint Replica { get; }
 
-    /// <summary>This replica and its peers.</summary>
+    /// <summary>This replica, its peers and the cluster's members.</summary>
     IReadOnlyList<uint> Replicas { get; }
+
+    /// <summary>The cluster's members. They exclude retired replicas that are still listed as peers.</summary>
+    IReadOnlyList<uint> Members => Replicas;
 
     TimeProvider Time { get; }
 

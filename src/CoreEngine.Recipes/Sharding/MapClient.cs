@@ -154,12 +154,21 @@ internal sealed class MapClient(IReplicaPort port, StoreRouter router, StoreSett
                 + $"distinct replicas of the cluster ({string.Join(", ", port.Replicas)})."));
         }
 
-        int count = wanted?.Length ?? settings.ReplicasPerGroup;
+        // A machine may host ranges without being a member of the other groups, unless it was retired from them.
+        List<uint> candidates = [.. wanted ?? port.Members];
+        foreach (uint other in wanted is null ? running.Except(port.Members) : [])
+        {
+            GroupReply reply = await port.CallAsync(other, new(CallKind.IsJoining), cancellationToken)
+                .ConfigureAwait(false);
+            candidates.AddRange(reply.Outcome == GroupOutcome.Applied ? [other] : []);
+        }
+
+        int count = wanted?.Length ?? settings.SizeAmong(candidates.Count);
         HashSet<uint> seen = [.. running];
         while (true)
         {
             uint[] hosts = Placement.Choose(
-                seen.Intersect(wanted ?? port.Replicas), count, map.Groups.Values.Select(static it => it.Replicas));
+                seen.Intersect(candidates).Order(), count, map.Groups.Values.Select(static it => it.Replicas));
             if (hosts.Length == count)
             {
                 return (hosts, null);

@@ -66,8 +66,8 @@ internal sealed class Mover(IReplicaPort port, StoreRouter router, StoreSettings
             return null;
         }
 
-        return MapCommands.Create(
-            map.IsRestoring ? settings.PlaceRestored(map.Owners, port.Replicas) : settings.Layout);
+        return MapCommands.Create(settings.Place(
+            map.IsRestoring ? map.Owners.Ranges.Select(static range => range.Start) : settings.Starts, port.Members));
     }
 
     private async Task<ReadOnlyMemory<byte>?> CreateGroupsAsync(MapState map, CancellationToken cancellationToken)

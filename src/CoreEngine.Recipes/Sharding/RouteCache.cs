@@ -15,6 +15,8 @@ internal sealed class GroupHosts(IReadOnlyList<uint> replicas, uint self)
 
     internal uint Preferred => Volatile.Read(ref _preferred);
 
+    internal bool Is(IEnumerable<uint> others) => replicas.SequenceEqual(others);
+
     /// <summary>Concurrent failures at one replica skip only that one.</summary>
     internal void Skip(uint failed) => Interlocked.CompareExchange(
         ref _preferred, replicas.SkipWhile(replica => replica != failed).Skip(1).FirstOrDefault(replicas[0]), failed);

@@ -17,7 +17,7 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
 
     private const int MaxBackoffMs = 100;
 
-    private readonly GroupHosts _mapHosts = new(mapReplicas, port.Replica);
+    private volatile GroupHosts _mapHosts = new(mapReplicas, port.Replica);
     private volatile CachedMap? _map;
     private volatile bool _isClosed;
     private ulong _history;
@@ -80,7 +80,7 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
     /// <summary>Makes one attempt at a group, skipping the replicas that are unreachable or do not run it.</summary>
     internal async ValueTask<GroupReply> SendAsync(GroupCall call, CancellationToken cancellationToken)
     {
-        GroupHosts? hosts = call.Group == mapGroup ? _mapHosts : Routes.HostsOf(call.Group);
+        GroupHosts? hosts = call.Group == mapGroup ? FindMapHosts() : Routes.HostsOf(call.Group);
         for (int left = hosts?.Count ?? 0; left > 0 && !_isClosed; left--)
         {
             uint replica = hosts!.Preferred;
@@ -163,6 +163,13 @@ internal sealed class StoreRouter(IReplicaPort port, uint mapGroup, IReadOnlyLis
         {
             _ = port.CallAsync(replica, new(CallKind.Wake), CancellationToken.None).AsTask();
         }
+    }
+
+    /// <summary>A change of machines can put the map on any replica. One without it refuses at once.</summary>
+    private GroupHosts FindMapHosts()
+    {
+        uint[] all = [.. mapReplicas.Union(port.Replicas)];
+        return _mapHosts.Is(all) ? _mapHosts : _mapHosts = new GroupHosts(all, port.Replica);
     }
 
     private async Task RefreshFromMapAsync()

@@ -13,8 +13,9 @@ internal sealed record StoreSettings
     /// <summary>The engine keeps the highest IDs for its own groups.</summary>
     private const uint MaxMapGroup = 0xFF00_0000;
 
+    /// <param name="exists">The store has been created, so the options may name replicas that have left since.</param>
     /// <exception cref="ArgumentException">The name or an option is invalid.</exception>
-    internal StoreSettings(string name, ShardedStoreOptions options, IReadOnlyList<uint> replicas)
+    internal StoreSettings(string name, ShardedStoreOptions options, IReadOnlyList<uint> replicas, bool exists = false)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         byte[] utf8 = System.Text.Encoding.UTF8.GetBytes(name);
@@ -27,7 +28,6 @@ internal sealed record StoreSettings
         Options = options;
         MapGroup = options.MapGroup ?? 0x8000_0000 + ((uint)(ShardingWire.Hash(utf8) % 2000) * MapState.GroupIds);
         MapReplicas = [.. options.MapReplicas ?? replicas];
-        ReplicasPerGroup = options.ReplicasPerGroup ?? int.Min(3, replicas.Count);
         SliceBytes = options.SliceBytes;
         Require(MapGroup is > 0 and <= MaxMapGroup, nameof(options.MapGroup), $"must be from 1 to {MaxMapGroup}");
         Require(SliceBytes is >= 1024 and <= 64 << 20, nameof(options.SliceBytes), "must be from 1 KiB to 64 MiB");
@@ -37,14 +37,21 @@ internal sealed record StoreSettings
             nameof(options.Timeout),
             "must be positive and at most a day");
         Require(
-            ReplicasPerGroup > 0 && ReplicasPerGroup <= int.Min(Placement.MaxReplicas, replicas.Count),
+            options.ReplicasPerGroup is null or (> 0 and <= Placement.MaxReplicas)
+                && (exists || !(options.ReplicasPerGroup > replicas.Count)),
             nameof(options.ReplicasPerGroup),
             $"must be from 1 to {Placement.MaxReplicas}, and at most the cluster's {replicas.Count} replicas");
         Require(
-            MapReplicas.Count > 0 && MapReplicas.Intersect(replicas).Count() == MapReplicas.Count,
+            MapReplicas.Count > 0 && MapReplicas.Distinct().Count(IsKnown) == MapReplicas.Count,
             nameof(options.MapReplicas),
             $"must be distinct replicas of the cluster ({string.Join(", ", replicas)})");
-        Layout = PlaceRanges(options.InitialRanges is { Count: > 0 } ranges ? ranges : [new(KeyRange.All)], replicas);
+        Starts = Validate(options.InitialRanges is { Count: > 0 } ranges ? ranges : [new(KeyRange.All)], IsKnown);
+        Require(
+            MapCommands.Create(Place(Starts, replicas)).Length <= MapState.MaxBytes / 2,
+            nameof(options.InitialRanges),
+            $"needs more than {MapState.MaxBytes / 2} bytes; use fewer ranges or shorter keys");
+
+        bool IsKnown(uint replica) => exists || replicas.Contains(replica);
     }
 
     internal string Name { get; }
@@ -55,27 +62,28 @@ internal sealed record StoreSettings
 
     internal IReadOnlyList<uint> MapReplicas { get; }
 
-    internal int ReplicasPerGroup { get; }
-
     internal int SliceBytes { get; init; }
 
     /// <summary>With one oversized item on top, a chunk still fits in a command.</summary>
     internal int ChunkBytes { get; init; } = 192 * 1024;
 
-    internal IReadOnlyList<(StoreKey Start, uint[] Replicas)> Layout { get; }
+    /// <summary>The first keys of the initial ranges, in order.</summary>
+    internal IReadOnlyList<StoreKey> Starts { get; }
 
-    /// <summary>Places the ranges of a backup: as the options do if they can, or on the least used replicas.</summary>
-    internal List<(StoreKey Start, uint[] Replicas)> PlaceRestored(
-        RangeTable<uint> ranges, IReadOnlyList<uint> replicas)
+    /// <summary>The size of a group whose replicas the store picks from so many.</summary>
+    internal int SizeAmong(int replicas) => int.Clamp(replicas, 1, Options.ReplicasPerGroup ?? 3);
+
+    /// <summary>Places new or restored ranges: as the options do if they can, or on the least used replicas.</summary>
+    internal List<(StoreKey Start, uint[] Replicas)> Place(IEnumerable<StoreKey> starts, IReadOnlyList<uint> replicas)
     {
         List<(StoreKey Start, uint[] Replicas)> layout = [];
-        foreach ((StoreKey start, _) in ranges.Ranges)
+        foreach (StoreKey start in starts)
         {
             IReadOnlyList<uint>? wanted =
                 Options.InitialRanges?.FirstOrDefault(it => it.Range.Contains(start))?.Replicas;
             layout.Add((start, wanted?.All(replicas.Contains) == true
                 ? [.. wanted.Order()]
-                : Placement.Choose(replicas, ReplicasPerGroup, layout.Select(static placed => placed.Replicas))));
+                : Placement.Choose(replicas, SizeAmong(replicas.Count), layout.Select(static it => it.Replicas))));
         }
 
         return layout;
@@ -89,11 +97,10 @@ internal sealed record StoreSettings
         }
     }
 
-    private List<(StoreKey, uint[])> PlaceRanges(IReadOnlyList<InitialRange> ranges, IReadOnlyList<uint> replicas)
+    private static StoreKey[] Validate(IReadOnlyList<InitialRange> ranges, Func<uint, bool> isKnown)
     {
         const string Option = nameof(ShardedStoreOptions.InitialRanges);
         Require(ranges.Count <= MapState.MaxRanges, Option, $"has more than {MapState.MaxRanges} ranges");
-        List<(StoreKey Start, uint[] Replicas)> layout = [];
         StoreKey? end = default(StoreKey);
         foreach ((KeyRange range, IReadOnlyList<uint>? wanted) in ranges.OrderBy(static it => it.Range.Start))
         {
@@ -102,21 +109,13 @@ internal sealed record StoreSettings
             Require(order >= 0, Option, $"has the range {range}, which overlaps the one before it");
             Require(order == 0, Option, $"leaves a gap before the range {range}");
             Require(
-                wanted is null || (Placement.IsValid(wanted) && wanted.All(replicas.Contains)),
+                wanted is null || (Placement.IsValid(wanted) && wanted.All(isKnown)),
                 Option,
                 $"must place {range} on 1 to {Placement.MaxReplicas} distinct replicas of the cluster");
-            uint[] hosts = wanted is null
-                ? Placement.Choose(replicas, ReplicasPerGroup, layout.Select(static placed => placed.Replicas))
-                : [.. wanted.Order()];
-            layout.Add((range.Start, hosts));
             end = range.End;
         }
 
         Require(end is null, Option, "leaves a gap after the last range, which must have no end");
-        Require(
-            MapCommands.Create(layout).Length <= MapState.MaxBytes / 2,
-            Option,
-            $"needs more than {MapState.MaxBytes / 2} bytes; use fewer ranges or shorter keys");
-        return layout;
+        return [.. ranges.Select(static it => it.Range.Start).Order()];
     }
 }

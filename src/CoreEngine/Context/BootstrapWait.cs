@@ -60,5 +60,6 @@ internal static class BootstrapWait
         InitialMembers(group).Where((_, index) => ((missing >> index) & 1) != 0);
 
     private static IReadOnlyList<uint> InitialMembers(GroupContext group) => group.Options.InitialMembers
+        ?? group.Shard.Roster?.InitialMembers
         ?? [.. group.EngineOptions.Peers.Select(static peer => peer.Replica).Append(group.Shard.Replica).Order()];
 }

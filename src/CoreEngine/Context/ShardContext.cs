@@ -103,7 +103,10 @@ internal sealed class ShardContext
 
     internal static long Nanoseconds(TimeSpan span) => span.Ticks * 100;
 
-    /// <summary>Where a replica listens by the host's options; null when they do not name it.</summary>
+    /// <summary>Shared by the engine's shards. Null in the simulator.</summary>
+    internal Roster? Roster { get; set; }
+
+    /// <summary>Where a replica listens by the host's options, or else by the roster; null if unknown.</summary>
     internal EndPoint? AddressOf(uint replica)
     {
         if (replica == Replica)
@@ -119,7 +122,7 @@ internal sealed class ShardContext
             }
         }
 
-        return null;
+        return Roster?.AddressOf(replica);
     }
 
     /// <summary>Sets the time for the turn that begins.</summary>

@@ -193,7 +193,7 @@ internal sealed class DocumentOpening(
             return await host.OpenGroupAsync(name, CreateMachine(), local, CancellationToken.None)
                 .ConfigureAwait(false);
         }
-        catch (EngineOpenException damage) when (damage.IsDamage && host.Options.Peers.Count > 0)
+        catch (EngineOpenException damage) when (damage.IsDamage && host.ConfiguredReplicas().Length > 1)
         {
             host.Options.Report(
                 LogEvent.CorruptionFound,

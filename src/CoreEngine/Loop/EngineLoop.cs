@@ -216,6 +216,7 @@ internal sealed class EngineLoop
         Schedule.Add(group);
         Shard.Groups.Add(group.Context);
         Identities.Add(group.Context);
+        Shard.Roster?.Update(group.Options, Protocol.Membership.Configuration.None, group.Configuration);
         group.Publish();
         PeerConnections.Opened(group.Configuration);
         if (group.Options.InitialMembers is not null || group.Options.Join)
@@ -231,6 +232,7 @@ internal sealed class EngineLoop
         Services.GroupRemoved(group, Schedule.Remove(group));
         _ = Shard.Groups.Remove(group.Context);
         Shard.GroupsClosed++;
+        Shard.Roster?.Update(group.Options, group.Context.Configuration, Protocol.Membership.Configuration.None);
         Identities.Remove(group.Context);
         Proposals.Places.GroupClosed();
         Latencies?.GroupClosed(group);

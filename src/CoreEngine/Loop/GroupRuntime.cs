@@ -246,6 +246,7 @@ internal sealed class GroupRuntime : IGroupControl
         if (!ReferenceEquals(latest, Configuration))
         {
             Driver.MembersChanged(Configuration, latest);
+            _loop.Shard.Roster?.Update(Options, Configuration, latest);
             _loop.PeerConnections.Changed(Configuration, latest);
             Context.Configuration = latest;
         }

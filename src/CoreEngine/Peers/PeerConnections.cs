@@ -21,6 +21,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
     private readonly List<uint> _leaving = [];
     private long _nextCallNs;
     private Configuration? _inherited;
+    private ConfigurationMember[] _roster = [];
     private bool _keepsConfigured;
 
     /// <summary>From now on, all configured peers stay connected, even those that are in none of the shard's groups.
@@ -93,6 +94,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
     /// <summary>From time to time: gives up who has left, and calls who is missing.</summary>
     internal void Turn()
     {
+        FollowRoster();
         for (int i = _leaving.Count - 1; i >= 0; i--)
         {
             uint replica = _leaving[i];
@@ -116,6 +118,27 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
             _nextCallNs = shard.Now + (2 * shard.LeaderlessPatienceNs);
             Call();
         }
+    }
+
+    /// <summary>Every shard reaches all members of the cluster, also those that were added after it started.</summary>
+    private void FollowRoster()
+    {
+        if (shard.Roster is not { Rows: var rows } roster || rows == _roster)
+        {
+            return;
+        }
+
+        foreach (ConfigurationMember member in rows.Except(_roster))
+        {
+            Reach(member, roster.Configured.Contains(member.Replica) ? null : roster.AddressOf(member.Replica));
+        }
+
+        foreach (ConfigurationMember member in _roster.Except(rows))
+        {
+            Leave(Configuration.None, member.Replica);
+        }
+
+        _roster = rows;
     }
 
     private void Call()
@@ -165,6 +188,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
     private bool IsNamed(uint replica, out bool isMember)
     {
         isMember = _inherited?.Find(replica) is not null || (_keepsConfigured && shard.AddressOf(replica) is not null);
+        isMember |= shard.Roster?.Contains(replica) == true;
         bool isNamed = isMember || shard.Groups.Count == 0
             || (_inherited is { Epoch: 0 } && shard.AddressOf(replica) is not null);
         foreach (GroupContext group in shard.Groups)

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
@@ -82,6 +83,13 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         loop.Peers.AsksRefused = asksRefused;
         foreach ((uint replica, ulong incarnation) in _refused)
         {
+            // This shard may have no group that names it, and need it for a new one.
+            if (loop.Shard.Roster?.Rows.Where(row => row.Replica == replica).DistinctBy(static row => row.Incarnation)
+                .ToArray() is [var named] && named.Incarnation == incarnation)
+            {
+                Readmit(replica, incarnation);
+            }
+
             if (asksRefused && loop.Peers.IsLinked(replica))
             {
                 Send(MessageType.LifeRequest, 0, 0, replica, 0, new LifeBody(replica, incarnation));
@@ -174,19 +182,23 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
         known.ToldEpoch = header.Sequence;
         Learned++;
-        Openings++;
-        loop.Peers.Readmit(body.Replica, body.Incarnation);
         loop.Options.Report(
             LogEvent.IncarnationAccepted,
             $"replica {body.Replica} is accepted with incarnation {body.Incarnation:x16}: replica {header.From} says "
             + $"that group '{group.Name}' added it at entry {header.Sequence}");
-        if (loop.Peers.IsLinked(body.Replica))
+        Readmit(body.Replica, body.Incarnation);
+        return ReceiveResult.Accepted;
+    }
+
+    private void Readmit(uint replica, ulong incarnation)
+    {
+        Openings++;
+        loop.Peers.Readmit(replica, incarnation);
+        if (loop.Peers.IsLinked(replica))
         {
             // The groups were not told of a link to somebody who was not heard.
-            Ingress.LinkChanged(loop, new LinkEvent(body.Replica, true, body.Incarnation));
+            Ingress.LinkChanged(loop, new LinkEvent(replica, true, incarnation));
         }
-
-        return ReceiveResult.Accepted;
     }
 
     private void Send(MessageType type, ushort flags, uint group, uint to, ulong epoch, in LifeBody told)

@@ -150,6 +150,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     public bool Step()
     {
         TakeNodeChanges();
+        _ = group.Configuration.Epoch == 0 && FollowRoster(isAsked: false);
         _memberChanges?.Advance();
         bool any = Sessions?.Expire() == true;
         _early?.Release();
@@ -251,11 +252,29 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         && append.EntryCount > 0
         && (group.Suffix.LastTerm == header.Term || append.Proof.Term == header.Term);
 
+    /// <summary>Until a group has formed, its initial members are the cluster's current voters.</summary>
+    /// <remarks>A replica that opened the group in order to join may just not have been added yet. It bootstraps only
+    /// if another replica tries to, or if its options list exactly the voters.</remarks>
+    /// <returns>Whether the group follows the roster.</returns>
+    private bool FollowRoster(bool isAsked)
+    {
+        if (loop.Shard.Roster is not { Voters: var voters } roster || !Roster.Spans(group.Options)
+            || voters.Length > Limits.ReplicasMax || !voters.Contains(loop.Replica) || core is not RaftCore raft)
+        {
+            return false;
+        }
+
+        bool mayBegin = isAsked || (!loop.Options.Join && voters.SequenceEqual(roster.Configured));
+        Founding.Replan(raft.State, voters, int.Min(loop.Options.FeatureLevel, FeatureLevels.Newest), mayBegin);
+        return true;
+    }
+
     private void ReceiveBootstrap(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         bool wasWaiting = group.Suffix.Configurations.Latest.Epoch == 0 && core.Status.RemovedAt == 0;
+        bool mayDiffer = FollowRoster(isAsked: (MessageType)header.Type == MessageType.FoundRequest);
         ReceiveResult result = PassToCore(header, body);
-        if (result == ReceiveResult.Stranger && core.Progress.MissingInitialMembers != 0)
+        if (result == ReceiveResult.Stranger && !mayDiffer && core.Progress.MissingInitialMembers != 0)
         {
             BootstrapWait.ReportDisagreement(group.Context, header.From);
         }

@@ -15,7 +15,11 @@ namespace CoreEngine.Recovery;
 internal readonly record struct GroupRequest(string Name, IStateMachine Machine, GroupOptions Options);
 
 /// <summary>Who takes part, and this replica's own numbers in it.</summary>
-internal readonly record struct GroupMembership(uint[] Members, ulong Seed, ulong Incarnation);
+internal readonly record struct GroupMembership(uint[] Members, ulong Seed, ulong Incarnation)
+{
+    /// <summary>The members come from the replica's other groups, and may change until the group has formed.</summary>
+    internal bool IsCurrent { get; init; }
+}
 
 /// <summary>How many of a group's first records are staged.</summary>
 internal enum OpeningStep
@@ -72,7 +76,7 @@ internal static class GroupOpening
         {
             ForgetUnusedIdentity(recovered, wanted);
             RestorePoint.Verify(recovered, wanted, request.Options);
-            Check(recovered, wanted, request.Options);
+            Check(recovered, wanted, request.Options, membership.IsCurrent);
             CheckLevel(recovered, wanted, loop.Options.MaxFeatureLevel);
             if (request.Options.InitialMembers is not null && recovered.IsUntouched)
             {
@@ -165,7 +169,7 @@ internal static class GroupOpening
         }
     }
 
-    private static void Check(RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options)
+    private static void Check(RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options, bool mayChange)
     {
         Invariant.Holds(options.IsLocal || !options.BeginsAnew);
         if (!options.BeginsAnew)
@@ -209,7 +213,7 @@ internal static class GroupOpening
 
         // Who joins, or has founded, knows the members better than the host's options; a local group never has others.
         bool isOpen = found.Members.Length > 0 && wanted.Members.Length > 0 && recovered.First is null;
-        if ((isOpen || options.IsLocal) && !found.Members.SequenceEqual(wanted.Members))
+        if (((isOpen && !mayChange) || options.IsLocal) && !found.Members.SequenceEqual(wanted.Members))
         {
             throw new EngineOpenException(
                 $"group '{found.Name}' has the members [{string.Join(", ", found.Members)}], the options name "
@@ -281,7 +285,8 @@ internal static class GroupOpening
             return group.Join || !listed.Contains(engine.Replica) ? [] : [.. listed];
         }
 
-        return group.Join || engine.Join ? [] : membership.Members;
+        bool joins = membership.IsCurrent ? !membership.Members.Contains(engine.Replica) : group.Join || engine.Join;
+        return joins ? [] : membership.Members;
     }
 
     /// <summary>The list is permanent once it is stored, so a mistyped ID is refused before that.</summary>

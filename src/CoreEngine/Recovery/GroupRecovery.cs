@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Model;
@@ -51,6 +52,12 @@ internal sealed class GroupRecovery(
 
     /// <summary>The groups of which the log, or a snapshot, holds anything.</summary>
     internal IEnumerable<uint> Groups => _groups.Keys;
+
+    /// <summary>The voters of the groups that are not open, with repeats.</summary>
+    internal IEnumerable<uint> StoredVoters => _groups.Values
+        .Select(static group => group.Suffix.Configurations.Latest is { Epoch: not 0 } latest ? latest : group.First)
+        .SelectMany(static members => members?.Members.ToArray() ?? [])
+        .Where(static row => row.IsVoter).Select(static row => row.Replica);
 
     internal ClosedGroups Closed { get; } = new();
 

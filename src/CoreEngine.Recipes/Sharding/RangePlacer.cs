@@ -1,0 +1,96 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Recipes.Sharding;
+
+/// <summary>Moves ranges, one at a time, until they suit a change of the cluster's machines.</summary>
+/// <remarks>It has no state: each step follows from the map.</remarks>
+internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSettings settings)
+{
+    private static readonly TimeSpan StepTime = TimeSpan.FromSeconds(1);
+
+    /// <inheritdoc cref="IGroupOwner.MoveGroupsAsync"/>
+    internal async Task<string?> StepAsync(
+        ReplicaChange change,
+        IReadOnlyList<uint> members,
+        IReadOnlySet<uint> degraded,
+        bool isCheck,
+        CancellationToken cancellationToken)
+    {
+        uint[] added = [.. change.Add.Select(static peer => peer.Replica)];
+        uint[] running = await router.SurveyAsync(cancellationToken).ConfigureAwait(false);
+        if (await client.GetAsync(cancellationToken).ConfigureAwait(false) is var read
+            && read is not { Outcome: MapOutcome.Completed, Map: var map })
+        {
+            return $"the map cannot be read: {read.Refusal.Message.TrimEnd('.')}";
+        }
+
+        uint[] candidates = [.. members.Intersect(isCheck ? running.Concat(added) : running)];
+        RangeAssignment? next = map.Ranges.FirstOrDefault(range => !range.Replicas.Intersect(running).Any() && Moves(range))
+            ?? map.Ranges.FirstOrDefault(Moves) ?? Spread(map, added.Intersect(candidates), candidates);
+        if (map.Moving is { } moving && !isCheck)
+        {
+            // A target that lacks a replica may never have formed.
+            return moving.Replicas.Any(id => IsLeaving(id) && !running.Contains(id))
+                ? await RunAsync(client.CancelAsync, "cancelling a move").ConfigureAwait(false)
+                : Describe(moving.Range, moving.Replicas);
+        }
+
+        if (next is null)
+        {
+            return null;
+        }
+
+        uint[] hosts = Placement.Choose(
+            candidates.OrderBy(id => !next.Replicas.Contains(id)),
+            SizeOf(next),
+            map.Ranges.Where(range => range != next).Select(static range => range.Replicas.ToArray()));
+        return !next.Replicas.Intersect(running).Any()
+            ? $"no replica of the range {next.Range} is running. Start one, or restore a backup"
+            : hosts.Length < SizeOf(next)
+            ? $"the range {next.Range} needs {SizeOf(next)} running replicas to move to, but there are only "
+                + $"[{string.Join(", ", hosts)}]. Start the others, or retire them in the same call"
+            : isCheck ? null
+            : await RunAsync(stop => client.MoveAsync(next.Range, 0, hosts, map.Version, stop), Describe(next.Range, hosts))
+                .ConfigureAwait(false);
+
+        bool IsLeaving(uint id) => !members.Contains(id) && (change.Remove.Contains(id) || !running.Contains(id));
+
+        int SizeOf(RangeAssignment range) => int.Min(
+            members.Count, int.Max(range.Replicas.Count, added.Length > 0 ? settings.SizeAmong(members.Count) : 0));
+
+        bool Moves(RangeAssignment range) =>
+            degraded.Contains(range.Group) || range.Replicas.Any(IsLeaving) || range.Replicas.Count < SizeOf(range);
+
+        string Describe(KeyRange range, IEnumerable<uint> target) =>
+            $"moving {range} to replicas [{string.Join(", ", target)}], at map version {map.Version}";
+
+        // Cancellation stops only the wait, so that a long move is reported as it advances.
+        async Task<string> RunAsync(Func<CancellationToken, Task<MapResult>> call, string what)
+        {
+            using var step = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            step.CancelAfter(StepTime);
+            try
+            {
+                MapResult result = await call(step.Token).ConfigureAwait(false);
+                return result.Outcome == MapOutcome.Completed ? what : $"{what}: {result}";
+            }
+            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+            {
+                return what;
+            }
+        }
+    }
+
+    /// <summary>Finds a range on a replica that has at least two more than a newcomer. Its move evens them out.
+    /// </summary>
+    private static RangeAssignment? Spread(RangeMap map, IEnumerable<uint> added, uint[] candidates)
+    {
+        ILookup<uint, uint> load = map.Ranges.SelectMany(static range => range.Replicas).ToLookup(static id => id);
+        return map.Ranges.FirstOrDefault(range => range.Replicas.All(candidates.Contains) && added.Any(
+            id => !range.Replicas.Contains(id) && range.Replicas.Max(host => load[host].Count()) > load[id].Count() + 1));
+    }
+}

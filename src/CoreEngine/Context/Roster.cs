@@ -1,0 +1,75 @@
+using System.Collections.Generic;
+using System.Linq;
+using System.Net;
+using System.Runtime.InteropServices;
+using System.Threading;
+using CoreEngine.Protocol.Membership;
+
+namespace CoreEngine.Context;
+
+/// <summary>The cluster's current members: those of the open Raft groups that span it. Thread-safe.</summary>
+/// <param name="stored">The voters of the groups that the directory held at startup.</param>
+internal sealed class Roster(EngineOptions options, uint[] stored)
+{
+    private readonly Lock _gate = new();
+    private readonly Dictionary<ConfigurationMember, int> _uses = [];
+    private volatile ConfigurationMember[] _rows = [];
+    private volatile uint[] _voters = [];
+
+    /// <summary>In order of ID. A replica has several rows while the groups differ. A change replaces the array.
+    /// </summary>
+    internal ConfigurationMember[] Rows => _rows;
+
+    internal uint[] Voters => _voters;
+
+    /// <summary>This replica and its peers, in ascending order.</summary>
+    internal uint[] Configured { get; } =
+        [.. options.Peers.Select(static peer => peer.Replica).Append(options.Replica).Order()];
+
+    /// <summary>Whether this replica has yet to join. <see cref="EngineOptions.Join"/> is a leftover if it was a voter
+    /// at startup.</summary>
+    internal bool IsJoining => options.Join && !stored.Contains(options.Replica);
+
+    internal bool HasGroups => stored.Length + _rows.Length > 0;
+
+    /// <summary>The initial members of a new group. Until an older group is open, they are all replicas that might be
+    /// members, so that too few cannot bootstrap it.</summary>
+    internal uint[] InitialMembers => _voters is [_, ..] voters ? voters : [.. Configured.Union(stored).Order()];
+
+    internal static bool Spans(GroupOptions group) =>
+        group is { InitialMembers: null, Join: false, IsLocal: false, Byzantine: null };
+
+    internal bool Contains(uint replica) => _rows.Any(row => row.Replica == replica);
+
+    internal EndPoint? AddressOf(uint replica) =>
+        _rows.FirstOrDefault(row => row.Replica == replica) is { } row ? Member.Of(row).EndPoint : null;
+
+    /// <summary>A group has opened, changed its members or closed. The last group's members outlast it.</summary>
+    internal void Update(GroupOptions group, Configuration before, Configuration after)
+    {
+        if (!Spans(group))
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            bool isNews = false;
+            foreach (ConfigurationMember row in after.Members)
+            {
+                isNews |= CollectionsMarshal.GetValueRefOrAddDefault(_uses, row, out _)++ == 0;
+            }
+
+            foreach (ConfigurationMember row in before.Members)
+            {
+                isNews |= --_uses[row] == 0 && _uses.Remove(row);
+            }
+
+            if (isNews && _uses.Count > 0)
+            {
+                _rows = [.. _uses.Keys.OrderBy(static row => row.Replica).ThenBy(static row => row.Address == "")];
+                _voters = [.. _rows.Where(static row => row.IsVoter).Select(static row => row.Replica).Distinct()];
+            }
+        }
+    }
+}

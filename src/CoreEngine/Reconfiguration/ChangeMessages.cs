@@ -1,0 +1,57 @@
+using System.Collections.Generic;
+using System.Linq;
+using System.Text.Json.Serialization;
+
+namespace CoreEngine.Reconfiguration;
+
+/// <summary>What the coordinator asks of every replica. The values are sent between replicas.</summary>
+internal enum ChangeStage
+{
+    Survey = 0,
+    Check = 1,
+
+    /// <summary>Removes the incarnations that have lost their disks, so that their IDs can be added again.</summary>
+    Purge = 2,
+    Add = 3,
+    Remove = 4,
+    Force = 5,
+}
+
+/// <param name="Incarnation">The one that is connected now.</param>
+/// <param name="Groups">The groups on subsets in which it replaces another replica.</param>
+internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation, HashSet<uint> Groups);
+
+/// <summary>A change as it is stored and sent.</summary>
+/// <param name="Groups">The groups that span the cluster. They must be open on every replica that stays.</param>
+/// <param name="Owners">The components that must be open on the coordinator.</param>
+internal sealed record ChangePlan(Newcomer[] Add, uint[] Remove, uint[] Groups, string[] Owners)
+{
+    internal ReplicaChange ToChange() => new([.. Add.Select(static it => Peer.Parse(it.Replica, it.Address))], Remove);
+
+    internal bool Adds(uint replica) => Add.Any(it => it.Replica == replica);
+
+    internal bool Retires(uint replica) => Remove.Contains(replica) && !Adds(replica);
+
+    /// <summary>The other newcomers replace the retired replicas in the order of both lists.</summary>
+    internal uint Replaces(Newcomer newcomer) => Remove.Contains(newcomer.Replica)
+        ? newcomer.Replica
+        : Remove.Where(Retires).ElementAtOrDefault(
+            Add.TakeWhile(it => it != newcomer).Count(it => !Remove.Contains(it.Replica)));
+}
+
+/// <param name="Members">The cluster's members, as the coordinator knows them.</param>
+/// <param name="Running">The replicas that answered the survey, with the coordinator first.</param>
+internal sealed record ChangeRequest(ChangeStage Stage, ChangePlan Plan, uint[] Members, uint[] Running);
+
+/// <param name="Obstacle">What is wrong or unfinished, or null.</param>
+/// <param name="Groups">Survey: those that are open. Check: those with fixed members that have lost one. Force: those
+/// that were recovered.</param>
+/// <param name="Joins">Check: the groups on subsets that newcomers are to join.</param>
+internal sealed record ChangeReply(string? Obstacle, uint[] Groups, GroupJoin[] Joins);
+
+internal sealed record GroupJoin(uint Replica, uint Group, string Name);
+
+[JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+[JsonSerializable(typeof(ChangeRequest))]
+[JsonSerializable(typeof(ChangeReply))]
+internal sealed partial class ChangeJson : JsonSerializerContext;

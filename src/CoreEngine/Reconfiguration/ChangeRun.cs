@@ -1,0 +1,194 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Net.Sockets;
+using System.Text.Json;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace CoreEngine.Reconfiguration;
+
+/// <summary>The coordinator's side of one change. Each pass starts from the beginning and stops at the first thing
+/// that is left to do, so it needs no memory of earlier passes.</summary>
+internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationToken cancellationToken)
+{
+    internal const string Service = "coreengine.replicas";
+
+    private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly uint _self = host.Options.Replica;
+    private readonly PeerCalls _calls = new(host.Shards[0].Rpc!);
+    private uint[] _members = [];
+    private uint[] _running = [];
+    private HashSet<uint> _degraded = [];
+    private Dictionary<uint, ChangeReply> _surveys = [];
+
+    internal ChangePlan Plan => plan;
+
+    /// <summary>The members once the change is complete.</summary>
+    internal uint[] Target =>
+        [.. _members.Union(plan.Add.Select(static it => it.Replica)).Where(id => !plan.Retires(id)).Order()];
+
+    /// <summary>Finds the running replicas, and returns what prevents the change, or null. It changes no group.
+    /// </summary>
+    internal async Task<string?> CheckAsync(bool hasBegun)
+    {
+        for (int i = 0; i < plan.Add.Length; i++)
+        {
+            if (await MeetAsync(i, hasBegun).ConfigureAwait(false) is { } unreachable)
+            {
+                return unreachable;
+            }
+        }
+
+        if (await SurveyAsync().ConfigureAwait(false) is { } unfit)
+        {
+            return unfit;
+        }
+
+        if (!hasBegun && !_members.Contains(_self))
+        {
+            return $"replica {_self} is not a member. Make the call on one that is";
+        }
+
+        ChangeReply[] replies = await AskAsync(ChangeStage.Check).ConfigureAwait(false);
+        _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
+        string? obstacle = FirstOf(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
+        return obstacle ?? (hasBegun ? null : await AskOwnersAsync(isCheck: true).ConfigureAwait(false));
+    }
+
+    /// <summary>Takes the next steps after a check, and returns what is left, or null.</summary>
+    internal async Task<string?> StepAsync() =>
+        FirstOf(await AskAsync(ChangeStage.Purge).ConfigureAwait(false))
+        ?? FirstOf(await AskAsync(ChangeStage.Add).ConfigureAwait(false))
+        ?? await AskOwnersAsync(isCheck: false).ConfigureAwait(false)
+        ?? FirstOf(await AskAsync(ChangeStage.Remove).ConfigureAwait(false));
+
+    /// <summary>Recovers the groups without a quorum, and returns them with what is left, or null.</summary>
+    internal async Task<(uint[] Groups, string? Obstacle)> ForceAsync()
+    {
+        if (await SurveyAsync().ConfigureAwait(false) is { } unfit)
+        {
+            return ([], unfit);
+        }
+
+        ChangeReply[] replies = await AskAsync(ChangeStage.Force).ConfigureAwait(false);
+        return ([.. replies.SelectMany(static reply => reply.Groups)], FirstOf(replies));
+    }
+
+    private static string? FirstOf(ChangeReply[] replies) =>
+        replies.Select(static reply => reply.Obstacle).FirstOrDefault(static obstacle => obstacle is not null);
+
+    /// <summary>A replica that lost its disk is connected, but cannot be called until a group has added it.</summary>
+    private async Task<string?> MeetAsync(int index, bool hasBegun)
+    {
+        (uint id, string address, _, _) = plan.Add[index];
+        ulong life = id == _self ? host.Incarnation : await host.Loop.Requests
+            .CallAsync(() => host.Loop.Peers.LinkedLife(id), static () => 0UL, cancellationToken).ConfigureAwait(false);
+        plan.Add[index] = plan.Add[index] with { Incarnation = life };
+        if (life == 0 || !(hasBegun || await IsListeningAsync(Peer.Parse(id, address)).ConfigureAwait(false)))
+        {
+            return $"replica {id} is not {(life == 0 ? "connected" : $"listening at {address}")}. Start it at "
+                + $"{address} with Join, this cluster's ID and shard count, and replica {_self} among its peers";
+        }
+
+        bool isReformatted = !hasBegun && !plan.Remove.Contains(id) && GroupSteps.GroupsOf(host).Any(
+            it => it.Runtime.Configuration is var now && now.Find(id) is not null
+                && !Raft.MemberIncarnations.Names(now, id, life));
+        return isReformatted
+            ? $"replica {id} is a member already, with another data directory. If it lost its disk, replace it: "
+                + "remove and add it in one call. Otherwise give the new machine an unused ID"
+            : null;
+    }
+
+    private async Task<bool> IsListeningAsync(Peer peer)
+    {
+        if (host.Options.Memory is not null)
+        {
+            return true;
+        }
+
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        Task connecting = socket.ConnectAsync(peer.EndPoint, cancellationToken).AsTask();
+        await connecting.WaitAsync(SurveyTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return connecting.IsCompletedSuccessfully;
+    }
+
+    private async Task<string?> SurveyAsync()
+    {
+        _members = [.. host.Members.Select(static member => member.Replica)];
+        uint[] asked = [.. host.ConfiguredReplicas().Prepend(_self).Union(plan.Add.Select(static it => it.Replica))];
+        CallResult[] results = await CallAsync(asked, ChangeStage.Survey, SurveyTimeout).ConfigureAwait(false);
+        _surveys = asked.Zip(results).Where(static call => call.Second.Status == CallStatus.Replied)
+            .ToDictionary(static call => call.First, static call => Decode(call.Second));
+        _running = [.. asked.Where(_surveys.ContainsKey)];
+        return asked.Zip(results)
+            .Where(call => call.Second.Status is CallStatus.NoHandler or CallStatus.HandlerFailed
+                && Counts(call.First))
+            .Select(static call => $"replica {call.First} cannot take part ({call.Second.Error}). If it runs an older "
+                + "release, upgrade or stop it")
+            .FirstOrDefault();
+    }
+
+    private string? FindUnopened(GroupJoin[] joins)
+    {
+        Array.ForEach(joins, join => plan.Add.First(it => it.Replica == join.Replica).Groups.Add(join.Group));
+        IEnumerable<(uint Replica, uint Group)> unopened =
+            from replica in Target.Intersect(_running)
+            from id in plan.Groups.Concat(joins.Where(it => it.Replica == replica).Select(static it => it.Group))
+                .Except(_surveys[replica].Groups)
+            select (replica, id);
+        if (unopened.FirstOrDefault() is not (not 0 and var at, var missing))
+        {
+            return plan.Owners.Except(host.Owners.All.Select(static owner => owner.Name))
+                .Select(name => $"'{name}' is not open on replica {_self}").FirstOrDefault();
+        }
+
+        string? name = joins.FirstOrDefault(it => it.Group == missing)?.Name
+            ?? GroupSteps.GroupsOf(host).FirstOrDefault(it => it.Number == missing)?.Name;
+        return $"group '{name ?? $"{missing}"}' is not running on replica {at}. Open it there, or retire that replica";
+    }
+
+    private async Task<string?> AskOwnersAsync(bool isCheck)
+    {
+        foreach (IGroupOwner owner in host.Owners.All)
+        {
+            if (await owner.MoveGroupsAsync(plan.ToChange(), Target, _degraded, isCheck, cancellationToken)
+                .ConfigureAwait(false) is { } left)
+            {
+                return left;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>A replica outside the cluster may still lead a group, but what it knows is not up to date.</summary>
+    private bool Counts(uint replica) => _members.Contains(replica) || plan.Adds(replica);
+
+    private async Task<ChangeReply[]> AskAsync(ChangeStage stage)
+    {
+        TimeSpan timeout = SurveyTimeout + (4 * host.Options.ElectionMax);
+        CallResult[] results = await CallAsync(_running, stage, timeout).ConfigureAwait(false);
+        ChangeReply[] replies =
+        [
+            .. from call in _running.Zip(results)
+               where stage == ChangeStage.Force
+                   || (Counts(call.First) && !(stage == ChangeStage.Remove && plan.Retires(call.First)))
+               select call.Second.Status == CallStatus.Replied
+                   ? Decode(call.Second)
+                   : new ChangeReply($"replica {call.First} did not answer: {call.Second.Error}", [], []),
+        ];
+        return replies.Length > 0 ? replies : [new("none of the replicas that stay is running", [], [])];
+    }
+
+    private Task<CallResult[]> CallAsync(uint[] replicas, ChangeStage stage, TimeSpan timeout)
+    {
+        byte[] request = JsonSerializer.SerializeToUtf8Bytes(
+            new ChangeRequest(stage, plan, _members, _running), ChangeJson.Default.ChangeRequest);
+        return Task.WhenAll(replicas.Select(id => _calls.CallAsync(id, Service, request, timeout, cancellationToken)));
+    }
+
+    private static ChangeReply Decode(CallResult result) =>
+        JsonSerializer.Deserialize(result.Reply.Span, ChangeJson.Default.ChangeReply)!;
+}

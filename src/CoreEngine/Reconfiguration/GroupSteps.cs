@@ -1,0 +1,220 @@
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Context;
+using CoreEngine.Model;
+using CoreEngine.Protocol.Membership;
+using CoreEngine.Raft;
+
+namespace CoreEngine.Reconfiguration;
+
+/// <summary>Serves one request of a coordinator for this replica's groups.</summary>
+/// <remarks>It has no state: every member of a group compares its configuration with the plan and reports what is
+/// left, and the leader takes the next step, conditional on the epoch. Any request can therefore be repeated.</remarks>
+internal sealed class GroupSteps(EngineHost host, ChangeRequest request, CancellationToken cancellationToken)
+{
+    private const int StepsPerRequestMax = 256;
+
+    private readonly ChangePlan _plan = request.Plan;
+    private readonly uint _self = host.Options.Replica;
+    private int _steps;
+
+    /// <summary>The running replicated groups, with the control group.</summary>
+    internal static IEnumerable<Group> GroupsOf(EngineHost host) => host.Shards.ToArray()
+        .SelectMany(static shard => shard.ObservedGroups).Where(static it => !it.Options.IsLocal && it.Fault is null)
+        .OrderBy(static it => it.Number).Select(static it => new Group(it));
+
+    internal async Task<ChangeReply> ServeAsync(uint caller)
+    {
+        if (request.Stage == ChangeStage.Survey)
+        {
+            if (_plan.Groups.Contains(Documents.ControlGroup.Number) && _plan.Adds(_self))
+            {
+                _ = await host.ControlAsync(cancellationToken).ConfigureAwait(false);
+            }
+
+            return new(null, [.. GroupsOf(host).Select(static group => group.Number)], []);
+        }
+
+        Group[] groups = [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
+            && MemberIncarnations.Names(group.Runtime.Configuration, _self, host.Incarnation))];
+        if (request.Stage == ChangeStage.Check)
+        {
+            return new(
+                CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
+                [.. groups.Where(IsDegraded).Select(static group => group.Number)],
+                [.. from it in groups
+                    where !Roster.Spans(it.Runtime.Options)
+                    from newcomer in NewcomersOf(it)
+                    select new GroupJoin(newcomer.Replica, it.Number, it.Name)]);
+        }
+
+        bool isForced = request.Stage == ChangeStage.Force;
+        groups = Array.FindAll(groups, group => isForced ? IsSurvivor(group) : !IsFixed(group));
+        string[] left = [.. (await Task.WhenAll(groups.Select(StepAsync)).ConfigureAwait(false)).OfType<string>()];
+        string? obstacle = left is [_, _, ..] ? $"{left[0]} (and {left.Length - 1} more)" : left.FirstOrDefault();
+        return new(obstacle, isForced ? [.. groups.Select(static group => group.Number)] : [], []);
+    }
+
+    private string? CheckReplica(uint caller, Group[] groups)
+    {
+        if (host.Changes.Pending is { } other && $"{other}" != $"{_plan.ToChange()}")
+        {
+            return $"replica {_self} coordinates another change ({other}). Wait for it, or abandon it there";
+        }
+
+        if (!request.Members.Contains(_self))
+        {
+            return groups.FirstOrDefault(static it => Roster.Spans(it.Runtime.Options)) is { } own
+                ? $"replica {_self} is a member of a group '{own.Name}' that is not this cluster's, or was given up in "
+                    + "a forced recovery. Start it with an empty directory and Join"
+                : null;
+        }
+
+        return _plan.Adds(_self) || _plan.Retires(caller) || host.Roster.Rows is [] || host.Roster.Contains(caller)
+            ? null
+            : $"replica {caller} is no longer a member. Make the call on one that is";
+    }
+
+    private string? CheckQuorums(Group group)
+    {
+        Configuration now = group.Runtime.Configuration;
+        ConfigurationMember[] rows = now.Members.ToArray();
+        ConfigurationMember[] kept = [.. rows.Where(row => !_plan.Retires(row.Replica) && !IsStale(now, row))];
+        Newcomer[] added = [.. NewcomersOf(group)];
+        if (kept.Length == rows.Length && added.Length == 0)
+        {
+            return null;
+        }
+
+        if (!HasQuorum(now, row => request.Running.Contains(row.Replica) && !IsStale(now, row)))
+        {
+            return $"group '{group.Name}' has no quorum: {Describe(now)}. Start the others or, if they are lost for "
+                + "good, force recovery";
+        }
+
+        var next = new Configuration(now.Epoch, [
+            .. kept.Where(row => row.Kind != MemberKind.None && !added.Any(it => it.Replica == row.Replica))
+                .Select(static row => row with { OutgoingKind = MemberKind.None, OutgoingWeight = 0 })
+                .Concat(added.Select(static it => new ConfigurationMember { Replica = it.Replica }))
+                .Take(Limits.ReplicasMax)])
+        {
+            ElectionSize = now.ElectionSize,
+            CommitSize = now.CommitSize,
+        };
+        return IsFixed(group) ? null
+            : !next.Members.ToArray().Any(static row => row.MayLead)
+            ? $"group '{group.Name}' would lose its last voter. Add a replacement in the same call"
+            : ConfigurationCheck.Judge(next) is { Code: not RefusalCode.None } refusal
+            ? $"group '{group.Name}' would have invalid quorums: {refusal}. Change its quorum settings first"
+            : !HasQuorum(next, row => request.Running.Contains(row.Replica) || _plan.Adds(row.Replica))
+            ? $"group '{group.Name}' would lose its quorum: {Describe(next)}. Start the others, or retire them first"
+            : null;
+    }
+
+    private async Task<string?> StepAsync(Group group)
+    {
+        Configuration now = group.Runtime.Configuration;
+        (string? left, MembershipChange? change) = request.Stage switch
+        {
+            ChangeStage.Force => ("recovering", null),
+            ChangeStage.Add => await NextAdditionAsync(group, now).ConfigureAwait(false),
+            _ => NextRemoval(now),
+        };
+        MembershipOutcome outcome = default;
+        if (request.Stage == ChangeStage.Force)
+        {
+            outcome = await group.ForceRecoverAsync(acceptDataLoss: true, cancellationToken).ConfigureAwait(false);
+            left = outcome.Outcome == Outcome.Committed ? null : left;
+        }
+        else if (now.IsJoint || group.Frontiers.Committed < now.Epoch)
+        {
+            left ??= "waiting for its configuration to commit and leave joint consensus";
+        }
+        else if (change is not null && group.Status.Leader == _self
+            && Interlocked.Increment(ref _steps) <= StepsPerRequestMax)
+        {
+            outcome = await TakeAsync(group, change with { ExpectedEpoch = now.Epoch }).ConfigureAwait(false);
+        }
+
+        return left is null ? null
+            : $"group '{group.Name}': {left}{(outcome.Outcome == Outcome.Refused ? $" ({outcome.Refusal})" : "")}";
+    }
+
+    /// <summary>A leader does not remove itself: its successor does.</summary>
+    private async Task<MembershipOutcome> TakeAsync(Group group, MembershipChange change)
+    {
+        if (!change.Remove.Contains(_self))
+        {
+            return await group.ChangeMembersAsync(change, cancellationToken).ConfigureAwait(false);
+        }
+
+        TransferResult moved = await group
+            .TransferLeadershipAsync(null, 2 * host.Options.ElectionMax, cancellationToken).ConfigureAwait(false);
+        return new(moved.IsDone ? Outcome.Committed : Outcome.Refused, 0, moved.Refusal);
+    }
+
+    private async Task<(string?, MembershipChange?)> NextAdditionAsync(Group group, Configuration now)
+    {
+        Newcomer[] missing = [.. NewcomersOf(group).Where(it => now.Find(it.Replica) is not { IsVoter: true })];
+        Member[] learners =
+        [
+            .. missing.Where(it => now.Find(it.Replica) is not { IsPromoted: true }).Select(static it => new Member
+            {
+                Replica = it.Replica,
+                Kind = MemberKind.Learner,
+                Incarnation = it.Incarnation,
+                EndPoint = Peer.Parse(it.Replica, it.Address).EndPoint,
+                IsPromoted = true,
+            }),
+        ];
+        if (learners.Length > 0 || missing is not [var first, ..])
+        {
+            return learners is [] ? default : ($"adding replica {learners[0].Replica}", new() { Set = learners });
+        }
+
+        ulong? match = (await group.GetPeersAsync(cancellationToken).ConfigureAwait(false))
+            .FirstOrDefault(peer => peer.Replica == first.Replica)?.MatchIndex;
+        return ($"replica {first.Replica} is catching up{(match > 0 ? $", at entry {match}" : "")}", null);
+    }
+
+    /// <summary>Replicas that are down go first, so that every configuration on the way has a quorum.</summary>
+    private (string?, MembershipChange?) NextRemoval(Configuration now) => now.Members.ToArray()
+        .Where(row => request.Stage == ChangeStage.Purge ? IsStale(now, row) : _plan.Retires(row.Replica))
+        .OrderBy(row => (request.Running.Contains(row.Replica), row.Replica == _self))
+        .FirstOrDefault() is { } next ? ($"removing replica {next.Replica}", new() { Remove = [next.Replica] }) : default;
+
+    private IEnumerable<Newcomer> NewcomersOf(Group group) => _plan.Add.Where(newcomer =>
+        Roster.Spans(group.Runtime.Options) || newcomer.Groups.Contains(group.Number)
+        || (!IsFixed(group) && group.Runtime.Configuration.Find(_plan.Replaces(newcomer)) is not null));
+
+    private bool IsFixed(Group group) => host.Owners.Of(group.Name)?.HasFixedMembers(group.Name) == true;
+
+    private bool IsStale(Configuration now, ConfigurationMember row) => _plan.Add.Any(
+        it => it.Replica == row.Replica && !MemberIncarnations.Names(now, it.Replica, it.Incarnation));
+
+    private bool IsDegraded(Group group) => IsFixed(group) && group.Runtime.Configuration is var now
+        && now.Members.ToArray().Count(row => !IsStale(now, row)) < group.Runtime.Options.InitialMembers?.Count;
+
+    /// <summary>Of the running voters of a group without a quorum, exactly one recovers it.</summary>
+    private bool IsSurvivor(Group group) => group.Runtime.Configuration is var now
+        && !HasQuorum(now, row => request.Running.Contains(row.Replica))
+        && request.Running.FirstOrDefault(id => now.Find(id) is { MayLead: true }) == _self;
+
+    private static bool HasQuorum(Configuration members, Func<ConfigurationMember, bool> isRunning)
+    {
+        ulong running = members.Members.ToArray().Select((row, place) => isRunning(row) ? 1UL << place : 0)
+            .Aggregate(0UL, static (all, bit) => all | bit);
+        var quorums = new QuorumSystem(members);
+        return quorums.IsQuorum(running) && quorums.IsElectionQuorum(running);
+    }
+
+    private string Describe(Configuration members)
+    {
+        uint[] voters = [.. members.Members.ToArray().Where(static row => row.IsVoter).Select(static it => it.Replica)];
+        return $"of the voters [{string.Join(", ", voters)}], only "
+            + $"[{string.Join(", ", voters.Intersect(request.Running))}] are running";
+    }
+}

@@ -1,0 +1,253 @@
+using System;
+using System.Collections.Generic;
+using System.Diagnostics;
+using System.IO;
+using System.Linq;
+using System.Text.Json;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Context;
+using CoreEngine.IO;
+using CoreEngine.IO.Ring;
+using CoreEngine.Model;
+
+namespace CoreEngine.Reconfiguration;
+
+/// <summary>Runs the change that this replica coordinates in the background, and stores it until it has finished.
+/// Thread-safe.</summary>
+internal sealed class ReplicaChanges(EngineHost host)
+{
+    internal const string FileName = "replica-change.json";
+
+    private const string HotStuffRefusal = "This engine runs HotStuff, whose members are identified by their keys. "
+        + "Change each group with Group.ChangeMembersAsync or its key rotation.";
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
+
+    private readonly Lock _gate = new();
+    private Running? _running;
+    private bool _isStopped;
+
+    internal ReplicaChange? Pending =>
+        _running is { } running ? running.Change with { Status = running.Latest.Text } : null;
+
+    private string FilePath => Path.Combine(host.Options.Directory, FileName);
+
+    private bool IsHotStuff => GroupSteps.GroupsOf(host).Any(static it => it.Runtime.Options.Byzantine is not null);
+
+    /// <summary>Serves other coordinators, and resumes the stored change.</summary>
+    internal void Start()
+    {
+        _ = host.Shards[0].Rpc!.Handlers.Register(ChangeRun.Service, async (caller, bytes, token) =>
+        {
+            ChangeRequest request = JsonSerializer.Deserialize(bytes.Span, ChangeJson.Default.ChangeRequest)!;
+            ChangeReply reply = await new GroupSteps(host, request, token).ServeAsync(caller).ConfigureAwait(false);
+            return JsonSerializer.SerializeToUtf8Bytes(reply, ChangeJson.Default.ChangeReply);
+        });
+        try
+        {
+            if (host.Options.Memory is null && File.Exists(FilePath)
+                && JsonSerializer.Deserialize(File.ReadAllBytes(FilePath), ChangeJson.Default.ChangePlan) is { } plan)
+            {
+                _ = Attach(plan, hasBegun: true);
+            }
+        }
+        catch (Exception error) when (error is IOException or JsonException or FormatException)
+        {
+            host.Options.Report(
+                LogEvent.CorruptionFound, $"cannot resume {FilePath}: {error.Message} Repeat the change of replicas");
+        }
+    }
+
+    internal async Task<ReplicaChangeResult> ChangeAsync(
+        ReplicaChange change, IProgress<string>? progress, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        if (IsHotStuff)
+        {
+            return new(Outcome.Refused, HotStuffRefusal);
+        }
+
+        var plan = new ChangePlan(
+            [.. change.Add.Select(static peer => new Newcomer(peer.Replica, $"{peer.EndPoint}", 0, []))],
+            [.. change.Remove],
+            [.. GroupSteps.GroupsOf(host).Where(static it => Roster.Spans(it.Runtime.Options) && it.Members.Epoch != 0)
+                .Select(static group => group.Number)],
+            [.. host.Owners.All.Select(static owner => owner.Name)]);
+        (ReplicaChange pending, Line line) = Attach(plan, hasBegun: false);
+        if ($"{pending}" != $"{plan.ToChange()}")
+        {
+            return new(Outcome.Refused, $"Another change is pending ({pending}). Wait for it, or abandon it.");
+        }
+
+        for (; line.Outcome is null; line = await line.Next.Task.ConfigureAwait(false))
+        {
+            progress?.Report(line.Text);
+            await ((Task)line.Next.Task).WaitAsync(StallTimeout, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+            if (!line.Next.Task.IsCompleted)
+            {
+                return new(Outcome.Unknown, $"No progress for {StallTimeout.TotalSeconds} s: {line.Text}. The change "
+                    + $"stays pending on replica {host.Options.Replica} and continues when it can, or is abandoned.");
+            }
+        }
+
+        return new(line.Outcome.Value, line.Text);
+    }
+
+    /// <summary>A leader needs an election timeout to notice that it has lost its quorum, so this retries.</summary>
+    internal async Task<ReplicaChangeResult> ForceAsync(CancellationToken cancellationToken)
+    {
+        var run = new ChangeRun(host, new([], [], [], []), cancellationToken);
+        HashSet<uint> recovered = [];
+        for (long start = Stopwatch.GetTimestamp(); !IsHotStuff;)
+        {
+            (uint[] groups, string? obstacle) = await run.ForceAsync().ConfigureAwait(false);
+            recovered.UnionWith(groups);
+            if (obstacle is null || Stopwatch.GetElapsedTime(start) > StallTimeout)
+            {
+                return recovered.Count == 0
+                    ? new(Outcome.Refused, $"Nothing was recovered: {obstacle ?? "every group has a running quorum"}.")
+                    : obstacle is null
+                    ? new(Outcome.Committed, $"Recovered {recovered.Count} groups. Now add replicas.")
+                    : new(Outcome.Unknown, $"Recovery has not finished: {obstacle}. Repeat it on this replica.");
+            }
+
+            await Task.Delay(Pause, cancellationToken).ConfigureAwait(false);
+        }
+
+        return new(Outcome.Refused, HotStuffRefusal);
+    }
+
+    /// <param name="abandons">False if the engine is closing: the change is then resumed by the next one.</param>
+    internal async Task<bool> StopAsync(bool abandons)
+    {
+        Running? running;
+        lock (_gate)
+        {
+            (running, _isStopped) = (_running, _isStopped || !abandons);
+            running?.IsAbandoned |= abandons;
+        }
+
+        await (running?.Stop.CancelAsync() ?? Task.CompletedTask).ConfigureAwait(false);
+        await (running?.Work ?? Task.CompletedTask).ConfigureAwait(false);
+        return running is not null;
+    }
+
+    private (ReplicaChange, Line) Attach(ChangePlan plan, bool hasBegun)
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_isStopped, typeof(Engine));
+            if (_running is not null)
+            {
+                return (_running.Change, _running.Latest);
+            }
+
+            Running running = _running = new(plan.ToChange()) { HasBegun = hasBegun };
+            Line first = running.Latest;
+            running.Work = Task.Run(() => RunAsync(running, new ChangeRun(host, plan, running.Stop.Token)));
+            return (running.Change, first);
+        }
+    }
+
+    private async Task RunAsync(Running running, ChangeRun run)
+    {
+        Line end;
+        try
+        {
+            end = await ConvergeAsync(running, run).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            string cause = running.IsAbandoned ? "was abandoned. Its completed steps remain"
+                : $"was interrupted: {(running.Stop.IsCancellationRequested ? "the engine closed" : error.Message)}. "
+                    + "Repeat it, or restart this replica";
+            end = new($"The change {cause}.", running.HasBegun ? Outcome.Unknown : Outcome.Refused);
+        }
+
+        try
+        {
+            Store(running.IsAbandoned ? null : end.Outcome == Outcome.Unknown ? run.Plan : null);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            end = end with { Text = $"{end.Text} Cannot update {FilePath}: {error.Message}" };
+        }
+
+        lock (_gate)
+        {
+            _running = null;
+        }
+
+        Report(running, end);
+    }
+
+    private async Task<Line> ConvergeAsync(Running running, ChangeRun run)
+    {
+        // Replicas that have just started need a moment to connect, and longer if they are first turned away.
+        TimeSpan patience = (run.Plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax;
+        for (long start = Stopwatch.GetTimestamp(); ;)
+        {
+            string? left = await run.CheckAsync(running.HasBegun).ConfigureAwait(false);
+            if (left is null && !running.HasBegun)
+            {
+                Store(run.Plan);
+                running.HasBegun = true;
+            }
+
+            if ((left ??= await run.StepAsync().ConfigureAwait(false)) is null)
+            {
+                return new($"Done. The members are [{string.Join(", ", run.Target)}].", Outcome.Committed);
+            }
+
+            if (!running.HasBegun && Stopwatch.GetElapsedTime(start) > patience)
+            {
+                return new($"Nothing was changed: {left}.", Outcome.Refused);
+            }
+
+            bool isNews = left != running.Latest.Text && Report(running, new(left));
+            await Task.Delay(isNews ? Pause : 4 * Pause, running.Stop.Token).ConfigureAwait(false);
+        }
+    }
+
+    private bool Report(Running running, Line line)
+    {
+        host.Options.Report(LogEvent.MembershipChanged, $"change of replicas ({running.Change}): {line.Text}");
+        (Line previous, running.Latest) = (running.Latest, line);
+        return previous.Next.TrySetResult(line);
+    }
+
+    private void Store(ChangePlan? plan)
+    {
+        if (host.Options.Memory is null && plan is not null)
+        {
+            File.WriteAllBytes(FilePath + ".new", JsonSerializer.SerializeToUtf8Bytes(plan, ChangeJson.Default.ChangePlan));
+            DurableFile.Publish(host.Options.Directory, FileName + ".new", FileName);
+        }
+        else if (host.Options.Memory is null)
+        {
+            File.Delete(FilePath);
+        }
+    }
+
+    /// <summary>A progress line, or with an outcome the last one. Each caller follows the chain at its own pace.
+    /// </summary>
+    private sealed record Line(string Text, Outcome? Outcome = null)
+    {
+        internal TaskCompletionSource<Line> Next { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+
+    private sealed record Running(ReplicaChange Change)
+    {
+        internal volatile Line Latest = new("checking the replicas and their groups");
+        internal volatile bool HasBegun;
+        internal volatile bool IsAbandoned;
+
+        internal CancellationTokenSource Stop { get; } = new();
+
+        internal Task Work { get; set; } = Task.CompletedTask;
+    }
+}

@@ -38,6 +38,9 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
     /// <summary>If set, the hosts are web applications with these endpoints.</summary>
     internal Action<WebApplication>? Map { get; init; }
 
+    /// <summary>The peers of hosts that start later. Null means all.</summary>
+    internal int[]? Peers { get; set; }
+
     internal IServiceProvider this[int replica] => _hosts[replica].Services;
 
     public async ValueTask DisposeAsync()
@@ -56,6 +59,8 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
             (result = await group.ProposeAsync(command, key)).Receipt.Outcome == Model.Outcome.Committed);
         return result;
     }
+
+    internal Peer PeerOf(int replica) => Peer.Parse((uint)replica, $"127.0.0.1:{_ports + replica}");
 
     internal string DirectoryOf(int replica) => Path.Combine(Root, $"{replica}");
 
@@ -92,9 +97,9 @@ internal sealed class HostCluster(int size, Action<CoreEngineBuilder> add) : IAs
             new DefaultServiceProviderFactory(new() { ValidateOnBuild = true, ValidateScopes = true }));
         IConfigurationSection section = builder.Configuration.GetSection("CoreEngine");
         section["Replica"] = section["Directory"] = $"{replica}";
-        for (int peer = 1; peer <= size; peer++)
+        foreach (int peer in Peers ?? Enumerable.Range(1, size))
         {
-            section[$"Peers:{peer}"] = $"127.0.0.1:{_ports + peer}";
+            section[$"Peers:{peer}"] = $"{PeerOf(peer).EndPoint}";
         }
 
         foreach ((string key, string? value) in Settings)

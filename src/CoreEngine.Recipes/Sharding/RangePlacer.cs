@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Recipes.Storage;
 
 namespace CoreEngine.Recipes.Sharding;
 
@@ -22,10 +23,11 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
     {
         uint[] added = [.. change.Add.Select(static peer => peer.Replica)];
         uint[] running = await router.SurveyAsync(cancellationToken).ConfigureAwait(false);
-        if (await client.GetAsync(cancellationToken).ConfigureAwait(false) is var read
-            && read is not { Outcome: MapOutcome.Completed, Map: var map })
+        (MapOutcome outcome, RangeMap map, StoreRefusal refusal) =
+            await client.GetAsync(cancellationToken).ConfigureAwait(false);
+        if (outcome != MapOutcome.Completed)
         {
-            return $"the map cannot be read: {read.Refusal.Message.TrimEnd('.')}";
+            return $"the map cannot be read: {refusal}";
         }
 
         uint[] candidates = [.. members.Intersect(isCheck ? running.Concat(added) : running)];

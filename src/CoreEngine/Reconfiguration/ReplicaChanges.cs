@@ -198,7 +198,8 @@ internal sealed class ReplicaChanges(EngineHost host)
                 running.HasBegun = true;
             }
 
-            if ((left ??= await run.StepAsync().ConfigureAwait(false)) is null)
+            left ??= await run.StepAsync().ConfigureAwait(false);
+            if (left is null)
             {
                 return new($"Done. The members are [{string.Join(", ", run.Target)}].", Outcome.Committed);
             }
@@ -208,13 +209,18 @@ internal sealed class ReplicaChanges(EngineHost host)
                 return new($"Nothing was changed: {left}.", Outcome.Refused);
             }
 
-            bool isNews = left != running.Latest.Text && Report(running, new(left));
+            bool isNews = Report(running, new(left));
             await Task.Delay(isNews ? Pause : 4 * Pause, running.Stop.Token).ConfigureAwait(false);
         }
     }
 
     private bool Report(Running running, Line line)
     {
+        if (line.Text == running.Latest.Text)
+        {
+            return false;
+        }
+
         host.Options.Report(LogEvent.MembershipChanged, $"change of replicas ({running.Change}): {line.Text}");
         (Line previous, running.Latest) = (running.Latest, line);
         return previous.Next.TrySetResult(line);

@@ -31,8 +31,8 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
         }
 
         uint[] candidates = [.. members.Intersect(isCheck ? running.Concat(added) : running)];
-        RangeAssignment? next = map.Ranges.FirstOrDefault(range => !range.Replicas.Intersect(running).Any() && Moves(range))
-            ?? map.Ranges.FirstOrDefault(Moves) ?? Spread(map, added.Intersect(candidates), candidates);
+        RangeAssignment? next = map.Ranges.Where(Moves).MinBy(range => range.Replicas.Any(running.Contains))
+            ?? Spread(map, added.Intersect(candidates), candidates);
         if (map.Moving is { } moving && !isCheck)
         {
             // A target that lacks a replica may never have formed.
@@ -56,7 +56,8 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
             ? $"the range {next.Range} needs {SizeOf(next)} running replicas to move to, but there are only "
                 + $"[{string.Join(", ", hosts)}]. Start the others, or retire them in the same call"
             : isCheck ? null
-            : await RunAsync(stop => client.MoveAsync(next.Range, 0, hosts, map.Version, stop), Describe(next.Range, hosts))
+            : await RunAsync(
+                stop => client.MoveAsync(next.Range, 0, hosts, map.Version, stop), Describe(next.Range, hosts))
                 .ConfigureAwait(false);
 
         bool IsLeaving(uint id) => !members.Contains(id) && (change.Remove.Contains(id) || !running.Contains(id));
@@ -93,6 +94,6 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
     {
         ILookup<uint, uint> load = map.Ranges.SelectMany(static range => range.Replicas).ToLookup(static id => id);
         return map.Ranges.FirstOrDefault(range => range.Replicas.All(candidates.Contains) && added.Any(
-            id => !range.Replicas.Contains(id) && range.Replicas.Max(host => load[host].Count()) > load[id].Count() + 1));
+            id => !range.Replicas.Contains(id) && range.Replicas.Max(it => load[it].Count()) > load[id].Count() + 1));
     }
 }

@@ -21,9 +21,8 @@ internal sealed class StoreOwner(EngineReplica replica, StoreSettings settings, 
         IReadOnlySet<uint> degraded,
         bool isCheck,
         CancellationToken cancellationToken) => !replica.IsUnformed
-        && await placer.StepAsync(change, members, degraded, isCheck, cancellationToken).ConfigureAwait(false) is { } left
-            ? $"store '{Name}': {left}"
-            : null;
+        && await placer.StepAsync(change, members, degraded, isCheck, cancellationToken).ConfigureAwait(false)
+            is { } left ? $"store '{Name}': {left}" : null;
 
     public IAsyncEnumerable<SavedGroup> BackupAsync(CancellationToken cancellationToken) =>
         backup.RunAsync(cancellationToken);

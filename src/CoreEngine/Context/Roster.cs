@@ -67,7 +67,7 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
             if (isNews && _uses.Count > 0)
             {
-                _rows = [.. _uses.Keys.OrderBy(static row => row.Replica).ThenBy(static row => row.Address == "")];
+                _rows = [.. _uses.Keys.OrderBy(static row => row.Replica).ThenBy(static it => it.Address is [])];
                 _voters = [.. _rows.Where(static row => row.IsVoter).Select(static row => row.Replica).Distinct()];
             }
         }

@@ -21,8 +21,8 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
 
     /// <summary>Whether a replica is a member with the data directory of this incarnation.</summary>
     internal static bool Names(Configuration members, uint replica, ulong incarnation) =>
-        members.Find(replica) is { Incarnation: var named } && (named == incarnation
-            || (members.ForcedEpoch != 0 && named == ForcedRecovery.IncarnationAfter(incarnation, members.ForcedEpoch)));
+        members.Find(replica) is { Incarnation: var life } && (life == incarnation
+            || (members.ForcedEpoch != 0 && life == ForcedRecovery.IncarnationAfter(incarnation, members.ForcedEpoch)));
 
     /// <summary>A group counts by other members: their lives are the ones to hear.</summary>
     /// <param name="before">The members until now.</param>

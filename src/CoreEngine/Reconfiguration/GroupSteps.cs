@@ -184,7 +184,7 @@ internal sealed class GroupSteps(EngineHost host, ChangeRequest request, Cancell
     private (string?, MembershipChange?) NextRemoval(Configuration now) => now.Members.ToArray()
         .Where(row => request.Stage == ChangeStage.Purge ? IsStale(now, row) : _plan.Retires(row.Replica))
         .OrderBy(row => (request.Running.Contains(row.Replica), row.Replica == _self))
-        .FirstOrDefault() is { } next ? ($"removing replica {next.Replica}", new() { Remove = [next.Replica] }) : default;
+        .FirstOrDefault() is { Replica: var id } ? ($"removing replica {id}", new() { Remove = [id] }) : default;
 
     private IEnumerable<Newcomer> NewcomersOf(Group group) => _plan.Add.Where(newcomer =>
         Roster.Spans(group.Runtime.Options) || newcomer.Groups.Contains(group.Number)

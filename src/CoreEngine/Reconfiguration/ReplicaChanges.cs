@@ -230,7 +230,7 @@ internal sealed class ReplicaChanges(EngineHost host)
     {
         if (host.Options.Memory is null && plan is not null)
         {
-            File.WriteAllBytes(FilePath + ".new", JsonSerializer.SerializeToUtf8Bytes(plan, ChangeJson.Default.ChangePlan));
+            File.WriteAllText(FilePath + ".new", JsonSerializer.Serialize(plan, ChangeJson.Default.ChangePlan));
             DurableFile.Publish(host.Options.Directory, FileName + ".new", FileName);
         }
         else if (host.Options.Memory is null)

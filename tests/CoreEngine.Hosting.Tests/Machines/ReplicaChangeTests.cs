@@ -44,7 +44,7 @@ public sealed class ReplicaChangeTests
         // A caller that stops waiting stops nothing, but the restart does.
         using var stop = new CancellationTokenSource();
         _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cluster.TryChangeAsync(
-            1, [2, 3], [], line => stop.CancelAfter(line.Contains("adding", StringComparison.Ordinal) ? 0 : -1), stop.Token));
+            1, [2, 3], [], StopOnceBegun, stop.Token));
         await cluster.StopAsync(1);
         Assert.True(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
         await cluster.StartAsync([1], [1]);
@@ -52,6 +52,14 @@ public sealed class ReplicaChangeTests
         await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange is null);
         Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
         await VerifyAsync(cluster, 1, 2, 3);
+
+        void StopOnceBegun(string line)
+        {
+            if (line.Contains("adding", StringComparison.Ordinal))
+            {
+                stop.Cancel();
+            }
+        }
     }
 
     [Fact]
@@ -243,7 +251,7 @@ public sealed class ReplicaChangeTests
 
         RangeMap map = (await cluster.Store(ids[0]).GetMapAsync()).Map;
         int[] loads = [.. members.Select(id => map.Ranges.Count(range => range.Replicas.Contains(id)))];
-        Assert.All(map.Ranges, range => Assert.Equal(int.Min(3, ids.Length), range.Replicas.Intersect(members).Count()));
+        Assert.All(map.Ranges, it => Assert.Equal(int.Min(3, ids.Length), it.Replicas.Intersect(members).Count()));
         Assert.InRange(loads.Max() - loads.Min(), 0, 1);
     }
 

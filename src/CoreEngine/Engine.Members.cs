@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 
 namespace CoreEngine;
 
@@ -44,7 +45,7 @@ public sealed partial class Engine
         OptionsCheck.Require(AreValid([.. remove]), nameof(remove), "must have distinct replica IDs from 1");
         OptionsCheck.Require(
             AreValid([.. add.Select(static peer => peer?.Replica ?? 0)]) && add.All(static peer =>
-                Peer.TryParseEndPoint($"{peer.EndPoint}", out _) && !Peers.MemberAddress.IsWildcard(peer.EndPoint)),
+                Peer.TryParseEndPoint($"{peer.EndPoint}", out _) && !MemberAddress.IsWildcard(peer.EndPoint)),
             nameof(add),
             "must have distinct replica IDs from 1, and addresses that other replicas can connect to");
         return _host.Changes.ChangeAsync(new(add, remove), progress, cancellationToken);

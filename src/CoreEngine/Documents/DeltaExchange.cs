@@ -49,9 +49,11 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
 
     private async ValueTask<Reading<byte[]>> ExportAsync(ClientVersion? since, DocumentRead read)
     {
+        // A majority must confirm this replica's history before it replaces a client's.
         Refusal refusal = since is null ? new Refusal(RefusalCode.DeltaInvalid)
             : !since.BelongsTo(Subject) ? new Refusal(RefusalCode.DeltaForeign)
-            : await ConfirmHistoryAsync(since.Subject).ConfigureAwait(false);
+            : Subject.SharesHistory(since.Subject) ? default
+            : (await document.Control.ReadAsync(Read.Linearizable, cancellationToken).ConfigureAwait(false)).Refusal;
         if (since is null || refusal.Code != RefusalCode.None)
         {
             return new Reading<byte[]>(null, default, Guarantee.Floor, refusal);
@@ -121,24 +123,19 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
         return last with { Result = _applied, Sum = _applied, Refusal = IsDone(last) ? _dropped : last.Refusal };
     }
 
-    /// <summary>Asks a majority if the client is in another history, because this replica may be outdated.</summary>
-    private async ValueTask<Refusal> ConfirmHistoryAsync(DeltaSubject client) => Subject.SharesHistory(client)
-        ? default
-        : (await document.Control.ReadAsync(Read.Linearizable, cancellationToken).ConfigureAwait(false)).Refusal;
-
     /// <summary>Waits for the events that the clients had seen, and finds the changes to apply.</summary>
     private async ValueTask<(Refusal Refusal, List<ClientChange> Changes)> PrepareAsync(ClientDelta delta)
     {
-        Refusal refusal = await ConfirmHistoryAsync(delta.Subject).ConfigureAwait(false);
-
-        // If the history changes after this, the read below is refused.
+        // If the history changes after this, the read of the ledger is refused.
         ulong history = document.Replication.History;
-        if (refusal.Code != RefusalCode.None || (delta.Changes.Count > 0 && !Subject.SharesHistory(delta.Subject)))
+        bool isShared = Subject.SharesHistory(delta.Subject);
+        if (!isShared && !delta.Changes.TrueForAll(static change => change.IsPortable))
         {
-            return (refusal.Code == RefusalCode.None ? new Refusal(RefusalCode.AnotherHistory) : refusal, []);
+            return (new Refusal(RefusalCode.AnotherHistory), []);
         }
 
-        (VersionVector seen, HashSet<ulong> writers) = (ClientChange.BasisOf(delta.Changes), delta.Writers());
+        VersionVector seen = ClientChange.BasisOf(isShared ? delta.Changes : []);
+        HashSet<ulong> writers = delta.Writers();
         Reading<VersionVector> basis = await document
             .ReadAsync(_ledger, (_, _) => ClientDelta.WithoutLostEvents(seen, State), default, cancellationToken)
             .ConfigureAwait(false);

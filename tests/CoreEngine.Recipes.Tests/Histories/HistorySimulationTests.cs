@@ -121,8 +121,8 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
         private static async Task<List<string>> StateOfAsync(IGroup<Mailer> group)
         {
             List<string>? texts = null;
-            await UntilAsync(async () =>
-                (texts = (await group.QueryAsync(mailer => mailer.State.ToList(), Read.Linearizable)).Value) is not null);
+            await UntilAsync(async () => null !=
+                (texts = (await group.QueryAsync(mailer => mailer.State.ToList(), Read.Linearizable)).Value));
             return texts!;
         }
 
@@ -204,7 +204,8 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
             }
 
             ReadResult point = default;
-            await UntilAsync(async () => (point = await replica.Groups[0].Group.ReadAsync(Read.Linearizable)).IsGranted);
+            Group first = replica.Groups[0].Group;
+            await UntilAsync(async () => (point = await first.ReadAsync(Read.Linearizable)).IsGranted);
             _sessionTokens.Add((point.Token, mail.Text));
             DocumentChange change = new DocumentChange().Add(replica.Notes.Set("mail"), mail.Text);
             DocumentReceipt receipt = await replica.Notes.CommitAsync(change, Copies);
@@ -221,7 +222,8 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
             _ = await StateOfAsync(group);
             foreach ((SessionToken token, string text) in _sessionTokens)
             {
-                QueryResult<bool> read = await group.QueryAsync(mailer => mailer.State.Contains(text), Read.AtLeast(token));
+                QueryResult<bool> read =
+                    await group.QueryAsync(mailer => mailer.State.Contains(text), Read.AtLeast(token));
                 bool isTold = read.Point.Refusal.Code == RefusalCode.NoHistory && token.History != group.Group.History;
                 Assert.True(read.Value || isTold, $"The session token of {text} misleads: {read.Point.Refusal}");
             }

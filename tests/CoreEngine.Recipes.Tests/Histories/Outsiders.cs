@@ -66,7 +66,7 @@ internal sealed partial class FeedConsumer
                     await ((IStateMachine)copy).RestoreAsync(snapshot, default);
                     Texts = copy.State;
                 }
-                else if (MailText.Match(System.Text.Encoding.Latin1.GetString(item.Command.Span)) is { Success: true } mail)
+                else if (MailIn(item.Command.Span) is { Success: true } mail)
                 {
                     Texts.Add(mail.Groups[1].Value);
                 }
@@ -87,6 +87,9 @@ internal sealed partial class FeedConsumer
             return false;
         }
     }
+
+    private static Match MailIn(ReadOnlySpan<byte> command) =>
+        MailText.Match(System.Text.Encoding.Latin1.GetString(command));
 
     [GeneratedRegex("\"Text\":\"(\\w+)\"")]
     private static partial Regex MailText { get; }
@@ -112,7 +115,8 @@ internal sealed class Shopper
         bool removes = cart.Count > 0 && random.Chance(1, 3);
         string item = removes ? cart[(int)random.Between(0, cart.Count)] : $"item{number}";
         _unsent.Add($"{(removes ? '-' : '+')}{item} {number}");
-        DocumentChange change = new DocumentChange().Add(_local.Set("log"), _unsent[^1]).Add(_local.Counter("edits"), 1);
+        DocumentChange change = new DocumentChange().Add(_local.Set("log"), _unsent[^1])
+            .Add(_local.Counter("edits"), 1);
         change = removes ? change.Remove(_local.Set("cart"), item) : change.Add(_local.Set("cart"), item);
         Assert.True(_local.Commit(change).IsApplied);
         _editor.Text.Insert(random.Chance(1, 2) ? 0 : _editor.Text.Length, $"[{number}]");

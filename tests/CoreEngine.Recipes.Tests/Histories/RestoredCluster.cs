@@ -100,11 +100,9 @@ internal sealed class RestoredCluster(IEffectSink[] sinks) : IAsyncDisposable
         }
 
         Document notes = await engine.Documents.OpenAsync("notes");
-        return new(
-            engine,
-            groups,
-            [.. groups.Zip(sinks, (group, sink) => new OutboxDispatcher(engine, group.Group, sink, OutboxCluster.Fast))],
-            notes);
+        IEnumerable<OutboxDispatcher> outboxes =
+            groups.Zip(sinks, (group, sink) => new OutboxDispatcher(engine, group.Group, sink, OutboxCluster.Fast));
+        return new(engine, groups, [.. outboxes], notes);
     }
 
     private async Task StopAsync(Replica[] replicas)

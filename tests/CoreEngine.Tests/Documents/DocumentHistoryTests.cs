@@ -49,6 +49,32 @@ public sealed class DocumentHistoryTests
     }
 
     [Fact]
+    public async Task Additions_from_another_history_are_accepted_at_once_and_count_once()
+    {
+        await using Cluster cluster = await Cluster.OpenAsync(1);
+        Document notes = await OpenAsync(cluster);
+        byte[] backup = await BackUpAsync(cluster);
+        await OrderAsync(_alice, notes, "milk");
+        Commit(_alice, new DocumentChange().Add(_alice.Set("cart"), "rice").Add(_alice.Counter("items"), 10));
+        notes = await ReplaceAsync(cluster, backup);
+        Assert.Equal(1, (await notes.ImportAsync(_alice.ExportPending())).Result);
+        Assert.True((await FetchAsync(_alice, notes)).HistoryChanged);
+        Assert.Equal((0, 10), (_alice.PendingChanges, _alice.View.Read(_alice.Counter("items"))));
+        Assert.Equal(["rice"], _alice.View.Read(_alice.Set("cart")));
+    }
+
+    [Fact]
+    public async Task An_outdated_replica_without_a_majority_does_not_take_a_client_back()
+    {
+        await using Cluster old = await Cluster.OpenAsync(2, DocumentSteps.QuickClose);
+        Document outdated = (await Task.WhenAll(OpenAsync(old, 1), OpenAsync(old, 2)))[0];
+        await old.StopAsync(2);
+        await using Cluster current = await Cluster.OpenAsync(1);
+        await OrderAsync(_alice, await OpenAsync(current), "tea");
+        Assert.True((await outdated.ExportAsync(_alice.Version())).Refusal.IsTransient);
+    }
+
+    [Fact]
     public async Task An_open_editor_converges_and_delivers_what_followed_a_lost_edit()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);

@@ -83,6 +83,9 @@ internal sealed class ClientChange
 
     internal bool HasCustomSteps { get; private set; }
 
+    /// <summary>It only adds, and names no dot or tree node, so it is safe in any history.</summary>
+    internal bool IsPortable { get; private set; } = true;
+
     internal ReadOnlySpan<byte> Steps => Bytes.AsSpan(_stepsStart);
 
     /// <summary>The replicas' events that the client had seen; read with <see cref="EventCodec.TryNeed"/>.</summary>
@@ -226,6 +229,8 @@ internal sealed class ClientChange
             ObjectKind kind = ObjectPath.KindOf(step.Path);
             NeedsOrder |= IsReplayed(step.Code);
             HasCustomSteps |= step.Code >= OperationCode.Custom;
+            IsPortable &= kind != ObjectKind.Tree
+                && (IsReplayed(step.Code) || (ClientStep)step.Code is ClientStep.Put or ClientStep.PutMark);
             if (!(IsReplayed(step.Code) ? IsReplayable(step, kind) : IsEffect(step, kind)))
             {
                 return false;

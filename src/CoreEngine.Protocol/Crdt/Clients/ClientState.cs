@@ -194,7 +194,7 @@ internal sealed class ClientState
         for (int i = 0; i < changes.Count; i++)
         {
             changes[i] = history.Carry(changes[i], out bool isExact);
-            affected += isExact || StatusIn(confirmed.Entries, changes[i].Id) == ChangeStatus.Applied ? 0 : 1;
+            affected += isExact ? 0 : 1;
         }
 
         // In the ledger, the old ID's next change would hide lost ones that another client can still deliver.

@@ -56,7 +56,8 @@ public sealed partial class ShardedStore : IAsyncDisposable
         IReadOnlyList<StoredGroup> stored = await engine.ListGroupsAsync(cancellationToken).ConfigureAwait(false);
         bool exists = engine.Members.Count == 0 || stored.Any(it => it.Name == name + "@map"
             || Placement.FromName(name, it) is not null);
-        var settings = new StoreSettings(name, options ?? new(), engine.Replicas, exists);
+        bool isRestored = stored.Any(it => it.Name == name + StoreSettings.RestoredSuffix);
+        var settings = new StoreSettings(name, options ?? new(), engine.Replicas, exists, isRestored);
         var replica = new EngineReplica(engine, settings);
         var store = new ShardedStore(engine, replica, settings);
         try

@@ -113,7 +113,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
     {
         _handler = engine.Calls.Register(_service, HandleAsync);
         string mapName = settings.Name + "@map";
-        _restored.AddRange(stored.Where(group => group.Name == settings.Name + "@*"));
+        _restored.AddRange(stored.Where(group => group.Name == settings.Name + StoreSettings.RestoredSuffix));
         bool lacksMap = settings.MapReplicas.Contains(Replica) && stored.All(group => group.Id != settings.MapGroup);
         foreach (StoredGroup group in stored)
         {

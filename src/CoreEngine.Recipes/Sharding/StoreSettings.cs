@@ -10,12 +10,21 @@ internal sealed record StoreSettings
 {
     internal const int MaxNameBytes = 32;
 
+    /// <summary>Follows the store's name in the name of a restored group that has not been opened.</summary>
+    internal const string RestoredSuffix = "@*";
+
     /// <summary>The engine keeps the highest IDs for its own groups.</summary>
     private const uint MaxMapGroup = 0xFF00_0000;
 
     /// <param name="exists">The store has been created, so the options may name replicas that have left since.</param>
+    /// <param name="isRestored">Likewise, except that the map's group is still to form on its replicas.</param>
     /// <exception cref="ArgumentException">The name or an option is invalid.</exception>
-    internal StoreSettings(string name, ShardedStoreOptions options, IReadOnlyList<uint> replicas, bool exists = false)
+    internal StoreSettings(
+        string name,
+        ShardedStoreOptions options,
+        IReadOnlyList<uint> replicas,
+        bool exists = false,
+        bool isRestored = false)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         byte[] utf8 = System.Text.Encoding.UTF8.GetBytes(name);
@@ -38,14 +47,16 @@ internal sealed record StoreSettings
             "must be positive and at most a day");
         Require(
             options.ReplicasPerGroup is null or (> 0 and <= Placement.MaxReplicas)
-                && (exists || !(options.ReplicasPerGroup > replicas.Count)),
+                && (exists || isRestored || !(options.ReplicasPerGroup > replicas.Count)),
             nameof(options.ReplicasPerGroup),
             $"must be from 1 to {Placement.MaxReplicas}, and at most the cluster's {replicas.Count} replicas");
         Require(
             MapReplicas.Count > 0 && MapReplicas.Distinct().Count(IsKnown) == MapReplicas.Count,
             nameof(options.MapReplicas),
             $"must be distinct replicas of the cluster ({string.Join(", ", replicas)})");
-        Starts = Validate(options.InitialRanges is { Count: > 0 } ranges ? ranges : [new(KeyRange.All)], IsKnown);
+        Starts = Validate(
+            options.InitialRanges is { Count: > 0 } ranges ? ranges : [new(KeyRange.All)],
+            replica => isRestored || IsKnown(replica));
         Require(
             MapCommands.Create(Place(Starts, replicas)).Length <= MapState.MaxBytes / 2,
             nameof(options.InitialRanges),

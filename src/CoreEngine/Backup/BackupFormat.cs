@@ -4,6 +4,7 @@ using System.Linq;
 using System.Text;
 using System.Text.Unicode;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
@@ -60,17 +61,14 @@ internal static class BackupFormat
         ];
         info.Warnings =
         [
-            .. items.Select(StoreOf).OfType<string>().Distinct().Select(static store =>
+            .. items.Where(static item => item.Kind == ItemKind.Raft)
+                .Select(static item => GroupCatalog.StoreOf(item.Name, item.Id)).OfType<string>().Distinct()
+                .Select(static store =>
                 $"The backup holds the groups of sharded store '{store}' as an older release saved them, each at its "
                 + "own moment. Transactions may be restored in part, and the store opens only if all its groups were "
                 + "on that replica and the replica IDs are the same. Check its data, and take a new backup."),
         ];
     }
-
-    /// <summary>Recognizes the names that a store gives its groups: STORE@map and STORE@REPLICAS#ID.</summary>
-    private static string? StoreOf(ItemHeader item) =>
-        item.Kind == ItemKind.Raft && item.Name.Split('@') is [var store, var rest]
-        && (rest == "map" || rest.EndsWith($"#{item.Id}", StringComparison.Ordinal)) ? store : null;
 }
 
 /// <summary>Precedes the chunks of one group or document.</summary>

@@ -62,6 +62,10 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
         + "Document.CloseAsync.",
         nameof(id));
 
+    /// <summary>Recognizes the names that a sharded store gives its groups: STORE@map and STORE@REPLICAS#ID.</summary>
+    internal static string? StoreOf(string name, uint id) => name.Split('@') is [var store, var rest]
+        && (rest == "map" || rest.EndsWith($"#{id}", StringComparison.Ordinal)) ? store : null;
+
     internal StoredGroup[] List() =>
     [
         .. loop.Shard.Groups.Select(static group => group.Number)
@@ -135,6 +139,6 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
 
     /// <summary>On disk, a document looks like a group with one initial member next to the control group.</summary>
     private bool MayBeDocument(uint id) =>
-        !_knownGroups.Contains(id) && recovery.Peek(id)?.Descriptor is { Members.Length: 1 }
-        && (loop.Find(0) is not null || recovery.Peek(0) is not null);
+        !_knownGroups.Contains(id) && recovery.Peek(id)?.Descriptor is { Members.Length: 1 } found
+        && StoreOf(found.Name, id) is null && (loop.Find(0) is not null || recovery.Peek(0) is not null);
 }

@@ -64,7 +64,7 @@ public sealed class StoreBackupTests
     [Fact]
     public async Task A_restore_survives_crashes_during_the_first_open_and_after_snapshots()
     {
-        await using var cluster = new DiskCluster(new() { MapReplicas = [2, 5] }, 2, 5, 6);
+        await using var cluster = new DiskCluster(Spread with { MapReplicas = [2, 5] }, 2, 5, 6);
         _ = await cluster.RestoreAsync(await BackUpOneAsync(Spread with { MapReplicas = null }));
         await cluster.StartAsync(2);
         await cluster.StopAsync(2);
@@ -86,6 +86,31 @@ public sealed class StoreBackupTests
         await Task.WhenAll(cluster.Replicas.Select(cluster.StopAsync));
         Assert.Equal(map.Version, (await cluster.StartAllAsync()).Version);
         await CheckAsync(cluster[2], 1);
+    }
+
+    [Fact]
+    public async Task One_replica_with_a_document_restores_and_restarts_with_the_old_clusters_ranges()
+    {
+        await using var cluster = new DiskCluster(Spread with { MapReplicas = null, ReplicasPerGroup = 3 }, 1);
+        _ = await cluster.RestoreAsync(await BackUpOneAsync(Spread with { MapReplicas = null }));
+        await using (Engine engine = await Engine.OpenAsync(cluster.OptionsOf(1)))
+        {
+            ArgumentException error =
+                await Assert.ThrowsAsync<ArgumentException>(() => ShardedStore.OpenAsync(engine, "test", Spread));
+            Assert.Equal(nameof(Spread.MapReplicas), error.ParamName);
+
+            // The first open gets as far as the map. Beside a document, a group of one member looks like another.
+            uint map = (await engine.ListGroupsAsync())[0].Id;
+            _ = await engine.OpenGroupAsync("test@map", new MapMachine(map), new() { Group = map });
+            _ = await engine.OpenDocumentAsync("notes", new() { Number = 7 });
+        }
+
+        for (int start = 0; start < 2; start++)
+        {
+            Assert.Equal(3, (await cluster.StartAllAsync()).Ranges.Count);
+            await CheckAsync(cluster[1], 0);
+            await cluster.StopAsync(1);
+        }
     }
 
     [Fact]

@@ -6,10 +6,11 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Recipes.Encoding;
+using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
 using CoreEngine.Recipes.Transactions;
 
-namespace CoreEngine.Recipes.Sharding;
+namespace CoreEngine.Recipes;
 
 /// <summary>Saves a store at one timestamp, as the snapshots of a new store: a map that places nothing yet, and one
 /// data group for each range. It reads like any client, so placement and moves do not concern it.</summary>

@@ -2,8 +2,9 @@ using System;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Recipes.Sharding;
 
-namespace CoreEngine.Recipes.Sharding;
+namespace CoreEngine.Recipes;
 
 /// <summary>A store's part in operations on the whole cluster.</summary>
 internal sealed class StoreOwner(EngineReplica replica, StoreSettings settings, StoreBackup backup, RangePlacer placer)

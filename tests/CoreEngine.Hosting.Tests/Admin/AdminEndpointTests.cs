@@ -155,6 +155,9 @@ public sealed class AdminEndpointTests : IDisposable
     public async Task A_refused_backup_is_an_error_and_clients_that_leave_free_their_slots()
     {
         await using HostCluster cluster = WithToken(3, static engine => engine.AddGroup<Tally>("tally"));
+
+        // A paused leader tries to hand over once in this time.
+        cluster.Settings["ProposalTimeout"] = "2s";
         await cluster.StartAllAsync();
         Assert.Equal(401, (await SendAsync(cluster, "status", null, token: null)).Status);
         await Task.WhenAll(cluster.StopAsync(2), cluster.StopAsync(3));

@@ -58,6 +58,34 @@ public sealed class HostedServiceTests : IDisposable
     }
 
     [Fact]
+    public async Task One_replica_grows_to_three_is_replaced_shrinks_and_is_recovered()
+    {
+        await using WebApplication first = await StartAsync(1, "shop");
+        await UntilAsync(async () => (await Sum(first).ProposeAsync(5L)).Status == CommandStatus.Applied);
+        await using WebApplication second = await StartAsync(2, "shop", joins: true);
+        string[] third = ["3", $"127.0.0.1:{_ports[2]}"];
+        await using (WebApplication lost = await StartAsync(3, "shop", joins: true))
+        {
+            string[] add = ["admin", "add", "2", $"127.0.0.1:{_ports[1]}", .. third];
+            await ExpectAsync(0, "^result .*\n.", [.. add, .. At(first)]);
+            await lost.StopAsync();
+        }
+
+        Directory.Delete(_files.File("3"), recursive: true);
+        await using WebApplication empty = await StartAsync(3, "shop", joins: true);
+        await ExpectAsync(0, "^{\"result\":", ["admin", "replace", "3", .. third, "--json", .. At(first)]);
+        await ExpectAsync(0, "(?s)(kind=voter.*){3}change +none", ["admin", "members", .. At(first)]);
+        await ExpectAsync(1, "coordinates no change", ["admin", "abandon", .. At(first)]);
+        await ExpectAsync(0, "replica 3 leads", ["admin", "transfer", "--to", "3", .. At(first)]);
+        await ExpectAsync(0, "^result", ["admin", "remove", "1", .. At(empty)]);
+        await Task.WhenAll(first.StopAsync(), second.StopAsync());
+        await UntilAsync(() => Sum(empty).Group.Status.Leader == 0);
+        await ExpectAsync(0, "^result", ["admin", "force-recover", "--accept-data-loss", .. At(empty)]);
+        await UntilAsync(async () => (await Sum(empty).QueryAsync(static sum => sum.Value)).Value == 5);
+        await empty.StopAsync();
+    }
+
+    [Fact]
     public async Task Replies_of_another_kind_are_reported_and_a_redirect_is_not_followed()
     {
         int followed = 0;

@@ -48,7 +48,7 @@ internal sealed class Failover(string directory, int rounds, Action<string> prin
     /// <summary>Kills and restarts the leader. Returns the milliseconds until the next write committed.</summary>
     internal async Task<double> KillAsync(LoadCluster cluster, int round, CancellationToken cancellationToken)
     {
-        (ReplicaProcess leader, ReplicaStatus before) = await cluster.LeaderAsync(cancellationToken);
+        (ReplicaProcess leader, ProcessStatus before) = await cluster.LeaderAsync(cancellationToken);
         var load = new ReplicaCommand
         {
             Verb = ReplicaVerb.Load,
@@ -70,7 +70,7 @@ internal sealed class Failover(string directory, int rounds, Action<string> prin
 
         ReplicaReply[] replies = await Task.WhenAll(probes);
         double milliseconds = (replies.Min(static reply => reply.At) - killed) / 1e6;
-        ReplicaStatus after = replies[0].Status!;
+        ProcessStatus after = replies[0].Status!;
         await cluster.RestartAsync(leader.Replica, cancellationToken);
         string? difference = await cluster.CompareAsync(cancellationToken);
         print(string.Create(

@@ -30,7 +30,7 @@ internal static class ClusterRows
         CancellationToken cancellationToken,
         bool isAtFollower = false)
     {
-        (ReplicaProcess leader, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
         ReplicaProcess loaded = isAtFollower ? cluster.Members.First(member => member != leader) : leader;
         ReplicaProcess[] others = [.. cluster.Members.Where(member => member != loaded)];
         await loaded.AskAsync(command with { Verb = ReplicaVerb.Run, Form = form }, cancellationToken);
@@ -53,7 +53,7 @@ internal static class ClusterRows
 
         ReplicaRun run = (await over).Run!;
         string? difference = await cluster.CompareAsync(cancellationToken);
-        (_, ReplicaStatus after) = await cluster.LeaderAsync(cancellationToken);
+        (_, ProcessStatus after) = await cluster.LeaderAsync(cancellationToken);
         return ToMeasurement(form, command, status, run, costs, difference) with
         {
             Machine = machine,
@@ -64,7 +64,7 @@ internal static class ClusterRows
     private static Measurement ToMeasurement(
         CallForm form,
         ReplicaCommand command,
-        ReplicaStatus status,
+        ProcessStatus status,
         ReplicaRun run,
         List<ReplicaCosts> followers,
         string? difference)

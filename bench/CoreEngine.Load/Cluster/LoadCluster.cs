@@ -113,13 +113,13 @@ internal sealed class LoadCluster : IAsyncDisposable
     }
 
     /// <summary>Waits until the running replicas agree on a leader.</summary>
-    internal async Task<(ReplicaProcess Leader, ReplicaStatus Status)> LeaderAsync(CancellationToken cancellationToken)
+    internal async Task<(ReplicaProcess Leader, ProcessStatus Status)> LeaderAsync(CancellationToken cancellationToken)
     {
         using var pace = new PeriodicTimer(PollPace);
         using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         patience.CancelAfter(LeaderPatience);
         var question = new ReplicaCommand { Verb = ReplicaVerb.Status };
-        var seen = new List<ReplicaStatus>();
+        var seen = new List<ProcessStatus>();
         do
         {
             seen.Clear();
@@ -129,7 +129,7 @@ internal sealed class LoadCluster : IAsyncDisposable
                 seen.Add(Checked(replica, reply.Status!));
             }
 
-            ReplicaStatus? leader = seen.Find(static status => status.Role == "Leader");
+            ProcessStatus? leader = seen.Find(static status => status.Role == "Leader");
             if (leader is not null
                 && seen.TrueForAll(status => status.Term == leader.Term && status.Leader == leader.Leader))
             {
@@ -201,7 +201,7 @@ internal sealed class LoadCluster : IAsyncDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    private static ReplicaStatus Checked(ReplicaProcess replica, ReplicaStatus status) =>
+    private static ProcessStatus Checked(ReplicaProcess replica, ProcessStatus status) =>
         status.Fault is null ? status : throw new IOException($"replica {replica.Replica} has stopped: {status.Fault}");
 
     private static async Task<bool> WaitAsync(PeriodicTimer pace, CancellationToken patience)

@@ -457,10 +457,10 @@ internal sealed class ReplicaHost
         return self.WorkingSet64;
     }
 
-    private ReplicaStatus Status()
+    private ProcessStatus Status()
     {
         GroupStatus status = _group.Status;
-        return new ReplicaStatus(
+        return new ProcessStatus(
             status.Role,
             status.Term,
             status.Leader,

@@ -114,7 +114,7 @@ internal sealed record ReplicaReply
     /// <summary>What went wrong; null when nothing did.</summary>
     public string? Error { get; init; }
 
-    public ReplicaStatus? Status { get; init; }
+    public ProcessStatus? Status { get; init; }
 
     public ReplicaCosts? Costs { get; init; }
 
@@ -145,7 +145,7 @@ internal sealed record ReplicaReply
 /// <param name="SegmentsZeroed">Segments that the log has added to itself since it was opened.</param>
 /// <param name="SegmentsRecycled">Segments whose files it has used again.</param>
 /// <param name="CompiledMs">What the JIT has taken since the process began.</param>
-internal sealed record ReplicaStatus(
+internal sealed record ProcessStatus(
     string Role,
     ulong Term,
     uint Leader,

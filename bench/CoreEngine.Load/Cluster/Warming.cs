@@ -73,7 +73,7 @@ internal static class Warming
         ulong zeroed = 0;
         for (int i = 0; i < GrowthRoundsMax; i++)
         {
-            (_, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+            (_, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
             if (status.SegmentsRecycled >= SegmentsSettled && status.SegmentsZeroed == zeroed)
             {
                 return;

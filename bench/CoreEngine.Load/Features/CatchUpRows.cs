@@ -33,7 +33,7 @@ internal static class CatchUpRows
         await using LoadCluster cluster = LoadCluster.Start(home, 0, shape);
         await cluster.ReadyAsync(cancellationToken);
         long filled = await Rows.FillAsync(cluster, byLog ? run.Size : 1, run: 1, cancellationToken);
-        (ReplicaProcess leader, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
         long bytes = byLog ? filled : await SnapshotAsync(leader, cancellationToken);
         ReplicaProcess joiner = await cluster.JoinAsync(cancellationToken);
         var add = new ReplicaCommand

@@ -36,7 +36,7 @@ internal static class OfferedRows
         await cluster.ReadyAsync(cancellationToken);
         uint number = 0;
         await Warming.RunAsync(cluster, Payload, WarmSeconds, () => ++number, cancellationToken);
-        (ReplicaProcess leader, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
         run.Print(gatherMicros == 0
             ? $"engine:  {status.Backends}; durability {status.Durability}"
             : $"with a batch delay of {gatherMicros / 1000} ms (GatherFor):");

@@ -21,7 +21,7 @@ internal static class ReadRows
         var shape = new ReplicaShape { HasLease = true, StateBytes = StateBytes };
         await using LoadCluster cluster = LoadCluster.Start(Path.Combine(run.Directory, "cluster"), 0, shape);
         await cluster.ReadyAsync(cancellationToken);
-        (ReplicaProcess leader, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
         ReplicaProcess follower = cluster.Members.First(member => member != leader);
 
         // One proposal under way at all times: boundaries and stamps move, nothing rests.

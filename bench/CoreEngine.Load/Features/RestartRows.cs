@@ -22,7 +22,7 @@ internal static class RestartRows
         // The process, the JIT and the links cost the same with a short log: they are no part of the time per GiB.
         Restart fixedCost = await RestartAsync(cluster, cancellationToken);
         await Rows.FillAsync(cluster, run.Size, run: 1, cancellationToken);
-        (_, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+        (_, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
         for (int round = 1; round <= 2; round++)
         {
             Restart restart = await RestartAsync(cluster, cancellationToken);

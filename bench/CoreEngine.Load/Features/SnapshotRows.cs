@@ -28,7 +28,7 @@ internal static class SnapshotRows
         string directory = Path.Combine(run.Directory, isText ? "text" : "cluster");
         await using LoadCluster cluster = LoadCluster.Start(directory, 0, shape);
         await cluster.ReadyAsync(cancellationToken);
-        (ReplicaProcess leader, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
         var command = new ReplicaCommand
         {
             Verb = ReplicaVerb.Run,

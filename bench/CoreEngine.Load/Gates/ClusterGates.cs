@@ -77,7 +77,7 @@ internal sealed class ClusterGates(GateSettings settings, GateSheet sheet, RawDi
     {
         ReplicaShape shape = ShapeOf(ring) with { StateBytes = StateBytes };
         await using LoadCluster cluster = await StartAsync(shape, cancellationToken);
-        (ReplicaProcess leader, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
         var command = new ReplicaCommand
         {
             Verb = ReplicaVerb.Reads,

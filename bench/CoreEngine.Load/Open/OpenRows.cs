@@ -41,7 +41,7 @@ internal sealed class OpenRows(LoadSettings settings, Action<string> progress)
             Seconds = settings.Seconds,
         };
         Measurement full = await ClusterRows.MeasureAsync(cluster, CallForm.Awaited, closed, cancellationToken);
-        (ReplicaProcess leader, ReplicaStatus status) = await cluster.LeaderAsync(cancellationToken);
+        (ReplicaProcess leader, ProcessStatus status) = await cluster.LeaderAsync(cancellationToken);
         Backends = status.Backends;
         var runs = new List<OpenRun>();
         foreach (double share in Shares)

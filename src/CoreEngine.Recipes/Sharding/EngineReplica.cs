@@ -114,21 +114,7 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         _handler = engine.Calls.Register(_service, HandleAsync);
         string mapName = settings.Name + "@map";
         _restored.AddRange(stored.Where(group => group.Name == settings.Name + StoreSettings.RestoredSuffix));
-        bool lacksMap = settings.MapReplicas.Contains(Replica) && stored.All(group => group.Id != settings.MapGroup);
-        foreach (StoredGroup group in stored)
-        {
-            bool isRestored = _restored.Contains(group);
-            bool isOurs = isRestored || group.Name == mapName || Placement.FromName(settings.Name, group) is not null;
-            bool isInRange = group.Id >= settings.MapGroup && group.Id - settings.MapGroup < MapState.GroupIds;
-            if (isOurs != isInRange || (group.Name == mapName && group.Id != settings.MapGroup)
-                || (isRestored && lacksMap))
-            {
-                throw new EngineOpenException(
-                    $"Store '{settings.Name}' uses the group IDs from {settings.MapGroup}, but group '{group.Name}' is "
-                    + $"stored with ID {group.Id}. Set {nameof(ShardedStoreOptions.MapGroup)} to the ID that the store "
-                    + $"was created with, or for a new store to the first of {MapState.GroupIds} unused IDs.");
-            }
-        }
+        RequireIds(stored, mapName);
 
         // A machine that joins may have to replace one of the map's replicas.
         if (settings.MapReplicas.Contains(Replica) || engine.Members.Count == 0
@@ -212,6 +198,25 @@ internal sealed partial class EngineReplica(Engine engine, StoreSettings setting
         return point.IsGranted
             ? reply with { Coordinate = new(group.Number, point.Certificate.ConfigEpoch, point.Term, point.Index) }
             : reply with { Outcome = GroupOutcome.Refused, Refusal = point.Refusal };
+    }
+
+    private void RequireIds(IReadOnlyList<StoredGroup> stored, string mapName)
+    {
+        bool lacksMap = settings.MapReplicas.Contains(Replica) && stored.All(group => group.Id != settings.MapGroup);
+        foreach (StoredGroup group in stored)
+        {
+            bool isRestored = _restored.Contains(group);
+            bool isOurs = isRestored || group.Name == mapName || Placement.FromName(settings.Name, group) is not null;
+            bool isInRange = group.Id >= settings.MapGroup && group.Id - settings.MapGroup < MapState.GroupIds;
+            if (isOurs != isInRange || (group.Name == mapName && group.Id != settings.MapGroup)
+                || (isRestored && lacksMap))
+            {
+                throw new EngineOpenException(
+                    $"Store '{settings.Name}' uses the group IDs from {settings.MapGroup}, but group '{group.Name}' is "
+                    + $"stored with ID {group.Id}. Set {nameof(ShardedStoreOptions.MapGroup)} to the ID that the store "
+                    + $"was created with, or for a new store to the first of {MapState.GroupIds} unused IDs.");
+            }
+        }
     }
 
     private async Task DeleteAsync(uint group, string name)

@@ -1,4 +1,5 @@
 using System;
+using System.Diagnostics;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Hosting.Configuration;
@@ -37,7 +38,7 @@ public sealed class HostedDocument
     private async Task<Document> OpenAsync(
         Engine engine, DocumentOptions options, ILogger logger, CancellationToken stopping)
     {
-        while (true)
+        for (var waited = Stopwatch.StartNew(); ;)
         {
             try
             {
@@ -45,7 +46,8 @@ public sealed class HostedDocument
             }
             catch (EngineOpenException error) when (error.InnerException is TimeoutException)
             {
-                logger.DocumentWaits(Name, error.Message);
+                bool isLong = waited.Elapsed >= engine.Host.Options.PeerWarningAfter;
+                logger.DocumentWaits(isLong ? LogLevel.Warning : LogLevel.Information, Name, error.Message);
             }
             catch (Exception error) when (error is EngineOpenException or ArgumentException)
             {

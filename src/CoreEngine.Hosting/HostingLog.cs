@@ -16,8 +16,8 @@ internal static partial class HostingLog
     [LoggerMessage(5001, LogLevel.Warning, "Restored {Directory} from the backup {Backup}.")]
     internal static partial void Restored(this ILogger logger, string directory, string backup);
 
-    [LoggerMessage(5002, LogLevel.Warning, "Still opening document '{Document}'. {Reason}")]
-    internal static partial void DocumentWaits(this ILogger logger, string document, string reason);
+    [LoggerMessage(EventId = 5002, Message = "Still opening document '{Document}'. {Reason}")]
+    internal static partial void DocumentWaits(this ILogger logger, LogLevel level, string document, string reason);
 
     [LoggerMessage(5003, LogLevel.Critical, "Cannot open document '{Document}'.")]
     internal static partial void DocumentFailed(this ILogger logger, Exception error, string document);

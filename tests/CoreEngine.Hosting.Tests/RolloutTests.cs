@@ -22,6 +22,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
     public Task InitializeAsync()
     {
         _cluster = new HostCluster(3, AddRelease);
+        _cluster.Settings["PeerWarningAfter"] = "5m";
         return Task.CompletedTask;
     }
 
@@ -118,6 +119,7 @@ public sealed class RolloutTests : IAsyncLifetime, IDisposable
     {
         _hasExtras = true;
         _cluster.Settings["CloseTimeout"] = "5s";
+        _cluster.Settings["Documents:cart:OpenTimeout"] = "1ms";
         await _cluster.StartAsync(1);
         await UntilAsync(() => _cluster.Log.Any(static line => line.Contains("bootstrap", StringComparison.Ordinal)));
         await _cluster.StartAllAsync();

@@ -6,6 +6,8 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
+using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using System.Threading.Tasks;
 using CoreEngine.Cli.KeyValue;
@@ -267,6 +269,15 @@ public sealed class RespServerTests
         Assert.StartsWith("-ERR refused Closing:", wire.Call("GET", "a"), StringComparison.Ordinal);
         Assert.Equal("+PONG", wire.Call("PING"));
         Assert.Contains("role:", wire.Call("INFO"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_IPv6_wildcard_serves_IPv4_clients()
+    {
+        await using ServedReplica replica =
+            await ServedReplica.StartAsync(listen: Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any);
+        using var wire = new RespWire(new IPEndPoint(IPAddress.Loopback, replica.Endpoint.Port));
+        Assert.Equal("+PONG", wire.Call("PING"));
     }
 
     [Fact]

@@ -38,7 +38,8 @@ internal sealed class ServedReplica : IAsyncDisposable
 
     internal static async Task<ServedReplica> StartAsync(
         int connectionsMax = 64, long heapBytes = long.MaxValue, Action<string>? log = null, long heapInUse = 0,
-        ClientSecurity? security = null, int? featureLevel = null)
+        ClientSecurity? security = null, int? featureLevel = null,
+        IPAddress? listen = null)
     {
         const long SegmentBytes = 4 * 1024 * 1024;
         var directory = new TemporaryDirectory();
@@ -70,7 +71,7 @@ internal sealed class ServedReplica : IAsyncDisposable
         // The second entry raises the feature level.
         await UntilAsync(() => group.Frontiers.Applied >= (featureLevel is null ? 2UL : 1));
         return new ServedReplica(
-            directory, engine, state, RespServer.Start(new IPEndPoint(IPAddress.Loopback, 0), state));
+            directory, engine, state, RespServer.Start(new IPEndPoint(listen ?? IPAddress.Loopback, 0), state));
     }
 
     internal RespWire Connect() => new(Endpoint);

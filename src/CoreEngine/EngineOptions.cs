@@ -46,9 +46,8 @@ public sealed record EngineOptions
     /// <summary>The other replicas. Empty for a cluster of one.</summary>
     public IReadOnlyList<Peer> Peers { get; init; } = [];
 
-    /// <summary>Whether to wait until a member of an existing group calls <c>Group.AddLearnerAsync</c>. By
-    /// default, new groups are bootstrapped from this replica and <see cref="Peers"/>, which must all be online
-    /// once.</summary>
+    /// <summary>Whether to wait until a member adds this replica. It has no effect once one has. By default, the
+    /// first groups are bootstrapped from this replica and <see cref="Peers"/>, which must each be up once.</summary>
     public bool Join { get; init; }
 
     /// <summary>The expected cluster ID of the directory. The default, null, accepts any.</summary>
@@ -251,8 +250,8 @@ public sealed record GroupOptions
     public int? Shard { get; init; }
 
     /// <summary>The IDs of the replicas that bootstrap this Raft group, equal on all of them. Each must be online once.
-    /// A replica that is not listed waits to be added, as with <see cref="Join"/>. The default, null, uses this replica
-    /// and all <see cref="EngineOptions.Peers"/>.</summary>
+    /// A replica that is not listed waits to be added, as with <see cref="Join"/>. The default, null, uses the voters
+    /// among <see cref="Engine.Members"/>.</summary>
     /// <remarks>It overrides <see cref="EngineOptions.Join"/>, and has no effect once the group has formed. Replicas
     /// whose lists overlap but differ never both form the group. Lists with no common member cannot be detected.
     /// </remarks>

@@ -28,7 +28,10 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
     /// <summary>Whether this replica has yet to join. <see cref="EngineOptions.Join"/> is a leftover if it was a voter
     /// at startup.</summary>
-    internal bool IsJoining => options.Join && !stored.Contains(options.Replica);
+    internal bool IsJoining => options.Join && !WasAdded && !stored.Contains(options.Replica);
+
+    /// <summary>A change of replicas has added this one to all groups, so any other group is new.</summary>
+    internal bool WasAdded { get; set; }
 
     internal bool HasGroups => stored.Length + _rows.Length > 0;
 

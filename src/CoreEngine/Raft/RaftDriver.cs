@@ -254,7 +254,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     /// <summary>Until a group has formed, its initial members are the cluster's current voters.</summary>
     /// <remarks>A replica that opened the group in order to join may just not have been added yet. It bootstraps only
-    /// if another replica tries to, or if its options list exactly the voters.</remarks>
+    /// if another replica tries to, if it was added to all groups, or if its options list exactly the voters.</remarks>
     /// <returns>Whether the group follows the roster.</returns>
     private bool FollowRoster(bool isAsked)
     {
@@ -264,7 +264,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             return false;
         }
 
-        bool mayBegin = isAsked || (!loop.Options.Join && voters.SequenceEqual(roster.Configured));
+        bool mayBegin = isAsked || roster.WasAdded || (!loop.Options.Join && voters.SequenceEqual(roster.Configured));
         Founding.Replan(raft.State, voters, int.Min(loop.Options.FeatureLevel, FeatureLevels.Newest), mayBegin);
         return true;
     }

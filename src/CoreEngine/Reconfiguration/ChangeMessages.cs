@@ -40,7 +40,7 @@ internal sealed record ChangePlan(Newcomer[] Add, uint[] Remove, uint[] Groups, 
 }
 
 /// <param name="Members">The cluster's members, as the coordinator knows them.</param>
-/// <param name="Running">The replicas that answered the survey, with the coordinator first.</param>
+/// <param name="Running">The replicas that count towards quorums, with the coordinator first.</param>
 internal sealed record ChangeRequest(ChangeStage Stage, ChangePlan Plan, uint[] Members, uint[] Running);
 
 /// <param name="Obstacle">What is wrong or unfinished, or null.</param>

@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 
 namespace CoreEngine.Reconfiguration;
 
@@ -46,23 +47,26 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
             return unfit;
         }
 
-        if (!hasBegun && !_members.Contains(_self))
+        // A replica that lost its disk takes itself for an initial member.
+        bool isEmpty = plan.Groups is []
+            && GroupSteps.GroupsOf(host).Any(static it => Roster.Spans(it.Runtime.Options));
+        if (!hasBegun && (isEmpty || !_members.Contains(_self)))
         {
-            return $"replica {_self} is not a member. Make the call on one that is";
+            return $"replica {_self} is not a member of a group that has formed. Make the call on one that is";
         }
 
         ChangeReply[] replies = await AskAsync(ChangeStage.Check).ConfigureAwait(false);
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
-        string? obstacle = FirstOf(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
+        string? obstacle = ObstacleIn(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
         return obstacle ?? (hasBegun ? null : await AskOwnersAsync(isCheck: true).ConfigureAwait(false));
     }
 
     /// <summary>Takes the next steps after a check, and returns what is left, or null.</summary>
     internal async Task<string?> StepAsync() =>
-        FirstOf(await AskAsync(ChangeStage.Purge).ConfigureAwait(false))
-        ?? FirstOf(await AskAsync(ChangeStage.Add).ConfigureAwait(false))
+        ObstacleIn(await AskAsync(ChangeStage.Purge).ConfigureAwait(false))
+        ?? ObstacleIn(await AskAsync(ChangeStage.Add).ConfigureAwait(false))
         ?? await AskOwnersAsync(isCheck: false).ConfigureAwait(false)
-        ?? FirstOf(await AskAsync(ChangeStage.Remove).ConfigureAwait(false));
+        ?? ObstacleIn(await AskAsync(ChangeStage.Remove).ConfigureAwait(false));
 
     /// <summary>Recovers the groups without a quorum, and returns them with what is left, or null.</summary>
     internal async Task<(uint[] Groups, string? Obstacle)> ForceAsync()
@@ -73,11 +77,11 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
         }
 
         ChangeReply[] replies = await AskAsync(ChangeStage.Force).ConfigureAwait(false);
-        return ([.. replies.SelectMany(static reply => reply.Groups)], FirstOf(replies));
+        return ([.. replies.SelectMany(static reply => reply.Groups)], ObstacleIn(replies));
     }
 
-    private static string? FirstOf(ChangeReply[] replies) =>
-        replies.Select(static reply => reply.Obstacle).FirstOrDefault(static obstacle => obstacle is not null);
+    /// <summary>Prefers a leader's line, which adds what only it knows.</summary>
+    private static string? ObstacleIn(ChangeReply[] all) => all.MaxBy(static it => it.Obstacle?.Length)!.Obstacle;
 
     /// <summary>A replica that lost its disk is connected, but cannot be called until a group has added it.</summary>
     private async Task<string?> MeetAsync(int index, bool hasBegun)
@@ -121,7 +125,10 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
         CallResult[] results = await CallAsync(asked, ChangeStage.Survey, SurveyTimeout).ConfigureAwait(false);
         _surveys = asked.Zip(results).Where(static call => call.Second.Status == CallStatus.Replied)
             .ToDictionary(static call => call.First, static call => Decode(call.Second));
-        _running = [.. asked.Where(_surveys.ContainsKey)];
+
+        // A replica is often retired because a group has stopped on it.
+        _running = [.. asked.Where(id => _surveys.TryGetValue(id, out ChangeReply? survey)
+            && !(plan.Retires(id) && plan.Groups.Except(survey.Groups).Any()))];
         return asked.Zip(results)
             .Where(call => call.Second.Status is CallStatus.NoHandler or CallStatus.HandlerFailed
                 && Counts(call.First))
@@ -169,10 +176,11 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
     private async Task<ChangeReply[]> AskAsync(ChangeStage stage)
     {
         TimeSpan timeout = SurveyTimeout + (4 * host.Options.ElectionMax);
-        CallResult[] results = await CallAsync(_running, stage, timeout).ConfigureAwait(false);
+        uint[] asked = [.. _surveys.Keys];
+        CallResult[] results = await CallAsync(asked, stage, timeout).ConfigureAwait(false);
         ChangeReply[] replies =
         [
-            .. from call in _running.Zip(results)
+            .. from call in asked.Zip(results)
                where stage == ChangeStage.Force
                    || (Counts(call.First) && !(stage == ChangeStage.Remove && plan.Retires(call.First)))
                select call.Second.Status == CallStatus.Replied

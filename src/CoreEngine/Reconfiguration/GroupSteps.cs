@@ -51,6 +51,7 @@ internal sealed class GroupSteps(EngineHost host, ChangeRequest request, Cancell
                     select new GroupJoin(newcomer.Replica, it.Number, it.Name)]);
         }
 
+        host.Roster.WasAdded |= request.Stage == ChangeStage.Remove && _plan.Adds(_self);
         bool isForced = request.Stage == ChangeStage.Force;
         groups = Array.FindAll(groups, group => isForced ? IsSurvivor(group) : !IsFixed(group));
         string[] left = [.. (await Task.WhenAll(groups.Select(StepAsync)).ConfigureAwait(false)).OfType<string>()];
@@ -117,17 +118,14 @@ internal sealed class GroupSteps(EngineHost host, ChangeRequest request, Cancell
     private async Task<string?> StepAsync(Group group)
     {
         Configuration now = group.Runtime.Configuration;
-        (string? left, MembershipChange? change) = request.Stage switch
-        {
-            ChangeStage.Force => ("recovering", null),
-            ChangeStage.Add => await NextAdditionAsync(group, now).ConfigureAwait(false),
-            _ => NextRemoval(now),
-        };
+        (string? left, MembershipChange? change) = request.Stage == ChangeStage.Add
+            ? await NextAdditionAsync(group, now).ConfigureAwait(false)
+            : NextRemoval(now);
         MembershipOutcome outcome = default;
         if (request.Stage == ChangeStage.Force)
         {
             outcome = await group.ForceRecoverAsync(acceptDataLoss: true, cancellationToken).ConfigureAwait(false);
-            left = outcome.Outcome == Outcome.Committed ? null : left;
+            left = outcome.Outcome == Outcome.Committed ? null : "recovering";
         }
         else if (now.IsJoint || group.Frontiers.Committed < now.Epoch)
         {

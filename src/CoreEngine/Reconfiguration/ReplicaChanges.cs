@@ -26,8 +26,8 @@ internal sealed class ReplicaChanges(EngineHost host)
     private static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(30);
 
     private readonly Lock _gate = new();
-    private Running? _running;
-    private bool _isStopped;
+    private volatile Running? _running;
+    private volatile bool _isStopped;
 
     internal ReplicaChange? Pending =>
         _running is { } running ? running.Change with { Status = running.Latest.Text } : null;
@@ -128,11 +128,18 @@ internal sealed class ReplicaChanges(EngineHost host)
         lock (_gate)
         {
             (running, _isStopped) = (_running, _isStopped || !abandons);
-            running?.IsAbandoned |= abandons;
         }
 
         await (running?.Stop.CancelAsync() ?? Task.CompletedTask).ConfigureAwait(false);
         await (running?.Work ?? Task.CompletedTask).ConfigureAwait(false);
+        lock (_gate)
+        {
+            if (abandons && !_isStopped && _running is null)
+            {
+                Store(null);
+            }
+        }
+
         return running is not null;
     }
 
@@ -155,41 +162,34 @@ internal sealed class ReplicaChanges(EngineHost host)
 
     private async Task RunAsync(Running running, ChangeRun run)
     {
-        Line end;
-        try
-        {
-            end = await ConvergeAsync(running, run).ConfigureAwait(false);
-        }
-        catch (Exception error)
-        {
-            string cause = running.IsAbandoned ? "was abandoned. Its completed steps remain"
-                : $"was interrupted: {(running.Stop.IsCancellationRequested ? "the engine closed" : error.Message)}. "
-                    + "Repeat it, or restart this replica";
-            end = new($"The change {cause}.", running.HasBegun ? Outcome.Unknown : Outcome.Refused);
-        }
-
-        try
-        {
-            Store(running.IsAbandoned ? null : end.Outcome == Outcome.Unknown ? run.Plan : null);
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            end = end with { Text = $"{end.Text} Cannot update {FilePath}: {error.Message}" };
-        }
-
-        lock (_gate)
-        {
-            _running = null;
-        }
-
-        Report(running, end);
-    }
-
-    private async Task<Line> ConvergeAsync(Running running, ChangeRun run)
-    {
         // Replicas that have just started need a moment to connect, and longer if they are first turned away.
         TimeSpan patience = (run.Plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax;
+        Line line;
         for (long start = Stopwatch.GetTimestamp(); ;)
+        {
+            string? left = await PassAsync(running, run).ConfigureAwait(false);
+            bool isStopped = running.Stop.IsCancellationRequested;
+            line = left is null ? new($"Done. The members are [{string.Join(", ", run.Target)}].", Outcome.Committed)
+                : !running.HasBegun && (isStopped || Stopwatch.GetElapsedTime(start) > patience)
+                ? new($"Nothing was changed: {left}.", Outcome.Refused)
+                : new(left, isStopped ? Outcome.Unknown : null);
+            if (line.Outcome is not null)
+            {
+                break;
+            }
+
+            await Task.Delay(Report(running, line) ? Pause : 4 * Pause, running.Stop.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        _running = null;
+        _ = Report(running, line);
+    }
+
+    /// <returns>What is left to do, or null.</returns>
+    private async Task<string?> PassAsync(Running running, ChangeRun run)
+    {
+        try
         {
             string? left = await run.CheckAsync(running.HasBegun).ConfigureAwait(false);
             if (left is null && !running.HasBegun)
@@ -201,22 +201,22 @@ internal sealed class ReplicaChanges(EngineHost host)
             left ??= await run.StepAsync().ConfigureAwait(false);
             if (left is null)
             {
-                return new($"Done. The members are [{string.Join(", ", run.Target)}].", Outcome.Committed);
+                Store(null);
             }
 
-            if (!running.HasBegun && Stopwatch.GetElapsedTime(start) > patience)
-            {
-                return new($"Nothing was changed: {left}.", Outcome.Refused);
-            }
-
-            bool isNews = Report(running, new(left));
-            await Task.Delay(isNews ? Pause : 4 * Pause, running.Stop.Token).ConfigureAwait(false);
+            return left;
+        }
+        catch (Exception error)
+        {
+            return !running.Stop.IsCancellationRequested ? error.Message
+                : _isStopped ? "the engine has closed; a change that has begun resumes when it opens again"
+                : "the change was abandoned";
         }
     }
 
     private bool Report(Running running, Line line)
     {
-        if (line.Text == running.Latest.Text)
+        if ((line.Text, line.Outcome) == (running.Latest.Text, null))
         {
             return false;
         }
@@ -249,8 +249,8 @@ internal sealed class ReplicaChanges(EngineHost host)
     private sealed record Running(ReplicaChange Change)
     {
         internal volatile Line Latest = new("checking the replicas and their groups");
-        internal volatile bool HasBegun;
-        internal volatile bool IsAbandoned;
+
+        internal bool HasBegun { get; set; }
 
         internal CancellationTokenSource Stop { get; } = new();
 

@@ -51,6 +51,19 @@ public sealed class NewGroupTests : IAsyncLifetime
         await VerifyAsync(1, 2, 4);
     }
 
+    [Fact]
+    public async Task It_forms_among_replicas_that_all_joined_since_they_started()
+    {
+        await _cluster.StartAsync([1], [1]);
+        _ = await _cluster.CountAsync(1, "old");
+        await _cluster.StartAsync([2], [1, 2], joins: true);
+        _ = await _cluster.ChangeAsync(1, [2], [1]);
+
+        Group later = await _cluster.Engine(2).OpenGroupAsync("later", new Tally(), new GroupOptions { Group = 7 });
+
+        await Polling.UntilAsync(() => Fleet.VotersOf(later) is [2]);
+    }
+
     /// <summary>Release 0.2.0 stored an empty list on every replica with Join, as a group's own Join still does.
     /// </summary>
     [Theory]

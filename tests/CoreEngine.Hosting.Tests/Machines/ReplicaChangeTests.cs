@@ -103,6 +103,19 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
+    public async Task A_retired_replica_whose_group_has_stopped_counts_as_down()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        await cluster.Engine(3).CloseGroupAsync(cluster.Tally(3, "a").Group.Number);
+
+        await RefusedAsync(cluster.TryChangeAsync(1, [], [2]), "group 'a' is not running on replica 3");
+        _ = await cluster.ChangeAsync(1, [], [2, 3]);
+
+        Assert.Equal(1, await cluster.CountAsync(1, "a"));
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task A_newcomer_that_could_not_serve_is_refused()
     {
@@ -209,6 +222,7 @@ public sealed class ReplicaChangeTests
 
         await cluster.StopAsync([3], losesDisks: true);
         await cluster.StartAsync([3], [1, 2, 3, 4, 5]);
+        await RefusedAsync(cluster.TryChangeAsync(3, [], [1]), "replica 3 is not a member");
         _ = await cluster.ChangeAsync(4, [3], [3]);
         await VerifyAsync(cluster, 1, 2, 3, 4, 5);
 

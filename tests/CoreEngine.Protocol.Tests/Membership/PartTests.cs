@@ -366,6 +366,38 @@ public sealed class PartTests
         Assert.All(cluster.Nodes, node => Assert.Equal(history, HistoryTerms.IdOf(node.State.Term)));
     }
 
+    [Fact]
+    public void Raft_S31_AWaitingGroupFormsFromNewMembersOnceAllOfThemAgree()
+    {
+        Cluster cluster = Founders();
+        cluster[3].Crash();
+        cluster.Run(500);
+        Founding.Replan(cluster[1].State, [1, 2], FeatureLevels.Newest, mayBegin: false);
+        cluster.Run(2000);
+        Assert.All(cluster.Nodes, n => Assert.Equal(0ul, n.State.ConfigEpoch));
+
+        Founding.Replan(cluster[2].State, [1, 2], FeatureLevels.Newest, mayBegin: false);
+        cluster.Run(2000);
+        Assert.Equal([1u, 2u], Change.Voters(Assert.Single(cluster.Nodes, n => n.IsUp && n.Role == Role.Leader)));
+    }
+
+    [Fact]
+    public void Raft_S31_AReplicaWithNewMembersRecordsNoOtherFirstConfigurationThanTheGroups()
+    {
+        Cluster cluster = Founders();
+        cluster.Run(2000);
+
+        // As if it had crashed after agreeing, and before it wrote the first configuration.
+        cluster[3].Crash();
+        cluster[3].Wipe(1003);
+        cluster[3].Restart();
+        Founding.Replan(cluster[3].State, [2, 3], FeatureLevels.Newest, mayBegin: false);
+        cluster.Run(2000);
+
+        Assert.True(cluster[3].State.IsFoundedElsewhere);
+        Assert.Equal(0ul, cluster[3].State.ConfigEpoch);
+    }
+
     private static Cluster Founders() => new(3, change: options => options with
     {
         Founders = options.First,

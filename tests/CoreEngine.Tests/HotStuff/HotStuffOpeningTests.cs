@@ -55,6 +55,21 @@ public class HotStuffOpeningTests
     }
 
     [Fact]
+    public async Task Changing_or_recovering_all_groups_at_once_is_refused()
+    {
+        await using var cluster = new SignedCluster();
+        await cluster.StartAsync(1);
+        Engine engine = cluster.EngineOf(1);
+
+        ReplicaChangeResult[] results =
+            [await engine.ChangeReplicasAsync([], [2]), await engine.ForceRecoverAsync(true)];
+
+        Assert.All(results, static result => Assert.Equal(Outcome.Refused, result.Outcome));
+        Assert.All(results, static result => Assert.Contains("HotStuff", result.Message, StringComparison.Ordinal));
+        Assert.Equal([1, 2, 3, 4], engine.Members.Select(static member => member.Replica));
+    }
+
+    [Fact]
     public async Task A_replica_with_another_rotation_is_ignored_and_logs_why()
     {
         var log = new ConcurrentQueue<string>();

@@ -11,8 +11,6 @@ namespace CoreEngine.Recipes.Sharding;
 /// <remarks>It has no state: each step follows from the map.</remarks>
 internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSettings settings)
 {
-    private static readonly TimeSpan StepTime = TimeSpan.FromSeconds(1);
-
     /// <inheritdoc cref="IGroupOwner.MoveGroupsAsync"/>
     internal async Task<string?> StepAsync(
         ReplicaChange change,
@@ -37,7 +35,7 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
         {
             // A target that lacks a replica may never have formed.
             return moving.Replicas.Any(id => IsLeaving(id) && !running.Contains(id))
-                ? await RunAsync(client.CancelAsync, "cancelling a move").ConfigureAwait(false)
+                ? await RunAsync(client.CancelAsync, "cancelling a move", cancellationToken).ConfigureAwait(false)
                 : Describe(moving.Range, moving.Replicas);
         }
 
@@ -57,8 +55,9 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
                 + $"[{string.Join(", ", hosts)}]. Start the others, or retire them in the same call"
             : isCheck ? null
             : await RunAsync(
-                stop => client.MoveAsync(next.Range, 0, hosts, map.Version, stop), Describe(next.Range, hosts))
-                .ConfigureAwait(false);
+                stop => client.MoveAsync(next.Range, 0, hosts, map.Version, stop),
+                Describe(next.Range, hosts),
+                cancellationToken).ConfigureAwait(false);
 
         bool IsLeaving(uint id) => !members.Contains(id) && (change.Remove.Contains(id) || !running.Contains(id));
 
@@ -70,21 +69,22 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
 
         string Describe(KeyRange range, IEnumerable<uint> target) =>
             $"moving {range} to replicas [{string.Join(", ", target)}], at map version {map.Version}";
+    }
 
-        // Cancellation stops only the wait, so that a long move is reported as it advances.
-        async Task<string> RunAsync(Func<CancellationToken, Task<MapResult>> call, string what)
+    /// <summary>Waits only briefly for a change of the map, so that a long move is reported as it advances.</summary>
+    private static async Task<string> RunAsync(
+        Func<CancellationToken, Task<MapResult>> call, string what, CancellationToken cancellationToken)
+    {
+        using var step = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        step.CancelAfter(TimeSpan.FromSeconds(1));
+        try
         {
-            using var step = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            step.CancelAfter(StepTime);
-            try
-            {
-                MapResult result = await call(step.Token).ConfigureAwait(false);
-                return result.Outcome == MapOutcome.Completed ? what : $"{what}: {result}";
-            }
-            catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
-            {
-                return what;
-            }
+            MapResult result = await call(step.Token).ConfigureAwait(false);
+            return result.Outcome == MapOutcome.Completed ? what : $"{what}: {result}";
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return what;
         }
     }
 

@@ -1,6 +1,5 @@
 using System;
 using System.Collections.Generic;
-using System.Diagnostics;
 using System.IO;
 using System.Linq;
 using System.Text.Json;
@@ -102,11 +101,11 @@ internal sealed class ReplicaChanges(EngineHost host)
     {
         var run = new ChangeRun(host, new([], [], [], []), cancellationToken);
         HashSet<uint> recovered = [];
-        for (long start = Stopwatch.GetTimestamp(); !IsHotStuff;)
+        for (long end = MonotonicClock.Now() + ShardContext.Nanoseconds(StallTimeout); !IsHotStuff;)
         {
             (uint[] groups, string? obstacle) = await run.ForceAsync().ConfigureAwait(false);
             recovered.UnionWith(groups);
-            if (obstacle is null || Stopwatch.GetElapsedTime(start) > StallTimeout)
+            if (obstacle is null || MonotonicClock.Now() > end)
             {
                 return recovered.Count == 0
                     ? new(Outcome.Refused, $"Nothing was recovered: {obstacle ?? "every group has a running quorum"}.")
@@ -165,12 +164,12 @@ internal sealed class ReplicaChanges(EngineHost host)
         // Replicas that have just started need a moment to connect, and longer if they are first turned away.
         TimeSpan patience = (run.Plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax;
         Line line;
-        for (long start = Stopwatch.GetTimestamp(); ;)
+        for (long end = MonotonicClock.Now() + ShardContext.Nanoseconds(patience); ;)
         {
             string? left = await PassAsync(running, run).ConfigureAwait(false);
             bool isStopped = running.Stop.IsCancellationRequested;
             line = left is null ? new($"Done. The members are [{string.Join(", ", run.Target)}].", Outcome.Committed)
-                : !running.HasBegun && (isStopped || Stopwatch.GetElapsedTime(start) > patience)
+                : !running.HasBegun && (isStopped || MonotonicClock.Now() > end)
                 ? new($"Nothing was changed: {left}.", Outcome.Refused)
                 : new(left, isStopped ? Outcome.Unknown : null);
             if (line.Outcome is not null)

@@ -63,6 +63,7 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Forced_recovery_and_one_change_restore_a_service_that_lost_its_majority()
     {
         await using HostCluster cluster = Service(4);
@@ -161,6 +162,7 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Groups_on_subsets_lose_retired_replicas_and_gain_only_their_replacements()
     {
         var store = new ShardedStoreOptions

@@ -103,7 +103,7 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
             await CheckSinksAsync();
             foreach ((Shopper shopper, FeedConsumer consumer) in _shoppers.Zip(_consumers))
             {
-                await shopper.SyncAsync(Any(_cluster.Running).Notes, Copies);
+                await shopper.SyncAsync(Any(_cluster.Running).Notes, Copies, _history);
                 await ConsumeAsync(consumer, Any(_cluster.Running).Groups[0]);
             }
 
@@ -157,7 +157,7 @@ public sealed class HistorySimulationTests(ITestOutputHelper output)
                     < 6 => MailAsync(replica),
                     < 8 => ConsumeAsync(Any(_consumers), replica.Groups[0]),
                     < 10 => ReadWithTokensAsync(replica),
-                    < 12 => shopper.SyncAsync(replica.Notes, Copies),
+                    < 12 => shopper.SyncAsync(replica.Notes, Copies, _history),
                     12 => shopper.SendAsync(replica.Notes, Copies),
                     13 => CheckSinksAsync(),
                     14 => replica.Groups[0].Group.SnapshotAsync().AsTask(),

@@ -103,6 +103,7 @@ internal sealed class Shopper
     private LocalDocument _local = new("notes");
     private LocalTextEditor _editor;
     private bool _wasWarned;
+    private int? _history;
 
     internal Shopper() => _editor = _local.Edit(_local.Text("body"));
 
@@ -133,13 +134,16 @@ internal sealed class Shopper
     internal async Task SendAsync(Document notes, int copies) =>
         _ = await notes.ImportAsync(_local.ExportPending(), copies);
 
-    internal async Task SyncAsync(Document notes, int copies)
+    internal async Task SyncAsync(Document notes, int copies, int history)
     {
         await UntilAsync(async () =>
         {
             DocumentReceipt receipt = await notes.ImportAsync(_local.ExportPending(), copies);
             Reading<byte[]> reply = await notes.ExportAsync(_local.Version());
             LocalResult result = reply.IsGranted ? _local.Import(reply.Value) : new(reply.Refusal);
+            bool isNews = _history is not null && _history != history;
+            Assert.True(!reply.IsGranted || result.HistoryChanged == isNews, "A client mistakes its history.");
+            _history = reply.IsGranted ? history : _history;
             Carried += result.HistoryChanged && _local.PendingChanges > 0 ? 1 : 0;
             _wasWarned |= result.AffectedChanges > 0;
             return receipt.Refusal == default && result.IsApplied && _local.PendingChanges == 0;

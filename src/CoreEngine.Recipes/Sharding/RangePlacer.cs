@@ -34,9 +34,9 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
         if (map.Moving is { } moving && !isCheck)
         {
             // A target that lacks a replica may never have formed.
-            return moving.Replicas.Any(id => IsLeaving(id) && !running.Contains(id))
+            return moving.Replicas.Except(members).Except(running).Any()
                 ? await RunAsync(client.CancelAsync, "cancelling a move", cancellationToken).ConfigureAwait(false)
-                : Describe(moving.Range, moving.Replicas);
+                : Describe(map, moving.Range, moving.Replicas);
         }
 
         if (next is null)
@@ -48,16 +48,11 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
             candidates.OrderBy(id => !next.Replicas.Contains(id)),
             SizeOf(next),
             map.Ranges.Where(range => range != next).Select(static range => range.Replicas.ToArray()));
-        return !next.Replicas.Intersect(running).Any()
-            ? $"no replica of the range {next.Range} is running. Start one, or restore a backup"
-            : hosts.Length < SizeOf(next)
-            ? $"the range {next.Range} needs {SizeOf(next)} running replicas to move to, but there are only "
-                + $"[{string.Join(", ", hosts)}]. Start the others, or retire them in the same call"
-            : isCheck ? null
-            : await RunAsync(
-                stop => client.MoveAsync(next.Range, 0, hosts, map.Version, stop),
-                Describe(next.Range, hosts),
-                cancellationToken).ConfigureAwait(false);
+        string? obstacle = FindObstacle(next, running, hosts, SizeOf(next));
+        return obstacle is not null || isCheck ? obstacle : await RunAsync(
+            stop => client.MoveAsync(next.Range, 0, hosts, map.Version, stop),
+            Describe(map, next.Range, hosts),
+            cancellationToken).ConfigureAwait(false);
 
         bool IsLeaving(uint id) => !members.Contains(id) && (change.Remove.Contains(id) || !running.Contains(id));
 
@@ -66,10 +61,18 @@ internal sealed class RangePlacer(StoreRouter router, MapClient client, StoreSet
 
         bool Moves(RangeAssignment range) =>
             degraded.Contains(range.Group) || range.Replicas.Any(IsLeaving) || range.Replicas.Count < SizeOf(range);
-
-        string Describe(KeyRange range, IEnumerable<uint> target) =>
-            $"moving {range} to replicas [{string.Join(", ", target)}], at map version {map.Version}";
     }
+
+    private static string Describe(RangeMap map, KeyRange range, IEnumerable<uint> target) =>
+        $"moving {range} to replicas [{string.Join(", ", target)}], at map version {map.Version}";
+
+    private static string? FindObstacle(RangeAssignment range, uint[] running, uint[] hosts, int size) =>
+        !range.Replicas.Any(running.Contains)
+            ? $"no replica of the range {range.Range} is running. Start one, or restore a backup"
+            : hosts.Length < size
+            ? $"the range {range.Range} needs {size} running replicas to move to, but there are only "
+                + $"[{string.Join(", ", hosts)}]. Start the others, or retire them in the same call"
+            : null;
 
     /// <summary>Waits only briefly for a change of the map, so that a long move is reported as it advances.</summary>
     private static async Task<string> RunAsync(

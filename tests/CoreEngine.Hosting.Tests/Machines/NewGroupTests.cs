@@ -6,7 +6,7 @@ using Xunit;
 namespace CoreEngine.Hosting.Tests.Machines;
 
 /// <summary>A release adds a group after the cluster's machines have changed.</summary>
-public sealed class NewGroupTests : IAsyncLifetime
+public sealed class NewGroupTests : IAsyncLifetime, IAsyncDisposable
 {
     private readonly HostCluster _cluster;
     private string[] _release = ["old"];
@@ -15,7 +15,9 @@ public sealed class NewGroupTests : IAsyncLifetime
 
     public Task InitializeAsync() => Task.CompletedTask;
 
-    public async Task DisposeAsync() => await _cluster.DisposeAsync();
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    Task IAsyncLifetime.DisposeAsync() => DisposeAsync().AsTask();
 
     [Theory]
     [InlineData("new", "old")]

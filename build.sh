@@ -17,7 +17,9 @@
 #                               builds, then injects process, network and disk faults into a real cluster and checks it
 #   ./build.sh soak [--minutes M] [--seed S]
 #                               runs one TLS cluster on 2 GiB volumes under overwrites and faults; needs root
-#   ./build.sh acceptance       takes the Orders sample through releases, rollbacks, crashes and a restore; needs root
+#   ./build.sh acceptance [orders] [machines]
+#                               orders: takes the sample through releases, rollbacks, crashes and a restore; needs root
+#                               machines: grows, repairs, shrinks and restores a service with every kind of state
 #   ./build.sh postgres [--effects N] [--leader-changes N] [--database-kills N]
 #                               runs the tests that need PostgreSQL, then an outbox under faults, on a private server
 #   ./build.sh upgrade [COMMIT] upgrades a running cluster of each release to this build, one replica at a time
@@ -139,7 +141,7 @@ run_nemesis() {
 }
 
 # Builds the sample, and each later release of it from a patched copy, under out/acceptance.
-acceptance() {
+accept_orders() {
     local builds=$root/out/acceptance patches=$root/tests/CoreEngine.Nemesis/Acceptance/Releases release
     local copy=$builds/samples/Orders
     want_nemesis_tools
@@ -155,6 +157,31 @@ acceptance() {
         cp -r "$copy/bin/$configuration/$framework" "$builds/$release"
     done
     run_nemesis acceptance "$builds"
+}
+
+# Builds the service in tests/acceptance from the packages, under out/acceptance-machines.
+accept_machines() {
+    local out=$root/out/acceptance-machines version
+    pack >/dev/null
+    version=$(package_version)
+    # Earlier builds would otherwise pile up in the cache.
+    rm -rf "$out"/nuget/coreengine*
+    compile tests/acceptance -o "$out/service" --artifacts-path "$out/build" -p:NuGetAudit=false \
+        -p:EngineVersion="$version" -p:RestorePackagesPath="$out/nuget" \
+        -p:RestoreAdditionalProjectSources="$root/out/packages" || stop "the service does not build"
+    run_nemesis machines "$out/service/Shop" "$root/out/coreengine"
+}
+
+acceptance() {
+    local scenario
+    [ $# != 0 ] || set -- orders machines
+    for scenario in "$@"; do
+        case $scenario in
+            orders) (accept_orders) ;;
+            machines) (accept_machines) ;;
+            *) stop "unknown scenario \"$scenario\"; one of: orders machines" ;;
+        esac
+    done
 }
 
 # Builds the tool of a commit once, under out/releases, and upgrades a cluster from it.
@@ -237,7 +264,7 @@ main() {
             want_nemesis_tools
             run_nemesis soak "$@"
             ;;
-        acceptance) acceptance ;;
+        acceptance) acceptance "$@" ;;
         rdma)
             want "the guest cannot run" qemu-system-x86_64:qemu-system-x86 busybox:busybox-static xz:xz-utils \
                 rdma:iproute2 redis-cli:redis-tools /etc/libibverbs.d/rxe.driver:ibverbs-providers

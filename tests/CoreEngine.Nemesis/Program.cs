@@ -35,6 +35,11 @@ internal static class Program
             return await ReportAsync(AcceptanceRun.RunAsync(releases, Say));
         }
 
+        if (arguments is ["machines", string service, string tool])
+        {
+            return await ReportAsync(MachinesRun.RunAsync(service, tool, Say));
+        }
+
         if (arguments is ["upgrade", string releasedTool])
         {
             return await ReportAsync(UpgradeRun.RunAsync(releasedTool, Say));

@@ -12,10 +12,13 @@ using CoreEngine.Nemesis.Machine;
 namespace CoreEngine.Nemesis.Acceptance;
 
 /// <summary>Takes the Orders sample through crashes, new addresses and a restore, all under HTTP load.</summary>
-internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Action<string> say)
+internal sealed class AcceptanceRun(ServiceCluster cluster, OrdersLoad load, Action<string> say)
 {
     private const int OrdersPerStep = 300;
     private const int RepeatsPerCheck = 50;
+
+    /// <summary>How long to wait for a condition.</summary>
+    internal TimeSpan Patience { get; init; } = TimeSpan.FromMinutes(1);
 
     /// <param name="releases">A directory with a build of each release, in folders named from 0.</param>
     internal static async Task<string> RunAsync(string releases, Action<string> say) =>
@@ -36,7 +39,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
             var run = new AcceptanceRun(cluster, load, say);
             await run.StartAllAsync("first start", "FormatIfEmpty=true");
             await run.KillLeaderAsync();
-            await run.MoveAllAsync();
+            await run.MoveAllAsync(cluster.Move);
             cluster.Kill(OrdersCluster.Replicas);
             await run.StartAllAsync("SIGKILL of all replicas");
             backedUp = load.Acknowledged.ToArray();
@@ -55,7 +58,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
 
     internal Task StartAllAsync(string step, params string[] settings)
     {
-        Array.ForEach(OrdersCluster.Replicas, replica => cluster.Start(replica, settings));
+        Array.ForEach(cluster.InService, replica => cluster.Start(replica, settings));
         return CheckAsync(step);
     }
 
@@ -73,12 +76,12 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
         await CheckAsync($"SIGKILL of leader {leader}");
     }
 
-    private async Task MoveAllAsync()
+    private async Task MoveAllAsync(Action<uint> move)
     {
         foreach (uint replica in OrdersCluster.Replicas)
         {
             await cluster.StopAsync(replica);
-            cluster.Move(replica);
+            move(replica);
             await AwaitOrdersAsync();
             cluster.Start(replica);
             await CheckAsync($"restart of replica {replica} at {cluster.Url(replica, "/").Host}");
@@ -89,7 +92,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
     internal async Task CheckAsync(string step)
     {
         await AwaitOrdersAsync();
-        foreach (uint replica in OrdersCluster.Replicas)
+        foreach (uint replica in cluster.InService)
         {
             _ = await GetAsync(replica, "/health/ready");
             KeyValuePair<string, long>[] expected = load.Acknowledged.ToArray();
@@ -143,7 +146,7 @@ internal sealed class AcceptanceRun(OrdersCluster cluster, OrdersLoad load, Acti
         while (!await condition())
         {
             cluster.RequireRunning();
-            if (load.HasFailed || Stopwatch.GetElapsedTime(start) > TimeSpan.FromMinutes(1))
+            if (load.HasFailed || Stopwatch.GetElapsedTime(start) > Patience)
             {
                 throw new NemesisException($"gave up waiting for {what}{cluster.Logs}");
             }

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Concurrent;
+using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
@@ -7,10 +8,10 @@ using System.Threading.Tasks;
 namespace CoreEngine.Nemesis.Acceptance;
 
 /// <summary>Spreads requests over the replicas that are in service, and lets a deployment drain one.</summary>
-internal sealed class LoadBalancer
+internal sealed class LoadBalancer(ServiceCluster cluster)
 {
     private readonly Lock _gate = new();
-    private readonly int[] _inFlight = new int[OrdersCluster.Replicas.Length + 1];
+    private readonly Dictionary<uint, int> _inFlight = [];
     private uint _drained;
 
     /// <summary>The replies and errors that made a client retry.</summary>
@@ -22,7 +23,7 @@ internal sealed class LoadBalancer
         lock (_gate)
         {
             _drained = replica;
-            return _inFlight[replica] == 0;
+            return _inFlight.GetValueOrDefault(replica) == 0;
         }
     }
 
@@ -33,8 +34,8 @@ internal sealed class LoadBalancer
         uint replica;
         lock (_gate)
         {
-            replica = OrdersCluster.Replicas.Shuffle().First(candidate => candidate != _drained);
-            _inFlight[replica]++;
+            replica = cluster.InService.Shuffle().First(candidate => candidate != _drained);
+            _inFlight[replica] = _inFlight.GetValueOrDefault(replica) + 1;
         }
 
         try

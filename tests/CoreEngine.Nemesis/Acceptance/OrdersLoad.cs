@@ -18,20 +18,21 @@ internal sealed class OrdersLoad : IAsyncDisposable
     private const int Clients = 16;
 
     private readonly CancellationTokenSource _stop = new();
-    private readonly OrdersCluster _cluster;
+    private readonly ServiceCluster _cluster;
     private readonly List<Task> _clients;
     private int _retries;
 
-    internal OrdersLoad(OrdersCluster cluster, KeyValuePair<string, long>[] acknowledged)
+    internal OrdersLoad(ServiceCluster cluster, KeyValuePair<string, long>[] acknowledged)
     {
         _cluster = cluster;
+        Balancer = new(cluster);
         Acknowledged = new(acknowledged);
         _clients = [.. Enumerable.Range(0, Clients).Select(_ => Task.Run(RunAsync))];
     }
 
     internal ConcurrentDictionary<string, long> Acknowledged { get; }
 
-    internal LoadBalancer Balancer { get; } = new();
+    internal LoadBalancer Balancer { get; }
 
     /// <summary>How long each client waits between requests.</summary>
     internal TimeSpan Pause { get; init; }
@@ -52,6 +53,16 @@ internal sealed class OrdersLoad : IAsyncDisposable
         await _stop.CancelAsync();
         await Task.WhenAll(_clients);
     }
+
+    /// <summary>Adds a client that repeats an operation until the load stops.</summary>
+    internal void Repeat(Func<CancellationToken, Task> operation) => Watch(Task.Run(async () =>
+    {
+        while (!_stop.IsCancellationRequested)
+        {
+            await Task.Delay(Pause);
+            await operation(_stop.Token);
+        }
+    }));
 
     /// <summary>Includes another client in <see cref="HasFailed"/>.</summary>
     internal void Watch(Task client) => _clients.Add(client);

@@ -1,0 +1,81 @@
+using System;
+using System.Collections.Concurrent;
+using System.IO;
+using System.Linq;
+using System.Net.Http;
+using System.Threading.Tasks;
+using CoreEngine.Cli.Demo;
+using CoreEngine.Nemesis.Machine;
+
+namespace CoreEngine.Nemesis.Acceptance;
+
+/// <summary>The processes and disks of a hosted service.</summary>
+internal abstract class ServiceCluster(Scratch scratch) : IDisposable
+{
+    private const int SignalTerminate = 15;
+
+    private readonly ConcurrentDictionary<uint, ToolProcess> _running = [];
+
+    internal abstract HttpClient Http { get; }
+
+    /// <summary>The replicas that clients use.</summary>
+    internal uint[] InService { get; set; } = [];
+
+    internal string Logs => string.Concat(_running.Select(static p => $"\nreplica {p.Key}:\n{p.Value.Tail()}"));
+
+    protected Scratch Scratch => scratch;
+
+    public virtual void Dispose() => Kill([.. _running.Keys]);
+
+    internal abstract Uri Url(uint replica, string path);
+
+    /// <param name="extra">More settings of the CoreEngine section, as <c>Key=value</c>.</param>
+    internal abstract void Start(uint replica, params string[] extra);
+
+    internal void Kill(params uint[] replicas)
+    {
+        Array.ForEach(replicas, replica => _running[replica].Kill());
+        foreach (uint replica in replicas)
+        {
+            _running[replica].Dispose();
+            _ = _running.TryRemove(replica, out _);
+        }
+    }
+
+    internal async Task StopAsync(uint replica)
+    {
+        _ = NativeMethods.Kill(_running[replica].Id, SignalTerminate);
+        int code = await _running[replica].WaitAsync().WaitAsync(TimeSpan.FromMinutes(1));
+        if (code != 0)
+        {
+            throw new NemesisException($"replica {replica} exited with code {code} after SIGTERM{Logs}");
+        }
+
+        Kill(replica);
+    }
+
+    internal void Wipe(uint replica) => Directory.Delete(Disk(replica), recursive: true);
+
+    internal void RequireRunning()
+    {
+        if (_running.Values.Any(static process => process.HasExited))
+        {
+            throw new NemesisException($"a replica exited unexpectedly{Logs}");
+        }
+    }
+
+    /// <param name="through">Ends with <c>env</c> and its variables.</param>
+    /// <param name="settings">The CoreEngine section, except for the replica's ID and directory.</param>
+    protected void Launch(uint replica, string program, string[] through, string[] settings)
+    {
+        settings = [$"Replica={replica}", $"Directory={Disk(replica)}", .. settings];
+        through =
+        [
+            .. through, $"ASPNETCORE_CONTENTROOT={Path.GetDirectoryName(program)}",
+            .. settings.Select(static setting => $"CoreEngine__{setting}"),
+        ];
+        _running[replica] = ToolProcess.Start([], scratch.Sub($"{replica}.log"), static _ => { }, through, program);
+    }
+
+    private string Disk(uint replica) => scratch.Sub($"disk-{replica}");
+}

@@ -27,7 +27,7 @@ internal static class Deduplication
             Enumerable.Range(0, batch.Count).ToLookup(i => batch[i].Certificate.Coordinate.History);
         foreach (IGrouping<ulong, int> indexes in histories)
         {
-            SinkTables tables = group.Of(indexes.Key);
+            SinkTables tables = indexes.Key == 0 ? group : group.Of(indexes.Key);
             SourceRow source = tables == group ? row : await tables.ReadSourceAsync().ConfigureAwait(false);
             await ClaimAsync(tables, source, batch, [.. indexes], fresh).ConfigureAwait(false);
             if (batch.Horizon is { } view && view.AsOf.History == indexes.Key)

@@ -32,6 +32,9 @@ internal sealed class DeliveryHistory
 
     internal ulong Rewinds { get; private set; }
 
+    internal EffectPosition Newest =>
+        _retained.Select(static effect => effect.Position).Append(_evicted.Position).Max();
+
     /// <summary>From the latest rewind that could not cover everything.</summary>
     internal LostRange Lost { get; private set; }
 

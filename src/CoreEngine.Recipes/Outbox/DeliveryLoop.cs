@@ -16,6 +16,7 @@ internal sealed class DeliveryLoop(
     EffectBacklog backlog, IOutboxLog log, SinkCaller sink, OutboxOptions options, OutboxEvents events, ulong term)
 {
     private readonly DispatcherEpoch _epoch = new(term, backlog.Read(static (_, history) => history.Rewinds));
+    private readonly ulong _deliveredHistory = backlog.Read(static (_, history) => history.Newest.History);
     private readonly DeliverySchedule _schedule = new(backlog, options, sink.BatchSize);
     private readonly SemaphoreSlim _wake = new(0);
     private readonly List<Call> _calls = [];
@@ -195,6 +196,7 @@ internal sealed class DeliveryLoop(
         var batch = new EffectBatch(effects.Select(effect => Certify(effect, proof)))
         {
             ExpectedSinkCount = expected,
+            Histories = (_deliveredHistory, EffectPosition.HistoryOf(term)),
             Horizon = horizon,
         };
         return await sink.CallAsync(batch, cancellationToken).ConfigureAwait(false);

@@ -18,7 +18,7 @@ internal readonly record struct EffectPosition(ulong Term, ulong Index, int Ordi
 
     public static bool operator >=(EffectPosition left, EffectPosition right) => left.CompareTo(right) >= 0;
 
-    internal ulong History => new LineCoordinate(0, 0, Term, Index).History;
+    internal ulong History => HistoryOf(Term);
 
     internal EffectPosition Successor => this with { Ordinal = Ordinal + 1 };
 
@@ -26,6 +26,8 @@ internal readonly record struct EffectPosition(ulong Term, ulong Index, int Ordi
         (Term, Index, Ordinal).CompareTo((other.Term, other.Index, other.Ordinal));
 
     public override string ToString() => FormattableString.Invariant($"{Term}-{Index}-{Ordinal}");
+
+    internal static ulong HistoryOf(ulong term) => new LineCoordinate(0, 0, term, 0).History;
 
     internal static EffectPosition Max(EffectPosition left, EffectPosition right) => left > right ? left : right;
 

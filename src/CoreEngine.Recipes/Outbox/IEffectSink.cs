@@ -35,6 +35,9 @@ public sealed class EffectBatch(IEnumerable<CertifiedEffect> effects)
     /// <summary>The number of effects that the sink is known to have applied.</summary>
     internal long ExpectedSinkCount { get; init; }
 
+    /// <summary>The history of the newest effect that earlier leaders have delivered, and this leader's.</summary>
+    internal (ulong Delivered, ulong Current) Histories { get; init; }
+
     /// <summary>Set from time to time, to let the sink forget acknowledged effects.</summary>
     internal Horizon? Horizon { get; init; }
 }

@@ -9,8 +9,8 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.Recipes.Outbox;
 
-/// <summary>What a database knows about one group, or about one of its histories. A history's row has only the horizon
-/// and its view. The group's own row has those of history 0.</summary>
+/// <summary>What a database knows about one group, or about one of its histories. A history's row has its horizon and
+/// view, and the group's count when another history took over. The group's own row has the horizon of history 0.</summary>
 /// <param name="Fence">The largest fencing token seen.</param>
 /// <param name="Applied">The number of effects applied.</param>
 /// <param name="Horizon">For keys without a row, effects before it are done.</param>
@@ -39,7 +39,7 @@ internal sealed class SinkTables(DbTransaction transaction, string source, Cance
 
     /// <summary>The rows of one history. The group's lock covers them.</summary>
     internal SinkTables Of(ulong history) =>
-        history == 0 ? this : new(transaction, FormattableString.Invariant($"{source}-{history}"), cancellationToken);
+        new(transaction, FormattableString.Invariant($"{source}-{history}"), cancellationToken);
 
     internal async Task<SourceRow> ReadSourceAsync()
     {

@@ -138,24 +138,35 @@ public sealed class SqlEffectSink : IEffectSink
         var tables = new SinkTables(transaction, _source.ToString(), cancellationToken);
         SourceRow row = await tables.LockSourceAsync().ConfigureAwait(false);
         ulong fence = batch.Count == 0 ? row.Fence : batch[0].Certificate.FencingToken;
+        (ulong writer, ulong next) = (EffectPosition.HistoryOf(row.Fence), EffectPosition.HistoryOf(fence));
         if (fence < row.Fence)
         {
             _ = Interlocked.Increment(ref _fenced);
-            bool isReplaced = new EffectPosition(fence, 0, 0).History != new EffectPosition(row.Fence, 0, 0).History;
             string cause = $"The fencing token is {fence}, but the database has seen {row.Fence}.";
-            return new(DeliveryStatus.Fenced, isReplaced ? $"{cause} {ReplacedAdvice}" : cause);
+            return new(DeliveryStatus.Fenced, writer != next ? $"{cause} {ReplacedAdvice}" : cause);
         }
 
+        // The effects of a history that the group does not continue must not hide those that are missing.
+        SourceRow own = writer > batch.Histories.Delivered && writer < batch.Histories.Current
+            ? await tables.Of(batch.Histories.Delivered).ReadSourceAsync().ConfigureAwait(false)
+            : row;
+
         // Applying anything now would move keys past the effects that are missing.
-        if (row.Applied < batch.ExpectedSinkCount)
+        if (own.Applied < batch.ExpectedSinkCount)
         {
-            string reason = $"The database has {row.Applied} effects, but had {batch.ExpectedSinkCount}.";
-            return new(DeliveryStatus.Unavailable, reason) { SinkCount = row.Applied, RestoredTo = row.Oldest };
+            string reason = $"The database has {own.Applied} effects, but had {batch.ExpectedSinkCount}.";
+            return new(DeliveryStatus.Unavailable, reason) { SinkCount = own.Applied, RestoredTo = own.Oldest };
         }
 
         if (batch.Count == 0)
         {
             return DeliveryResult.Applied;
+        }
+
+        if (next != writer && row.Applied > 0)
+        {
+            SourceRow ended = await tables.Of(writer).ReadSourceAsync().ConfigureAwait(false);
+            await tables.Of(writer).UpdateSourceAsync(ended with { Applied = row.Applied }).ConfigureAwait(false);
         }
 
         (List<int> fresh, row) = await Deduplication.ClaimAsync(tables, row, batch).ConfigureAwait(false);

@@ -42,6 +42,39 @@ public class SinkHistoryTests
         Assert.Equal(emitted.Concat(["a1", "b1", "a2", "c2"]).Order(), database.Texts.Order());
     }
 
+    /// <summary>The database goes back with the cluster. A third history then applies more effects than it lacks.
+    /// </summary>
+    [Theory]
+    [InlineData(1UL, true)]
+    [InlineData(First, true)]
+    [InlineData(First, false)]
+    public async Task Another_historys_effects_do_not_hide_that_the_database_was_restored(ulong term, bool isEmpty)
+    {
+        using var database = new MailDatabase();
+        var log = new LocalLog { Term = term };
+        SqlEffectSink sink = database.CreateSink(log.Source.Cluster);
+        database.Copy("mail", "empty");
+        log.Emit("a1");
+        await log.LeadUntilAsync(sink, Compacting);
+        database.Copy("mail", "early");
+        log.Emit("a2", "b3");
+        await log.LeadUntilAsync(sink, Compacting);
+        byte[] backup = log.Backlog.ToBytes();
+
+        database.Copy(isEmpty ? "empty" : "early", "mail");
+        log.TakeOver(new EffectBacklog().ToBytes());
+        log.Term = First + Step;
+        log.Emit("a4", "b5", "n6", "n7");
+        sink = database.CreateSink(log.Source.Cluster);
+        await log.LeadUntilAsync(sink, Compacting);
+
+        log.TakeOver(backup);
+        log.Term = First + (2 * Step);
+        await log.LeadUntilAsync(sink, Compacting, () => log.Pending > 0);
+        await log.LeadUntilAsync(sink, Compacting);
+        Assert.Equal(["a1", "a2", "a4", "b3", "b5", "n6", "n7"], database.Texts.Order());
+    }
+
     [Fact]
     public async Task A_history_below_the_fence_is_told_and_loses_nothing_once_the_fence_is_reset()
     {

@@ -252,6 +252,7 @@ internal static class Founding
             ElectionSize = plan.ElectionSize,
             CommitSize = plan.CommitSize,
         });
+        (state.Founders, state.FounderTables) = (null, null);
         ConfigurationRule.Follow(state);
         Durability.WriteFounding(state, outputs);
         Election.RestartTimer(state);

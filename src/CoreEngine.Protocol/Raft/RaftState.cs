@@ -248,8 +248,8 @@ internal sealed class RaftState
     /// <summary>We vote, and nobody else does: nobody else could lead.</summary>
     internal bool IsAlone => Quorum.VoterCount == 1 && Quorum.IsVoter(Self);
 
-    /// <summary>Incarnations of the founders heard so far, by place in the plan, 0 for none yet; null when we are
-    /// no founder.</summary>
+    /// <summary>Incarnations of the founders heard so far, by place in the plan, 0 for none yet; null unless this
+    /// replica has yet to bootstrap the group.</summary>
     internal ulong[]? Founders;
 
     /// <summary>Digest of the lives that each of them has heard of, by place, 0 while it lacks some.</summary>

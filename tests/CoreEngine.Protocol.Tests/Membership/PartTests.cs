@@ -356,7 +356,7 @@ public sealed class PartTests
                 node.Persist();
             }
 
-            cluster.Drop(m => m.To == late && cluster[late].State.FounderTables![late - 1] != 0);
+            cluster.Drop(m => m.To == late && cluster[late].State.FounderTables?[late - 1] != 0);
             cluster.Deliver();
         }
 

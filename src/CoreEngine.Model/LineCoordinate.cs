@@ -5,8 +5,8 @@ namespace CoreEngine.Model;
 
 /// <summary>The position of an entry in a group's log.</summary>
 /// <remarks>
-/// Coordinates of one group are totally ordered by (history, config epoch, leader epoch, index); across groups they do
-/// not compare.
+/// Coordinates of one group are totally ordered by (config epoch, leader epoch, index); across groups they do not
+/// compare. Config epochs start again in each <see cref="History"/>, so compare that first.
 /// </remarks>
 /// <param name="Group">The group ID.</param>
 /// <param name="ConfigEpoch">The index of the last configuration entry at or before this position.</param>
@@ -28,7 +28,7 @@ public readonly record struct LineCoordinate(uint Group, ulong ConfigEpoch, ulon
             throw new ArgumentException("coordinates of different groups cannot be compared", nameof(other));
         }
 
-        int epochs = (History, ConfigEpoch).CompareTo((other.History, other.ConfigEpoch));
+        int epochs = ConfigEpoch.CompareTo(other.ConfigEpoch);
         if (epochs != 0)
         {
             return epochs;

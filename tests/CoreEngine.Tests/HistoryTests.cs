@@ -32,7 +32,7 @@ public sealed class HistoryTests
         Assert.All(receipts.Zip(receipts.Skip(1)), static pair =>
         {
             Assert.InRange(pair.First.Token.History, 1UL, pair.Second.Token.History - 1);
-            Assert.True(pair.First.Coordinate < pair.Second.Coordinate);
+            Assert.True(pair.First.Coordinate.LeaderEpoch < pair.Second.Coordinate.LeaderEpoch);
             Assert.Equal(pair.Second.Token, pair.First.Token.Join(pair.Second.Token));
         });
     }

@@ -37,7 +37,7 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
         [
             .. service.Groups.Select(group => CheckAsync(group.Name, group, timeout.Token)),
             .. service.Documents.Select(document => CheckAsync(document, timeout.Token)),
-            .. service.Stores.SelectMany(store => Check(engine, store, timeout.Token)),
+            .. service.Stores.SelectMany(store => Check(engine, store, [.. up, engine.Replica], timeout.Token)),
         ]).ConfigureAwait(false);
         if (up.Length > 0 && findings.Any(static it => it.Serves) && findings.Any(static it => !it.Serves))
         {
@@ -102,19 +102,32 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     }
 
     /// <summary>A range's group that has not formed belongs to a move in progress, and holds no keys yet.</summary>
-    private static IEnumerable<Task<Finding>> Check(Engine engine, ShardedStore store, CancellationToken timeout) =>
+    private static IEnumerable<Task<Finding>> Check(
+        Engine engine, ShardedStore store, uint[] up, CancellationToken timeout) =>
         engine.Groups.Where(group => group.Name.StartsWith($"{store.Name}@", StringComparison.Ordinal)
                 && (group.Name == MapOf(store) || group.Members is { Epoch: > 0, IsRemoved: false }))
-            .Select(group => CheckAsync(MapOf(store), group, timeout)).Append(CheckMapAsync(store, timeout));
+            .Select(group => CheckAsync(MapOf(store), group, timeout)).Append(CheckMapAsync(store, up, timeout));
 
-    private static async Task<Finding> CheckMapAsync(ShardedStore store, CancellationToken timeout)
+    private static async Task<Finding> CheckMapAsync(ShardedStore store, uint[] up, CancellationToken timeout)
     {
         Task<MapResult> read = store.GetMapAsync(timeout);
         await ((Task)read).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         MapResult? map = read.IsCompletedSuccessfully ? await read.ConfigureAwait(false) : null;
-        return map?.Outcome == MapOutcome.Completed
-            ? new(MapOf(store), true, null)
-            : new(MapOf(store), false, $"{store.Name}: {map?.Refusal.ToString() ?? "the map cannot be read"}", true);
+        if (map?.Outcome != MapOutcome.Completed)
+        {
+            string cause = map?.Refusal.ToString() ?? "the map cannot be read";
+            return new(MapOf(store), false, $"{store.Name}: {cause}", true);
+        }
+
+        // A read decides: the map still lists replicas that a forced recovery removed, and not every replica is a peer.
+        (RangeAssignment Range, Task Read)[] probes = [.. map.Map.Ranges
+            .Where(range => 2 * range.Replicas.Count(up.Contains) <= range.Replicas.Count)
+            .Select(range => (range, store.GetAsync(range.Range.Start, timeout).AsTask()))];
+        await Task.WhenAll(probes.Select(static it => it.Read)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        string lost = string.Join(", ", probes.Where(static it => !it.Read.IsCompletedSuccessfully)
+            .Select(static it => $"{it.Range.Range} on replicas [{string.Join(", ", it.Range.Replicas)}]"));
+        return new(MapOf(store), true, lost.Length == 0 ? null
+            : $"{store.Name}: no quorum answers for {lost}. Start them, or restore a backup if all are lost");
     }
 
     /// <param name="Owner">The name under which <see cref="Rollout"/> lists it.</param>

@@ -1,4 +1,5 @@
 using System;
+using System.IO;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Package.Tests;
@@ -6,6 +7,7 @@ using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Xunit;
 
 namespace CoreEngine.Hosting.Tests;
@@ -32,6 +34,33 @@ public sealed class ShardedStoreHostingTests
         Assert.Equal("1"u8.ToArray(), await Store().GetAsync("a"));
 
         ShardedStore Store() => cluster[1].GetRequiredService<ShardedStore>();
+    }
+
+    [Fact]
+    public async Task A_range_that_lost_all_replicas_is_named_by_readiness_and_by_a_refused_backup()
+    {
+        var options = new ShardedStoreOptions
+        {
+            InitialRanges = [new(new(default, "h"), [1, 2]), new(new("h", null), [2])],
+            MapReplicas = [1, 2],
+            Timeout = TimeSpan.FromSeconds(3),
+        };
+        await using var cluster = new HostCluster(2, builder => builder.AddShardedStore(options: options));
+        await cluster.StartAllAsync();
+        ShardedStore store = cluster[1].GetRequiredService<ShardedStore>();
+        await UntilAsync(async () => (await store.PutAsync("a", "1"u8)).Outcome == Outcome.Committed);
+        await cluster.StopAsync(2);
+        Engine engine = cluster[1].GetRequiredService<Engine>();
+        await UntilAsync(() => engine.FaultTolerance < 0);
+        _ = await engine.ForceRecoverAsync(acceptDataLoss: true);
+
+        // The map still lists replica 2 for the first range, which was recovered and must not be named.
+        HealthReportEntry ready = default;
+        await UntilAsync(async () => (ready = await cluster.CheckAsync(1, "ready")).Status != HealthStatus.Unhealthy);
+        Assert.Equal(HealthStatus.Degraded, ready.Status);
+        Assert.Contains("answers for ['h', end) on replicas [2]. ", ready.Description, StringComparison.Ordinal);
+        Exception refused = await Assert.ThrowsAsync<BackupException>(() => engine.BackupAsync(Stream.Null).AsTask());
+        Assert.Contains("Range ['h', end): ", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

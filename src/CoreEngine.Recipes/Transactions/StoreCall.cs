@@ -84,7 +84,8 @@ internal sealed class StoreCall(
             }
             else if (reply is not null || !await BackOffAsync().ConfigureAwait(false))
             {
-                return RefusalOf(reply);
+                StoreRefusal refusal = RefusalOf(reply);
+                return reply is null ? refusal with { Message = $"Range {part}: {refusal.Message}" } : refusal;
             }
         }
 

@@ -17,10 +17,29 @@ internal sealed class BackupFolder(Engine engine, string path)
     private const string TimeFormat = "yyyyMMdd'T'HHmmss'Z'";
 
     private readonly string _suffix = $"-r{engine.Replica}-{engine.Incarnation:x16}.backup";
+    private readonly HashSet<string> _damaged = [];
 
-    /// <summary>The times of the backups, newest first.</summary>
-    internal DateTimeOffset[] List() =>
-        Directory.Exists(path) ? [.. Find(_suffix).Select(static file => file.Time).OrderDescending()] : [];
+    /// <summary>The time of the newest intact backup. A file from the future says nothing about the present.</summary>
+    internal async Task<DateTimeOffset?> FindGoodAsync(DateTimeOffset now, Action<string> warn, CancellationToken stop)
+    {
+        foreach ((string file, DateTimeOffset time) in (Directory.Exists(path) ? Find(_suffix) : [])
+            .Where(file => file.Time <= now).OrderByDescending(static file => file.Time))
+        {
+            try
+            {
+                using FileStream stream = File.OpenRead(file);
+                _ = await Engine.VerifyBackupAsync(stream, stop).ConfigureAwait(false);
+                return time;
+            }
+            catch (BackupException error)
+            {
+                _ = _damaged.Add(file);
+                warn($"{file} cannot be restored. {error.Message}");
+            }
+        }
+
+        return null;
+    }
 
     internal Task<BackupSummary> WriteAsync(DateTimeOffset now, CancellationToken stop)
     {
@@ -31,9 +50,11 @@ internal sealed class BackupFolder(Engine engine, string path)
             file, $"{file}.tmp", stream => engine.BackupAsync(stream, null, false, stop).AsTask(), stop);
     }
 
-    /// <summary>Keeps the backup that was just written, even if the clock has been set back.</summary>
+    /// <summary>Keeps the backup that was just written, even if the clock has been set back. Files from the
+    /// future and damaged ones go first.</summary>
     internal void Prune(DateTimeOffset written, int keep) => Delete(Find(_suffix)
-        .Where(file => file.Path != PathOf(written)).OrderByDescending(static file => file.Time).Skip(keep - 1));
+        .Where(file => file.Path != PathOf(written))
+        .OrderByDescending(file => (!_damaged.Contains(file.Path), file.Time <= written, file.Time)).Skip(keep - 1));
 
     private static void Delete(IEnumerable<(string Path, DateTimeOffset)> files) =>
         files.ToList().ForEach(static file => File.Delete(file.Path));

@@ -51,13 +51,13 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
 
         Engine engine = services.GetRequiredService<Engine>();
         _folder = schedule.Directory is null ? null : new BackupFolder(engine, schedule.Directory);
-        TimeSpan wait = FirstWait(schedule);
         using var meter = new Meter(Engine.MeterName);
         _ = meter.CreateObservableGauge(
             "coreengine.backup.age",
             () => new Measurement<double>(Age.TotalSeconds, [new("replica.id", $"{engine.Replica}")]),
             "s",
             "Time since the last good scheduled backup began, or since the host started if none is known.");
+        TimeSpan wait = await FirstWaitAsync(schedule, stoppingToken).ConfigureAwait(false);
         for (TimeSpan retry = RetryMin; ;)
         {
             await Task.Delay(wait, time, stoppingToken).ConfigureAwait(false);
@@ -71,25 +71,26 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
 
     private static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
 
-    /// <summary>Continues the schedule of earlier runs. A file from the future says nothing about the present.
-    /// </summary>
-    private TimeSpan FirstWait(BackupSchedule schedule)
+    /// <summary>Continues the schedule of earlier runs.</summary>
+    private async Task<TimeSpan> FirstWaitAsync(BackupSchedule schedule, CancellationToken stop)
     {
-        DateTimeOffset now = time.GetUtcNow();
+        (TimeSpan uptime, DateTimeOffset now) = (Uptime, time.GetUtcNow());
         try
         {
-            if (_folder?.List().Where(taken => taken <= now).ToArray() is [var last, ..])
+            if (_folder is not null && await _folder.FindGoodAsync(now, Warn, stop).ConfigureAwait(false) is { } last)
             {
-                Volatile.Write(ref _goodTicks, (Uptime - (now - last)).Ticks);
+                Volatile.Write(ref _goodTicks, (uptime - (now - last)).Ticks);
                 return Max(schedule.Interval - Age, TimeSpan.Zero);
             }
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            _logger.BackupFailed(LogLevel.Warning, HostLog.Escape(error.Message));
+            Warn(error.Message);
         }
 
         return TimeSpan.Zero;
+
+        void Warn(string cause) => _logger.BackupFailed(LogLevel.Warning, HostLog.Escape(cause));
     }
 
     private async Task<bool> TryBackUpAsync(Engine engine, BackupSchedule schedule, CancellationToken stopping)

@@ -70,6 +70,40 @@ public sealed class ScheduledBackupTests
     }
 
     [Fact]
+    public async Task Damaged_and_future_files_neither_count_as_good_nor_displace_good_ones()
+    {
+        await using HostCluster cluster = Create(null, "Directory=backups", "Keep=2");
+        await cluster.StartAsync(1);
+        await _clock.UntilWaitingAsync(3600);
+        await cluster.StopAsync(1);
+        string folder = Path.Combine(cluster.Root, "backups");
+        string good = Assert.Single(Directory.GetFiles(folder));
+        byte[] bytes = await File.ReadAllBytesAsync(good);
+        await File.WriteAllBytesAsync(Named("20300101T000500Z"), bytes[..^1]);
+        await File.WriteAllBytesAsync(Named("20300101T001000Z"), []);
+        await File.WriteAllBytesAsync(Named("20320101T000000Z"), bytes);
+
+        _clock.Advance(1000);
+        await cluster.StartAsync(1);
+        await _clock.UntilWaitingAsync(2600);
+        Assert.Equal(1000, Age());
+        await UntilAsync(async () => (await cluster.Group<Tally>().Group.ReadAsync(Read.Linearizable)).IsGranted);
+        _clock.Advance(2600);
+        await _clock.UntilWaitingAsync(3600);
+        Assert.Equal([good, Named("20300101T010000Z")], Directory.GetFiles(folder).Order());
+
+        // Without an intact file, a backup is taken at once.
+        await cluster.StopAsync(1);
+        Array.ForEach(Directory.GetFiles(folder), static file => File.WriteAllBytes(file, []));
+        _clock.Advance(60);
+        await cluster.StartAsync(1);
+        await _clock.UntilWaitingAsync(3600);
+        Assert.True(File.Exists(Named("20300101T010100Z")));
+
+        string Named(string time) => Path.Combine(folder, time + Path.GetFileName(good)[16..]);
+    }
+
+    [Fact]
     public async Task Failed_uploads_are_retried_with_backoff_and_degrade_health_until_one_is_committed()
     {
         int calls = 0;

@@ -116,7 +116,10 @@ internal sealed class EngineService(IServiceProvider services) : IHostedLifecycl
     {
         if (settings.RestoreFrom is { } path)
         {
-            using FileStream backup = File.OpenRead(path);
+            using FileStream backup = File.Exists(path) ? File.OpenRead(path) : throw new FileNotFoundException(
+                $"{settings.Path}:RestoreFrom names {path}, which is not a readable file. Correct the path, or mount "
+                + "the volume that holds the backup. Nothing was restored or formatted.",
+                path);
             _ = await Engine.RestoreAsync(backup, options, settings.RestoreFromCluster).ConfigureAwait(false);
             logger.Restored(options.Directory, path);
         }

@@ -34,6 +34,10 @@ public sealed class BackupSummary
 
     /// <summary>Reasons to check the data after restoring this backup. It is normally empty.</summary>
     public IReadOnlyList<string> Warnings { get; internal set; } = [];
+
+    /// <summary>Formats the backup's origin and size on one line.</summary>
+    public override string ToString() => $"Backup {Id} of cluster {Cluster}, taken by replica {Replica} at "
+        + $"{CreatedAt:u}: {Items.Count} item(s), {Bytes} bytes, {Warnings.Count} warning(s)";
 }
 
 /// <summary>A group, document or sharded store in a backup.</summary>

@@ -127,7 +127,8 @@ public class HostLifetimeTests
         _ = await cluster.Group<Tally>().ProposeAsync(new Add("a"));
         await using (FileStream file = File.Create(Path.Combine(cluster.Root, "backup")))
         {
-            _ = await cluster[1].GetRequiredService<Engine>().BackupAsync(file);
+            BackupSummary summary = await cluster[1].GetRequiredService<Engine>().BackupAsync(file);
+            Assert.Matches($@"^Backup {summary.Id} .* replica 1 .*: 1 item\(s\), {file.Length} bytes", $"{summary}");
         }
 
         await cluster.StopAsync(1);
@@ -139,6 +140,18 @@ public class HostLifetimeTests
             Assert.Equal(total, (await cluster.Group<Tally>().ProposeAsync(new Add("a"))).Reply.Value);
             await cluster.StopAsync(1);
         }
+    }
+
+    [Theory]
+    [InlineData("missing")]
+    [InlineData("unmounted/missing")]
+    public async Task A_missing_backup_stops_the_start_and_names_the_setting(string path)
+    {
+        await using var cluster = new HostCluster(1, static engine => engine.AddGroup<Tally>("tally"));
+        cluster.Settings["RestoreFrom"] = path;
+        Exception error = await Assert.ThrowsAsync<FileNotFoundException>(() => cluster.StartAsync(1));
+        Assert.Matches($"^CoreEngine:RestoreFrom names .*{path}, .*Correct the path", error.Message);
+        Assert.False(Directory.Exists(cluster.DirectoryOf(1)));
     }
 
     [Fact]

@@ -119,6 +119,9 @@ internal sealed class EngineShard
     internal Task<StoredGroup[]> MarkDroppedAsync(Predicate<StoredGroup> isDropped, CancellationToken token) =>
         Loop.Requests.CallAsync(() => Loop.Service<GroupCatalog>().MarkDropped(isDropped), static () => [], token);
 
+    internal Task<string[]> ListDroppedAsync(CancellationToken token) =>
+        Loop.Requests.CallAsync(Loop.Service<GroupCatalog>().DroppedNames, static () => [], token);
+
     /// <summary>Any thread: closes or deletes a group.</summary>
     internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>
         RemoveAsync(catalog => catalog.RemoveAsync(id, deletes), cancellationToken);

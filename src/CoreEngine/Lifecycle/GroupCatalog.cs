@@ -31,6 +31,9 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     /// </summary>
     internal HashSet<uint> Dropped { get; } = [];
 
+    internal string[] DroppedNames() =>
+        [.. from id in Unopened.Intersect(Dropped) let name = NameOf(id) ?? $"{id}" select StoreOf(name, id) ?? name];
+
     public bool Turn()
     {
         if (!_hasStarted)

@@ -24,7 +24,9 @@ internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation,
 /// <summary>A change as it is stored and sent.</summary>
 /// <param name="Groups">The groups that span the cluster. They must be open on every replica that stays.</param>
 /// <param name="Owners">The components that must be open on the coordinator.</param>
-internal sealed record ChangePlan(Newcomer[] Add, uint[] Remove, uint[] Groups, string[] Owners)
+/// <param name="Incarnations">The members' at the start. The change retires no others.</param>
+internal sealed record ChangePlan(
+    Newcomer[] Add, uint[] Remove, uint[] Groups, string[] Owners, ulong[] Incarnations, bool IsResumed = false)
 {
     internal ReplicaChange ToChange() => new([.. Add.Select(static it => Peer.Parse(it.Replica, it.Address))], Remove);
 
@@ -47,7 +49,8 @@ internal sealed record ChangeRequest(ChangeStage Stage, ChangePlan Plan, uint[] 
 /// <param name="Groups">Survey: those that are open. Check: those with fixed members that have lost one. Force: those
 /// that were recovered.</param>
 /// <param name="Joins">Check: the groups on subsets that newcomers are to join.</param>
-internal sealed record ChangeReply(string? Obstacle, uint[] Groups, GroupJoin[] Joins);
+/// <param name="Dropped">Check: what is stored, but no longer added by the application.</param>
+internal sealed record ChangeReply(string? Obstacle, uint[] Groups, GroupJoin[] Joins, string[]? Dropped = null);
 
 internal sealed record GroupJoin(uint Replica, uint Group, string Name);
 

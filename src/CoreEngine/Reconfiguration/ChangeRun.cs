@@ -14,6 +14,8 @@ namespace CoreEngine.Reconfiguration;
 internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationToken cancellationToken)
 {
     internal const string Service = "coreengine.replicas";
+    internal const string Superseded = "this change has ended, because a replica that it names has been retired or "
+        + "replaced since it began. Check the members, and repeat it if it is still needed";
 
     private static readonly TimeSpan SurveyTimeout = TimeSpan.FromSeconds(2);
 
@@ -21,6 +23,7 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
     private readonly PeerCalls _calls = new(host.Shards[0].Rpc!);
     private uint[] _members = [];
     private uint[] _running = [];
+    private string _dropped = "";
     private HashSet<uint> _degraded = [];
     private Dictionary<uint, ChangeReply> _surveys = [];
 
@@ -29,6 +32,9 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
     /// <summary>The members once the change is complete.</summary>
     internal uint[] Target =>
         [.. _members.Union(plan.Add.Select(static it => it.Replica)).Where(id => !plan.Retires(id)).Order()];
+
+    internal string Summary => $"Done. The members are [{string.Join(", ", Target)}]."
+        + (_dropped is "" ? "" : $" Warning: the dropped '{_dropped}' kept its members. Repeat this if it returns.");
 
     /// <summary>Finds the running replicas, and returns what prevents the change, or null. It changes no group.
     /// </summary>
@@ -57,8 +63,9 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
 
         ChangeReply[] replies = await AskAsync(ChangeStage.Check).ConfigureAwait(false);
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
+        _dropped = string.Join("', '", replies.SelectMany(static reply => reply.Dropped ?? []).Distinct().Order());
         string? obstacle = ObstacleIn(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
-        return obstacle ?? (hasBegun ? null : await AskOwnersAsync(isCheck: true).ConfigureAwait(false));
+        return obstacle ?? (hasBegun ? null : Objection ?? await AskOwnersAsync(isCheck: true).ConfigureAwait(false));
     }
 
     /// <summary>Takes the next steps after a check, and returns what is left, or null.</summary>
@@ -81,15 +88,24 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
     }
 
     /// <summary>Prefers a leader's line, which adds what only it knows.</summary>
-    private static string? ObstacleIn(ChangeReply[] all) => all.MaxBy(static it => it.Obstacle?.Length)!.Obstacle;
+    private static string? ObstacleIn(ChangeReply[] all) =>
+        all.MaxBy(static it => (it.Obstacle == Superseded, it.Obstacle?.Length))!.Obstacle;
+
+    private string? Objection =>
+        _dropped is not "" && _members.Any(id => plan.Retires(id) && (plan.Add is [] || _running.Contains(id)))
+            ? $"the dropped '{_dropped}' would keep the old members. Add it again, or delete it with CoreEngine:Delete"
+            : (from peer in plan.ToChange().Add
+               from it in host.Members.ExceptBy(plan.Remove.Append(peer.Replica), static it => it.Replica)
+               where peer.EndPoint.Equals(it.EndPoint)
+               select $"{peer.EndPoint} is the address of replica {it.Replica}, not {peer.Replica}").FirstOrDefault();
 
     /// <summary>A replica that lost its disk is connected, but cannot be called until a group has added it.</summary>
     private async Task<string?> MeetAsync(int index, bool hasBegun)
     {
-        (uint id, string address, _, _) = plan.Add[index];
+        (uint id, string address, ulong planned, _) = plan.Add[index];
         ulong life = id == _self ? host.Incarnation : await host.Loop.Requests
             .CallAsync(() => host.Loop.Peers.LinkedLife(id), static () => 0UL, cancellationToken).ConfigureAwait(false);
-        plan.Add[index] = plan.Add[index] with { Incarnation = life };
+        plan.Add[index] = plan.Add[index] with { Incarnation = plan.IsResumed ? planned : life };
         if (life == 0 || !(hasBegun || await IsListeningAsync(Peer.Parse(id, address)).ConfigureAwait(false)))
         {
             return $"replica {id} is not {(life == 0 ? "connected" : $"listening at {address}")}. Start it at "
@@ -99,9 +115,9 @@ internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationTo
         bool isReformatted = !hasBegun && !plan.Remove.Contains(id) && GroupSteps.GroupsOf(host).Any(
             it => it.Runtime.Configuration is var now && now.Find(id) is not null
                 && !Raft.MemberIncarnations.Names(now, id, life));
-        return isReformatted
-            ? $"replica {id} is a member already, with another data directory. If it lost its disk, replace it: "
-                + "remove and add it in one call. Otherwise give the new machine an unused ID"
+        return plan.IsResumed && life != planned ? Superseded
+            : isReformatted ? $"replica {id} is a member already, with another data directory. If it lost its disk, "
+                + "replace it: remove and add it in one call. Otherwise give the new machine an unused ID"
             : null;
     }
 

@@ -40,15 +40,23 @@ internal sealed class GroupSteps(EngineHost host, ChangeRequest request, Cancell
 
         Group[] groups = [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
             && MemberIncarnations.Names(group.Runtime.Configuration, _self, host.Incarnation))];
+        if (FindLaterChange(Array.FindAll(groups, HasSuccessor)) is { } later)
+        {
+            return new(later, [], []);
+        }
+
         if (request.Stage == ChangeStage.Check)
         {
+            string[][] dropped = await Task.WhenAll(host.Shards.ToArray()
+                .Select(shard => shard.ListDroppedAsync(cancellationToken))).ConfigureAwait(false);
             return new(
                 CheckReplica(caller, groups) ?? groups.Select(CheckQuorums).FirstOrDefault(static it => it is not null),
                 [.. groups.Where(IsDegraded).Select(static group => group.Number)],
                 [.. from it in groups
                     where !Roster.Spans(it.Runtime.Options)
                     from newcomer in NewcomersOf(it)
-                    select new GroupJoin(newcomer.Replica, it.Number, it.Name)]);
+                    select new GroupJoin(newcomer.Replica, it.Number, it.Name)],
+                [.. dropped.SelectMany(static names => names)]);
         }
 
         host.Roster.WasAdded |= request.Stage == ChangeStage.Remove && _plan.Adds(_self);
@@ -58,6 +66,15 @@ internal sealed class GroupSteps(EngineHost host, ChangeRequest request, Cancell
         string? obstacle = left is [_, _, ..] ? $"{left[0]} (and {left.Length - 1} more)" : left.FirstOrDefault();
         return new(obstacle, isForced ? [.. groups.Select(static group => group.Number)] : [], []);
     }
+
+    /// <summary>A follower may merely be behind, so only a leader's configuration ends the change.</summary>
+    private string? FindLaterChange(Group[] changed) => changed.Any(it => it.Status.Leader == _self)
+        || (_plan.IsResumed && _plan.Adds(_self) && GroupsOf(host).Any(static it => it.Members.IsRemoved))
+        ? ChangeRun.Superseded
+        : changed.Select(static it => $"waiting for the leader of group '{it.Name}'").FirstOrDefault();
+
+    private bool HasSuccessor(Group group) => Roster.Spans(group.Runtime.Options) && group.Members.Members.Any(
+        it => _plan.Retires(it.Replica) && it.Incarnation != 0 && !_plan.Incarnations.Contains(it.Incarnation));
 
     private string? CheckReplica(uint caller, Group[] groups)
     {

@@ -49,7 +49,7 @@ internal sealed class ReplicaChanges(EngineHost host)
             if (host.Options.Memory is null && File.Exists(FilePath)
                 && JsonSerializer.Deserialize(File.ReadAllBytes(FilePath), ChangeJson.Default.ChangePlan) is { } plan)
             {
-                _ = Attach(plan, hasBegun: true);
+                _ = Attach(plan with { IsResumed = true }, hasBegun: true);
             }
         }
         catch (Exception error) when (error is IOException or JsonException or FormatException)
@@ -73,7 +73,10 @@ internal sealed class ReplicaChanges(EngineHost host)
             [.. change.Remove],
             [.. GroupSteps.GroupsOf(host).Where(static it => Roster.Spans(it.Runtime.Options) && it.Members.Epoch != 0)
                 .Select(static group => group.Number)],
-            [.. host.Owners.All.Select(static owner => owner.Name)]);
+            [.. host.Owners.All.Select(static owner => owner.Name)],
+            [.. host.Roster.Rows.Select(static row => row.Incarnation)]);
+        string note = string.Concat(change.Remove.Except(host.Members.Select(static member => member.Replica))
+            .Select(static id => $" Replica {id} was not a member."));
         (ReplicaChange pending, Line line) = Attach(plan, hasBegun: false);
         if ($"{pending}" != $"{plan.ToChange()}")
         {
@@ -93,13 +96,13 @@ internal sealed class ReplicaChanges(EngineHost host)
             }
         }
 
-        return new(line.Outcome.Value, line.Text);
+        return new(line.Outcome.Value, line.Outcome == Outcome.Committed ? line.Text + note : line.Text);
     }
 
     /// <summary>A leader needs an election timeout to notice that it has lost its quorum, so this retries.</summary>
     internal async Task<ReplicaChangeResult> ForceAsync(CancellationToken cancellationToken)
     {
-        var run = new ChangeRun(host, new([], [], [], []), cancellationToken);
+        var run = new ChangeRun(host, new([], [], [], [], []), cancellationToken);
         HashSet<uint> recovered = [];
         for (long end = MonotonicClock.Now() + ShardContext.Nanoseconds(StallTimeout); !IsHotStuff;)
         {
@@ -168,10 +171,10 @@ internal sealed class ReplicaChanges(EngineHost host)
         {
             string? left = await PassAsync(running, run).ConfigureAwait(false);
             bool isStopped = running.Stop.IsCancellationRequested;
-            line = left is null ? new($"Done. The members are [{string.Join(", ", run.Target)}].", Outcome.Committed)
+            line = left is null ? new(run.Summary, Outcome.Committed)
                 : !running.HasBegun && (isStopped || MonotonicClock.Now() > end)
                 ? new($"Nothing was changed: {left}.", Outcome.Refused)
-                : new(left, isStopped ? Outcome.Unknown : null);
+                : new(left, isStopped || left == ChangeRun.Superseded ? Outcome.Unknown : null);
             if (line.Outcome is not null)
             {
                 break;
@@ -198,7 +201,7 @@ internal sealed class ReplicaChanges(EngineHost host)
             }
 
             left ??= await run.StepAsync().ConfigureAwait(false);
-            if (left is null)
+            if (left is null or ChangeRun.Superseded)
             {
                 Store(null);
             }

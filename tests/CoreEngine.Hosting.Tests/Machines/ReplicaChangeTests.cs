@@ -219,6 +219,107 @@ public sealed class ReplicaChangeTests
             .OpenGroupAsync("subset", new Tally(), new GroupOptions { Group = 7, InitialMembers = [2, 3] }).AsTask();
     }
 
+    [Fact]
+    public async Task A_resumed_removal_spares_a_new_machine_with_the_same_ID()
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        await LoseCoordinatorAsync(cluster, [], [4]);
+        _ = await cluster.ChangeAsync(2, [], [4]);
+        await cluster.StopAsync([4], losesDisks: true);
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        _ = await cluster.ChangeAsync(2, [4], []);
+
+        await ResumeInVainAsync(cluster);
+
+        Assert.Equal([1, 2, 3, 4], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+    }
+
+    [Theory]
+    [Trait("Category", "Long")]
+    [InlineData("runs")]
+    [InlineData("restarts")]
+    [InlineData("is new")]
+    public async Task A_resumed_addition_ends_if_its_machine_was_retired(string machine)
+    {
+        await using var cluster = new HostCluster(4, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1, 2, 3], [1, 2, 3]);
+        _ = await cluster.CountAsync(1, "a");
+        await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        await LoseCoordinatorAsync(cluster, [4], []);
+        _ = await cluster.ChangeAsync(2, [], [4]);
+        if (machine != "runs")
+        {
+            await cluster.StopAsync([4], losesDisks: machine == "is new");
+            await cluster.StartAsync([4], [1, 2, 3, 4], joins: true);
+        }
+
+        await ResumeInVainAsync(cluster);
+
+        Assert.Equal([1, 2, 3], cluster.Engine(2).Members.Select(static it => it.Replica));
+    }
+
+    [Fact]
+    public async Task Dropped_data_prevents_a_removal_but_not_the_replacement_of_a_lost_disk()
+    {
+        bool hasExtras = true;
+        await using var cluster = new HostCluster(3, engine => _ = hasExtras
+            ? engine.AddGroup<Tally>("a").AddGroup<Tally>("b").AddDocument("d").AddShardedStore()
+            : engine.AddGroup<Tally>("a"));
+        await cluster.StartAllAsync();
+        _ = await cluster.CountAsync(1, "b");
+        await cluster.StopAsync([1, 2, 3]);
+        hasExtras = false;
+        await cluster.StartAllAsync();
+
+        await RefusedAsync(cluster.TryChangeAsync(1, [], [3]), "'b', 'd', 'store'", "CoreEngine:Delete");
+        await cluster.StopAsync([3], losesDisks: true);
+        await cluster.StartAsync([3], [1, 2, 3], joins: true);
+        ReplicaChangeResult replaced = await cluster.TryChangeAsync(1, [3], [3]);
+        Assert.Equal(Outcome.Committed, replaced.Outcome);
+        Assert.Matches("Warning: .*'b', 'd', 'store'", replaced.Message);
+
+        await cluster.StopAsync([1, 2]);
+        (cluster.Settings["Delete:0"], cluster.Settings["Delete:1"], cluster.Settings["Delete:2"]) =
+            ("b", "d", "store");
+        await cluster.StartAllAsync();
+        Assert.Equal("Done. The members are [1, 2].", (await cluster.TryChangeAsync(1, [], [3])).Message);
+    }
+
+    [Fact]
+    public async Task A_mistyped_ID_is_reported_and_the_address_of_another_member_is_refused()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
+        await cluster.StartAsync([1, 2], [1, 2]);
+        _ = await cluster.CountAsync(1, "a");
+        await cluster.StartAsync([3], [1, 2, 3], joins: true);
+
+        Assert.Equal(
+            new(Outcome.Committed, "Done. The members are [1, 2]. Replica 99 was not a member."),
+            await cluster.TryChangeAsync(1, [], [99]));
+        await RefusedAsync(
+            cluster.Engine(1).ChangeReplicasAsync([cluster.PeerOf(2) with { Replica = 3 }], []),
+            "is the address of replica 2");
+    }
+
+    /// <summary>Stops replica 1 while it coordinates a change that has added its newcomers.</summary>
+    private static async Task LoseCoordinatorAsync(HostCluster cluster, int[] add, uint[] remove)
+    {
+        using IDisposable stuck = cluster.Engine(1).Register(new StuckOwner());
+        Task<ReplicaChangeResult> change = cluster.TryChangeAsync(1, add, remove);
+        await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange?.Status == "stuck");
+        await cluster.StopAsync(1);
+        Assert.Equal(Outcome.Unknown, (await change).Outcome);
+    }
+
+    private static async Task ResumeInVainAsync(HostCluster cluster)
+    {
+        await cluster.StartAsync([1], [1, 2, 3, 4]);
+        using IDisposable owner = cluster.Engine(1).Register(new StuckOwner { Obstacle = null });
+        await Polling.UntilAsync(() => cluster.Engine(1).PendingReplicaChange is null);
+        Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "replica-change.json")));
+    }
+
     private static HostCluster Service(int size) => new(size, static engine => engine
         .AddGroup<Tally>("a").AddGroup<Tally>("b").AddDocument("d").AddLocks().AddShardedStore(options: FourRanges));
 
@@ -300,6 +401,8 @@ public sealed class ReplicaChangeTests
     {
         public string Name => "stuck";
 
+        internal string? Obstacle { get; init; } = "stuck";
+
         public bool Owns(string group) => false;
 
         public IAsyncEnumerable<SavedGroup> BackupAsync(CancellationToken cancellationToken) =>
@@ -310,6 +413,6 @@ public sealed class ReplicaChangeTests
             IReadOnlyList<uint> members,
             IReadOnlySet<uint> degraded,
             bool isCheck,
-            CancellationToken cancellationToken) => Task.FromResult(isCheck ? null : "stuck");
+            CancellationToken cancellationToken) => Task.FromResult(isCheck ? null : Obstacle);
     }
 }

@@ -69,7 +69,8 @@ internal sealed class ReadinessCheck(IServiceProvider services) : IHealthCheck
     {
         if (group.Members.IsRemoved)
         {
-            const string Cause = "this replica is not a member. If its data was lost, remove it and add it again";
+            const string Cause = "this replica is not a member. Run 'coreengine admin add', or 'admin replace' if its "
+                + "data was lost (Engine.ChangeReplicasAsync)";
             return new(owner, false, $"{group.Name}: {Cause}");
         }
 

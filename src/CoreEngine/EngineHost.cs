@@ -26,6 +26,8 @@ namespace CoreEngine;
 [SuppressMessage("Design", "CA1001", Justification = "the end of the last shard releases the port and the lock")]
 internal sealed class EngineHost
 {
+    private const string FenceFile = "second-cluster.txt";
+
     private readonly HostLog _log;
     private readonly DirectoryLock? _lock;
     private readonly EngineShard[] _shards;
@@ -39,6 +41,7 @@ internal sealed class EngineHost
     private readonly Lock _controlGate = new();
     private Task<ControlGroup>? _control;
     private int _disposed;
+    private int _fenced;
 
     private EngineHost(
         EngineOptions options,
@@ -61,7 +64,8 @@ internal sealed class EngineHost
         _seed = options.Seed != 0 ? options.Seed : BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
         _log = log;
         Changes = new ReplicaChanges(this);
-        Roster = new Roster(options, [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()]);
+        uint[] stored = [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()];
+        Roster = new Roster(options, stored) { Fence = Fence };
         Array.ForEach(shards, shard => shard.Loop.Shard.Roster = Roster);
         _stopped = EndAsync();
     }
@@ -273,6 +277,12 @@ internal sealed class EngineHost
                 + $"'coreengine format {options.Directory} --replica {options.Replica}' first");
         }
 
+        if (Path.Combine(options.Directory, FenceFile) is var fence && File.Exists(fence))
+        {
+            throw new EngineOpenException(
+                $"{File.ReadAllText(fence)}. To keep this data instead, stop the other cluster and delete {fence}");
+        }
+
         ShardCore.Verify(options);
         DirectoryLock directoryLock = undo.Push(DirectoryLock.Acquire(options.Directory));
         var placement = new ShardPlacement(options.Shards);
@@ -352,6 +362,20 @@ internal sealed class EngineHost
         }
 
         return this;
+    }
+
+    private void Fence(uint leader)
+    {
+        uint self = Options.Replica;
+        string reason = $"replica {self} has started a second cluster: replica {leader} has it as a member with an "
+            + "earlier data directory. Writes acknowledged here are not in that cluster. Empty the data directory, "
+            + $"start with Join and the members in Peers, and run 'coreengine admin replace {self} {self} ADDRESS'";
+        Array.ForEach(_shards, shard => shard.Loop.Post(() => shard.Loop.Stop(new EngineFault(reason, null))));
+        if (Options.Memory is null && Interlocked.Exchange(ref _fenced, 1) == 0)
+        {
+            File.WriteAllText(Path.Combine(Options.Directory, FenceFile + ".new"), reason);
+            DurableFile.Publish(Options.Directory, FenceFile + ".new", FenceFile);
+        }
     }
 
     private void RecallProtocol(ShardStorage storage)

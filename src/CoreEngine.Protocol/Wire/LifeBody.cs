@@ -5,8 +5,9 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Wire;
 
 /// <summary>
-/// Body of LifeRequest and LifeReply: <c>u32 replica | u32 zero | u64 incarnation</c>. A request's group is zero; a
-/// reply's header names the group, and as its sequence the epoch of the configuration.
+/// Body of LifeRequest and LifeReply: <c>u32 replica | u32 zero | u64 incarnation</c>. A request's group is zero, or
+/// one that the sender leads and that has the receiver under another incarnation. A reply's header names the group,
+/// and as its sequence the epoch of the configuration.
 /// </summary>
 /// <param name="Replica">Whose life it is; not 0.</param>
 /// <param name="Incarnation">The life; not 0.</param>

@@ -1,3 +1,4 @@
+using System;
 using System.Collections.Generic;
 using System.Linq;
 using System.Net;
@@ -32,6 +33,9 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
     /// <summary>A change of replicas has added this one to all groups, so any other group is new.</summary>
     internal bool WasAdded { get; set; }
+
+    /// <summary>Stops the engine for good: the given replica leads a group that this one bootstrapped alone.</summary>
+    internal required Action<uint> Fence { get; init; }
 
     internal bool HasGroups => stored.Length + _rows.Length > 0;
 

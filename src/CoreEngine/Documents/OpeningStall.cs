@@ -19,7 +19,8 @@ internal static class OpeningStall
         uint[] members = [.. state.Members.ToArray().Select(static member => member.Replica)];
         if (!members.Contains(loop.Replica) && (members.Length > 0 || loop.Options.Join))
         {
-            return $"Replica {loop.Replica} is not a member: add it through Document.Control at another replica.";
+            return $"Replica {loop.Replica} is not a member: add it with 'coreengine admin add' "
+                + "(Engine.ChangeReplicasAsync) at another replica.";
         }
 
         uint[] peers = members.Length > 0

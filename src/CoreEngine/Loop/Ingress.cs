@@ -110,8 +110,8 @@ internal static class Ingress
             loop.Options.Report(
                 LogEvent.IdentityMismatch,
                 $"ignoring replica {change.Peer}: it is known under another incarnation. If its data directory "
-                + "was reformatted, remove it from each group and add it again. If no group was ever bootstrapped, "
-                + "reformat all data directories");
+                + "was reformatted, run 'coreengine admin replace' (Engine.ChangeReplicasAsync). If no group was ever "
+                + "bootstrapped, reformat all data directories");
             return;
         }
 

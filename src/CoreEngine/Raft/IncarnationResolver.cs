@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
@@ -39,6 +40,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     private readonly List<uint> _heard = [];
     private long _nextNs;
     private int _rounds;
+    private int _cursor;
 
     /// <summary>Lives that are heard since somebody told of them.</summary>
     internal int Learned { get; private set; }
@@ -92,7 +94,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
             if (asksRefused && loop.Peers.IsLinked(replica))
             {
-                Send(MessageType.LifeRequest, 0, 0, replica, 0, new LifeBody(replica, incarnation));
+                uint led = FindLedGroup(replica, incarnation);
+                Send(MessageType.LifeRequest, 0, led, replica, 0, new LifeBody(replica, incarnation));
             }
 
             foreach (uint other in _heard)
@@ -103,6 +106,24 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
                 }
             }
         }
+    }
+
+    /// <summary>Returns the next group that is led here and has the replica under another incarnation, or 0. Only a
+    /// leader may fence it, because a joining, retired or stale replica has no quorum.</summary>
+    private uint FindLedGroup(uint replica, ulong incarnation)
+    {
+        for (int i = 0; i < loop.Groups.Length && loop.Shard.Roster is not null; i++)
+        {
+            GroupRuntime group = loop.Groups[_cursor = (_cursor + 1) % loop.Groups.Length];
+            if (group.Fault is null && Roster.Spans(group.Options) && group.Core.Status.Role == Role.Leader
+                && group.Configuration.Find(replica) is not null
+                && !MemberIncarnations.Names(group.Configuration, replica, incarnation))
+            {
+                return group.Number;
+            }
+        }
+
+        return 0;
     }
 
     /// <summary>Some group here has members. Before that nobody can have agreed on anybody, and founders that are
@@ -127,6 +148,13 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         if (!LifeBody.TryRead(content, out LifeBody body) || (isRequest && body.Replica == header.From))
         {
             return ReceiveResult.Malformed;
+        }
+
+        if (isRequest && body.Replica == loop.Replica && header.Group != 0 && loop.Find(header.Group) is
+            { Configuration: { Epoch: Configuration.FirstEpoch, Members: [var sole] } }
+            && sole.Incarnation == body.Incarnation)
+        {
+            loop.Shard.Roster?.Fence(header.From);
         }
 
         return isRequest

@@ -83,31 +83,6 @@ public sealed class ReplicaChangeTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
-    public async Task A_first_machine_that_started_a_second_cluster_after_losing_its_disk_can_still_be_replaced()
-    {
-        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
-        await cluster.StartAsync([1], [1]);
-        Assert.Equal(1, await cluster.CountAsync(1, "a"));
-        await cluster.StartAsync([2, 3], [1, 2, 3], joins: true);
-        _ = await cluster.ChangeAsync(1, [2, 3], []);
-        await cluster.StopAsync([1], losesDisks: true);
-        await cluster.StartAsync([1], [1]);
-        Assert.Equal(1, await cluster.CountAsync(1, "a"));
-
-        // The real cluster's log contradicts the second one's, which stops the group there.
-        Task<ReplicaChangeResult> stuck = cluster.TryChangeAsync(2, [1], [1]);
-        await Polling.UntilAsync(() => cluster.Tally(1, "a").Group.Fault is not null);
-        await cluster.StopAsync([1], losesDisks: true);
-        await cluster.StartAsync([1], [1, 2, 3], joins: true);
-        _ = await stuck;
-        await Polling.UntilAsync(() => cluster.Engine(2).PendingReplicaChange is null);
-
-        Assert.Equal([1, 2, 3], Fleet.VotersOf(cluster.Tally(2, "a").Group));
-        Assert.Equal(2, await cluster.CountAsync(1, "a"));
-    }
-
-    [Fact]
     public async Task A_change_that_would_cost_a_quorum_is_refused_before_anything_changes()
     {
         await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));

@@ -1,0 +1,73 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Threading.Tasks;
+using CoreEngine.Model;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Xunit;
+
+namespace CoreEngine.Hosting.Tests.Machines;
+
+public sealed class SecondClusterTests
+{
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task A_first_machine_that_starts_a_second_cluster_is_stopped_until_it_is_replaced(int shards)
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
+        cluster.Settings["Shards"] = $"{shards}";
+        await GrowAsync(cluster);
+        await cluster.StopAsync([1], losesDisks: true);
+        await cluster.StartAsync([1], [1]);
+
+        await Polling.UntilAsync(() => cluster.Tally(1, "a").Group.Fault is not null);
+        await Polling.UntilAsync(() => cluster.Log.Count(
+            static line => line.Contains("stopped: replica 1 has started", StringComparison.Ordinal)
+                && line.Contains("shard ", StringComparison.Ordinal)) == shards);
+        HealthReportEntry ready = await cluster.CheckAsync(1, "ready");
+        Assert.Equal(HealthStatus.Unhealthy, ready.Status);
+        Assert.Contains("admin replace 1 1", ready.Description, StringComparison.Ordinal);
+        Assert.Equal(Outcome.Refused, (await cluster.Tally(1, "a").ProposeAsync(new Add("n"))).Receipt.Outcome);
+        Assert.Equal(Outcome.Refused, (await cluster.TryChangeAsync(2, [1], [1])).Outcome);
+        Assert.Equal([1, 2, 3], Fleet.VotersOf(cluster.Tally(2, "a").Group));
+
+        await cluster.StopAsync(1);
+        EngineOpenException error = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
+        Assert.Contains("second cluster", error.Message, StringComparison.Ordinal);
+
+        await cluster.StopAsync([1], losesDisks: true);
+        await cluster.StartAsync([1], [1, 2, 3], joins: true);
+        await Polling.UntilAsync(async () => (await cluster.TryChangeAsync(2, [1], [1])).Outcome == Outcome.Committed);
+        Assert.Equal(2, await cluster.CountAsync(1, "a"));
+    }
+
+    [Fact]
+    public async Task A_former_member_without_a_quorum_cannot_stop_a_single_replica()
+    {
+        await using var cluster = new HostCluster(3, static engine => engine.AddGroup<Tally>("a"));
+        await GrowAsync(cluster);
+        await cluster.StopAsync(3);
+        await cluster.StopAsync([1, 2], losesDisks: true);
+        await cluster.StartAsync([1], [1]);
+        Assert.Equal(1, await cluster.CountAsync(1, "a"));
+
+        // Replica 3 asks about the unknown incarnation as soon as they are connected, and again and again.
+        await cluster.StartAsync([3], [1, 2, 3], joins: true);
+        await Polling.UntilAsync(() => cluster.Log.Any(
+            static line => line.Contains("ignoring replica 1", StringComparison.Ordinal)));
+        await Task.Delay(TimeSpan.FromSeconds(1));
+
+        Assert.Null(cluster.Engine(1).Fault);
+        Assert.Equal(2, await cluster.CountAsync(1, "a"));
+        Assert.False(File.Exists(Path.Combine(cluster.DirectoryOf(1), "second-cluster.txt")));
+    }
+
+    private static async Task GrowAsync(HostCluster cluster)
+    {
+        await cluster.StartAsync([1], [1]);
+        Assert.Equal(1, await cluster.CountAsync(1, "a"));
+        await cluster.StartAsync([2, 3], [1, 2, 3], joins: true);
+        _ = await cluster.ChangeAsync(1, [2, 3], []);
+    }
+}

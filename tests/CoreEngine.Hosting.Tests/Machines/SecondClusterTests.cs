@@ -19,6 +19,7 @@ public sealed class SecondClusterTests
         cluster.Settings["Shards"] = $"{shards}";
         await GrowAsync(cluster);
         await cluster.StopAsync([1], losesDisks: true);
+        Assert.Equal(2, await cluster.CountAsync(2, "a"));
         await cluster.StartAsync([1], [1]);
 
         await Polling.UntilAsync(() => cluster.Tally(1, "a").Group.Fault is not null);
@@ -39,7 +40,7 @@ public sealed class SecondClusterTests
         await cluster.StopAsync([1], losesDisks: true);
         await cluster.StartAsync([1], [1, 2, 3], joins: true);
         await Polling.UntilAsync(async () => (await cluster.TryChangeAsync(2, [1], [1])).Outcome == Outcome.Committed);
-        Assert.Equal(2, await cluster.CountAsync(1, "a"));
+        Assert.Equal(3, await cluster.CountAsync(1, "a"));
     }
 
     [Fact]
@@ -69,5 +70,7 @@ public sealed class SecondClusterTests
         Assert.Equal(1, await cluster.CountAsync(1, "a"));
         await cluster.StartAsync([2, 3], [1, 2, 3], joins: true);
         _ = await cluster.ChangeAsync(1, [2, 3], []);
+        await cluster.UntilAsync(2, "ready", HealthStatus.Healthy);
+        await cluster.UntilAsync(3, "ready", HealthStatus.Healthy);
     }
 }

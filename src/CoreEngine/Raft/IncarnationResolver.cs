@@ -150,9 +150,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             return ReceiveResult.Malformed;
         }
 
-        if (isRequest && body.Replica == loop.Replica && header.Group != 0 && loop.Find(header.Group) is
-            { Configuration: { Epoch: Configuration.FirstEpoch, Members: [var sole] } }
-            && sole.Incarnation == body.Incarnation)
+        if (isRequest && body.Replica == loop.Replica && header.Group != 0
+            && loop.Find(header.Group) is { Configuration.Members: [var sole] } && sole.Replica == loop.Replica)
         {
             loop.Shard.Roster?.Fence(header.From);
         }

@@ -10,7 +10,8 @@ using System.Threading.Tasks;
 namespace CoreEngine.Recipes.Outbox;
 
 /// <summary>What a database knows about one group, or about one of its histories. A history's row has its horizon and
-/// view, and the group's count when another history took over. The group's own row has the horizon of history 0.</summary>
+/// view, and the group's count when another history took over. The group's own row has the horizon of history 0.
+/// </summary>
 /// <param name="Fence">The largest fencing token seen.</param>
 /// <param name="Applied">The number of effects applied.</param>
 /// <param name="Horizon">For keys without a row, effects before it are done.</param>

@@ -67,7 +67,7 @@ build_cross_libraries() {
 # A hash of everything that the packages are made from. The native libraries depend on the installed headers too.
 package_inputs_hash() {
     (cd "$root" && {
-        find src native bench/CoreEngine.Load \( -name bin -o -name obj -o -path src/samples \) -prune -o -type f -print
+        find src native \( -name bin -o -name obj -o -path src/samples \) -prune -o -type f -print
         compgen -G "src/CoreEngine.Cli/bin/$configuration/$framework/runtimes/*/native/libcoreengine_native.so" || true
         printf '%s\n' Directory.* global.json tools/package/README.md
     } | LC_ALL=C sort | tr '\n' '\0' | xargs -0 sha256sum | sha256sum | cut -d ' ' -f 1)

@@ -1,6 +1,7 @@
 using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load;
 

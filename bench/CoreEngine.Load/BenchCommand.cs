@@ -5,6 +5,8 @@ using System.Globalization;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Bench.Page;
 using CoreEngine.Load.Open;
 using CoreEngine.Load.Page;
 using Spectre.Console;

@@ -2,6 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load;
 

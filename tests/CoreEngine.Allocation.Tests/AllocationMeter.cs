@@ -1,6 +1,6 @@
 using System;
 using System.Threading.Tasks;
-using CoreEngine.Load;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Allocation.Tests;

@@ -17,7 +17,7 @@ public sealed class PackageVersionTests : IDisposable
     public PackageVersionTests()
     {
         string readme = Path.Combine("tools", "package", "README.md");
-        Array.ForEach([Source, "native/ring.c", "bench/CoreEngine.Load/Row.cs", "global.json", readme], Change);
+        Array.ForEach([Source, "native/ring.c", "src/CoreEngine.Cli/Bench/Row.cs", "global.json", readme], Change);
         File.Copy(Path.Combine(Feed.Root, "Directory.Build.props"), Path.Combine(_root, "Directory.Build.props"));
     }
 
@@ -28,7 +28,7 @@ public sealed class PackageVersionTests : IDisposable
     [InlineData("src/CoreEngine/New File.cs")]
     [InlineData("src/CoreEngine.Hosting/Dashboard/page.js")]
     [InlineData("native/ring.c")]
-    [InlineData("bench/CoreEngine.Load/Row.cs")]
+    [InlineData("src/CoreEngine.Cli/Bench/Row.cs")]
     [InlineData("Directory.Packages.props")]
     [InlineData("src/CoreEngine.Cli/bin/Release/net10.0/runtimes/linux-arm64/native/libcoreengine_native.so")]
     public async Task A_changed_input_gets_a_higher_version(string file)

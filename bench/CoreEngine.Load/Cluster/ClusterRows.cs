@@ -2,6 +2,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Cluster;
 

@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Model;
 
 namespace CoreEngine.Load.Cluster;

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using CoreEngine.Load.Open;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Cluster;
 

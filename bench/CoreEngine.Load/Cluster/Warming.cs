@@ -1,6 +1,7 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Cluster;
 

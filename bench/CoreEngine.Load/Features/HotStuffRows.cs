@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Crypto;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Load.Raw;

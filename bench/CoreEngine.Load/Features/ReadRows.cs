@@ -2,6 +2,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load.Features;

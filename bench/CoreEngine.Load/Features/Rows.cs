@@ -1,5 +1,6 @@
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load.Features;

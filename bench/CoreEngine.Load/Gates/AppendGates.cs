@@ -1,5 +1,6 @@
 using System.IO;
 using System.Threading;
+using CoreEngine.Cli.Bench;
 using CoreEngine.IO.Log;
 using CoreEngine.Load.Log;
 using CoreEngine.Load.Raw;

@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Gates;
 

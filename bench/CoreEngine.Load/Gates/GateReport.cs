@@ -4,6 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using CoreEngine.Cli.Bench;
 using Spectre.Console;
 
 namespace CoreEngine.Load.Gates;

@@ -3,6 +3,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.IO.Fabric;
 using CoreEngine.Load.Fabric;
 using CoreEngine.Load.Log;

@@ -7,6 +7,7 @@ using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Model;
 using Spectre.Console;

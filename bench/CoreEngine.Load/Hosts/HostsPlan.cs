@@ -2,6 +2,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Text.Json;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load.Hosts;

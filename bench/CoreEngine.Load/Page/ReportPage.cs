@@ -2,6 +2,8 @@ using System;
 using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
+using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Bench.Page;
 using CoreEngine.Load.Open;
 
 namespace CoreEngine.Load.Page;

@@ -4,6 +4,7 @@ using System.Diagnostics;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Peers;
 

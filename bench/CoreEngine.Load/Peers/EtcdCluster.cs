@@ -9,6 +9,7 @@ using System.Net;
 using System.Net.Http;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Load.Cluster;
 
 namespace CoreEngine.Load.Peers;

@@ -4,6 +4,7 @@ using System.IO;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading;
+using CoreEngine.Cli.Bench;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Runtime.InteropServices;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Raw;
 

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-
+using CoreEngine.Cli.Bench;
 [assembly: DefaultDllImportSearchPaths(DllImportSearchPath.SafeDirectories)]
 
 namespace CoreEngine.Load.Raw;

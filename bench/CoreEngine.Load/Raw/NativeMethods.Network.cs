@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Raw;
 

@@ -5,6 +5,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Threading;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Raw;
 

@@ -4,6 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Runtime.ExceptionServices;
 using System.Threading;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Raw;
 

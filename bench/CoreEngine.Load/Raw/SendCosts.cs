@@ -2,6 +2,7 @@ using System;
 using System.Diagnostics;
 using System.IO;
 using System.Runtime.InteropServices;
+using CoreEngine.Cli.Bench;
 using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Load.Raw;

@@ -3,6 +3,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.IO;
 using System.Linq;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Load.Raw;
 

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using System.IO;
 using System.Net;
 using System.Threading;
+using CoreEngine.Cli.Bench;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;

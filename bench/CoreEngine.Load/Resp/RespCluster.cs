@@ -10,6 +10,7 @@ using System.Security.Cryptography;
 using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Load.Cluster;
 using CoreEngine.Model;

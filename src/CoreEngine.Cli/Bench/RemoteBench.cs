@@ -6,9 +6,6 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 using CoreEngine.Cli.Workload;
-using CoreEngine.Load;
-using CoreEngine.Load.Open;
-using CoreEngine.Load.Resp;
 
 namespace CoreEngine.Cli.Bench;
 

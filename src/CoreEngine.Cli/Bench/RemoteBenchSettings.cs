@@ -38,7 +38,7 @@ internal sealed record RemoteBenchSettings
     /// <exception cref="IOException">The system refuses: no such core, or not allowed here.</exception>
     internal static void PinThisThread(params ReadOnlySpan<int> cores)
     {
-        int errno = NativeMethods.PinThisThread(cores);
+        int errno = IO.Ring.NativeMethods.PinThisThread(cores);
         if (errno != 0)
         {
             throw new IOException(

@@ -2,9 +2,8 @@ using System;
 using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
+using CoreEngine.Cli.Bench.Page;
 using CoreEngine.Cli.Server;
-using CoreEngine.Load;
-using CoreEngine.Load.Page;
 
 namespace CoreEngine.Cli.Bench;
 

@@ -10,10 +10,8 @@ using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Bench.Page;
 using CoreEngine.Cli.Config;
-using CoreEngine.IO.Ring;
-using CoreEngine.Load;
-using CoreEngine.Load.Page;
 using Spectre.Console;
 
 namespace CoreEngine.Cli.Commands;
@@ -127,7 +125,7 @@ internal static class BenchCommand
 
     private static bool TryReadCore(string text, out int core) =>
         int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out core)
-        && core < NativeMethods.CoresMax;
+        && core < IO.Ring.NativeMethods.CoresMax;
 
     private static async Task<int> RunAsync(ParseResult parsed)
     {
@@ -192,7 +190,7 @@ internal static class BenchCommand
             $"medians of {settings.Repetitions} repetitions of {settings.Seconds:0.##} s, "
             + $"acknowledged {bench.Durability}"));
         Report.WriteTable(console, bench.Rows);
-        foreach (Load.Open.OpenRun run in bench.OpenRuns)
+        foreach (OpenRun run in bench.OpenRuns)
         {
             console.WriteLine(run.Line);
         }

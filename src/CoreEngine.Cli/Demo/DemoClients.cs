@@ -5,8 +5,8 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Workload;
-using CoreEngine.Load;
 
 namespace CoreEngine.Cli.Demo;
 

@@ -3,8 +3,8 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.IO;
 using System.Linq;
+using CoreEngine.Cli.Bench;
 using CoreEngine.Cli.Commands;
-using CoreEngine.Load;
 using CoreEngine.Simulation.Checkers;
 
 namespace CoreEngine.Cli.Demo;

@@ -3,7 +3,7 @@ using System.Buffers;
 using System.Linq;
 using System.Text;
 using System.Text.Json;
-using CoreEngine.Load;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Cli.Workload;
 

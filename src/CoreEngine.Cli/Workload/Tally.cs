@@ -1,5 +1,5 @@
 using System.Threading;
-using CoreEngine.Load;
+using CoreEngine.Cli.Bench;
 
 namespace CoreEngine.Cli.Workload;
 

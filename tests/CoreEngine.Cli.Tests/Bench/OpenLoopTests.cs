@@ -6,7 +6,7 @@ using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading;
-using CoreEngine.Load.Open;
+using CoreEngine.Cli.Bench;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Bench;

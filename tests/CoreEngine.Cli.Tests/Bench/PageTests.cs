@@ -5,7 +5,7 @@ using System;
 using System.Globalization;
 using System.Linq;
 using System.Xml.Linq;
-using CoreEngine.Load.Page;
+using CoreEngine.Cli.Bench.Page;
 using Xunit;
 
 namespace CoreEngine.Cli.Tests.Bench;

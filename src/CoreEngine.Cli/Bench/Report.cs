@@ -3,7 +3,7 @@ using System.Globalization;
 using System.Linq;
 using Spectre.Console;
 
-namespace CoreEngine.Load;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>Shows the rows to people.</summary>
 internal static class Report

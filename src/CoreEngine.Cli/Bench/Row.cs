@@ -3,7 +3,7 @@ using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
 
-namespace CoreEngine.Load;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>The repetitions of a row, and their medians.</summary>
 internal sealed class Row(RowKey key)

@@ -2,7 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Globalization;
 
-namespace CoreEngine.Load.Page;
+namespace CoreEngine.Cli.Bench.Page;
 
 /// <summary>Where the values of an axis stand, and which of them are written beside it.</summary>
 internal sealed class ChartScale

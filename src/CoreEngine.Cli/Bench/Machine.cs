@@ -5,7 +5,7 @@ using System.Linq;
 using System.Reflection;
 using System.Runtime.InteropServices;
 
-namespace CoreEngine.Load;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>What the numbers were measured on.</summary>
 internal static class Machine
@@ -20,7 +20,7 @@ internal static class Machine
     /// <summary>The commit that this program was built from.</summary>
     internal static string Commit()
     {
-        string version = Assembly.GetExecutingAssembly()
+        string version = Assembly.GetEntryAssembly()?
             .GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion ?? "unknown";
         int plus = version.IndexOf('+', StringComparison.Ordinal);
         return plus < 0 ? version : version[(plus + 1)..];

@@ -1,6 +1,6 @@
 using System.Collections.Generic;
 
-namespace CoreEngine.Load.Page;
+namespace CoreEngine.Cli.Bench.Page;
 
 /// <summary>What an axis counts; decides how its numbers are written.</summary>
 internal enum AxisUnit

@@ -4,7 +4,7 @@ using System.Text;
 using System.Threading;
 using CoreEngine.Cli.Workload;
 
-namespace CoreEngine.Load.Resp;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>SETs of one size under keys in turn, each with another value; and what the replies said. One thread
 /// sends, one takes replies, any reads the counts.</summary>

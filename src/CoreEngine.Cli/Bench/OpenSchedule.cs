@@ -1,7 +1,7 @@
 using System;
 using System.Diagnostics;
 
-namespace CoreEngine.Load.Open;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>When proposals shall begin: independent arrivals (a Poisson process), drawn from a seed.</summary>
 internal sealed class OpenSchedule

@@ -4,9 +4,8 @@ using System.Net;
 using System.Runtime.ExceptionServices;
 using System.Threading;
 using CoreEngine.Cli.Workload;
-using CoreEngine.Load.Resp;
 
-namespace CoreEngine.Load.Open;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>One connection of an open loop: the schedule's thread sends, one of its own takes the replies.</summary>
 internal sealed class RespOpenLink : IDisposable

@@ -5,7 +5,7 @@ using System.IO;
 using System.Runtime;
 using System.Threading;
 
-namespace CoreEngine.Load;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>What a process has used up: two of them give the cost of what lies between.</summary>
 /// <param name="At">Stamp of <see cref="Stopwatch"/>.</param>

@@ -4,7 +4,7 @@ using System.Linq;
 using System.Net;
 using System.Text;
 
-namespace CoreEngine.Load.Page;
+namespace CoreEngine.Cli.Bench.Page;
 
 /// <summary>Draws one chart as SVG: axes with units, lines with their names at the ends, a tooltip per point.</summary>
 internal sealed class ChartDrawing

@@ -1,7 +1,7 @@
 using System.Collections.Generic;
 using System.Globalization;
 
-namespace CoreEngine.Load.Open;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>An open loop: proposals begin by a schedule, whatever became of the earlier ones.</summary>
 /// <param name="Payload">Bytes of a command.</param>

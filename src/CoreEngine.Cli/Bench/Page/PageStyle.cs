@@ -1,4 +1,4 @@
-namespace CoreEngine.Load.Page;
+namespace CoreEngine.Cli.Bench.Page;
 
 /// <summary>How a page looks. The eight colours differ in lightness too, for those who see them alike.</summary>
 internal static class PageStyle

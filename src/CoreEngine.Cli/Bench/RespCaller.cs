@@ -6,7 +6,7 @@ using System.Runtime.ExceptionServices;
 using System.Threading;
 using CoreEngine.Cli.Workload;
 
-namespace CoreEngine.Load.Resp;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>One connection with a fixed number of SETs under way, on a thread of its own.</summary>
 internal sealed class RespCaller : IDisposable

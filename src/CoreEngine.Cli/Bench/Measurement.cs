@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace CoreEngine.Load;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>Names a row of the table.</summary>
 /// <param name="Layer">disk, tcp, tcp-ring, tcp-pipes, log, engine, cluster, cluster-inline,

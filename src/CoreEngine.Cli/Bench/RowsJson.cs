@@ -2,7 +2,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Text.Json;
 
-namespace CoreEngine.Load;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>Writes rows for programs; the names are fixed.</summary>
 internal static class RowsJson

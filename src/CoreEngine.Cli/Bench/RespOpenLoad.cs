@@ -4,7 +4,7 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 
-namespace CoreEngine.Load.Open;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>An open loop over RESP: SETs begin by a schedule, dealt out to some connections in turn, each timed from
 /// the moment at which it was to begin.</summary>

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace CoreEngine.Load.Open;
+namespace CoreEngine.Cli.Bench;
 
 /// <summary>Lets a thread sleep for microseconds: the runtime's own sleep knows milliseconds only.</summary>
 internal static partial class NativeMethods

@@ -3,7 +3,7 @@ using System.IO;
 using System.Net;
 using System.Text;
 
-namespace CoreEngine.Load.Page;
+namespace CoreEngine.Cli.Bench.Page;
 
 /// <summary>Writes a page that stands by itself: no network, no scripts, light and dark as the reader's system
 /// says.</summary>

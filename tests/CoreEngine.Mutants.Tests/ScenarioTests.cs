@@ -1,7 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Linq;
-using CoreEngine.Simulation.Scenarios;
+using CoreEngine.Scenarios;
 using Xunit;
 using Xunit.Abstractions;
 

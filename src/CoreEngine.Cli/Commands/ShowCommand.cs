@@ -1,6 +1,6 @@
 using System;
 using System.CommandLine;
-using CoreEngine.Simulation.Demonstrators;
+using CoreEngine.Cli.Show;
 
 namespace CoreEngine.Cli.Commands;
 

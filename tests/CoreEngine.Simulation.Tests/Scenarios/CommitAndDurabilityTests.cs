@@ -1,4 +1,4 @@
-using CoreEngine.Simulation.Scenarios;
+using CoreEngine.Scenarios;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests.Scenarios;

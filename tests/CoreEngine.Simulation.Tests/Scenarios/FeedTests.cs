@@ -4,7 +4,7 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Wire;
-using CoreEngine.Simulation.Scenarios;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Scripting;
 using Xunit;
 

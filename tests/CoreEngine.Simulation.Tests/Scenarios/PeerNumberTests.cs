@@ -1,12 +1,13 @@
 // Goal: no number in a frame makes a shard throw. Method: a simulated workload runs until it sends a frame of the given
 // type; the receiver gets that frame with one word replaced by an extreme value. Each word is tried in a fresh world.
+
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
-using CoreEngine.Simulation.Scenarios;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Scripting;
 using Xunit;
 

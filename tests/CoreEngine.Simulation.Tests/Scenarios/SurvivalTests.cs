@@ -4,7 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Model;
-using CoreEngine.Simulation.Scenarios;
+using CoreEngine.Scenarios;
 using CoreEngine.Simulation.Scripting;
 using Xunit;
 using Xunit.Abstractions;

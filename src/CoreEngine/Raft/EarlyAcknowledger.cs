@@ -11,28 +11,26 @@ using CoreEngine.Protocol;
 namespace CoreEngine.Raft;
 
 /// <summary>
-/// Answers proposals that asked for less than a quorum: when the leader holds them in memory, or when its own medium
-/// does. They are Acknowledged, never Committed; the commit rule knows nothing of it.
+/// Completes proposals below quorum durability: once the leader has them in memory, or after its own fsync. The outcome
+/// is Acknowledged, never Committed, and the commit rule is not involved.
 /// </summary>
 /// <remarks>
-/// Plain proposals of this replica's own hosts are answered in runs, as committed ones are; the others one by one.
-/// A follower that had handed a proposal on hears of it in a ForwardAnswer: <c>u32 level | u32 zero |
-/// (u64 correlation | u64 index | u64 term) ...</c>; the frame's correlation is the life of the
-/// replica that asked. What is overwritten before the medium has it is not answered here.
+/// Local fast-path proposals complete in runs, all others one by one; an entry overwritten before the fsync does not
+/// complete here. A follower that forwarded a proposal gets a ForwardAnswer, with its boot ID as the correlation:
+/// <c>u32 level | u32 zero | (u64 correlation | u64 index | u64 term) ...</c>.
 /// </remarks>
 internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
 {
     private const int HeaderBytes = 8;
     private const int AnswerBytes = 24;
 
-    /// <summary>What waits for this leader's medium, in the order of the log; bounded by its uncommitted
-    /// entries.</summary>
+    /// <summary>Proposals that wait for the leader's fsync, in log order. Bounded by its uncommitted entries.</summary>
     private readonly Queue<Waiting> _waiting = new();
 
-    /// <summary>Some proposal is answered as soon as this replica's disk has it.</summary>
+    /// <summary>Whether some proposal completes as soon as it is durable on this replica.</summary>
     internal bool IsWaiting => _waiting.Count > 0 || group.Pending.HasLocal;
 
-    /// <summary>A leader has appended a plain command of one of its own hosts.</summary>
+    /// <summary>Handles a local fast-path proposal that the leader has just appended.</summary>
     internal void NotePlain(Durability level, in PendingEntry entry)
     {
         if (level == Durability.LocalDurable)
@@ -46,7 +44,7 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
         }
     }
 
-    /// <summary>This replica's medium may have moved: plain commands of its own hosts.</summary>
+    /// <summary>Completes the fast-path proposals that have become durable on this replica.</summary>
     private void ReleasePlain()
     {
         while (group.Pending.PeekLocal(group.Frontiers.Durable) is { IsEmpty: false } written)
@@ -75,8 +73,8 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
         }
     }
 
-    /// <summary>A leader has appended an entry of another kind.</summary>
-    /// <param name="origin">Of the proposal: replica 0 is this one.</param>
+    /// <summary>Handles any other proposal that the leader has just appended.</summary>
+    /// <param name="origin">The proposer. Replica 0 means this replica.</param>
     internal void Note(Durability level, in EntryOrigin origin, ulong index, ulong term)
     {
         if (level == Durability.QuorumDurable)
@@ -95,7 +93,7 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
         }
     }
 
-    /// <summary>The medium may have moved.</summary>
+    /// <summary>Completes the proposals that have become durable on this replica.</summary>
     internal void Release()
     {
         if (group.Pending.HasLocal)
@@ -119,7 +117,7 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
         }
     }
 
-    /// <summary>The leader's word for proposals that were handed on to it.</summary>
+    /// <summary>Receives the leader's ForwardAnswer for proposals that this replica forwarded.</summary>
     internal void Take(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         bool isSound = body.Length > HeaderBytes
@@ -145,7 +143,7 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
         }
     }
 
-    /// <summary>Another leader's entry has taken its place; or it lies behind a snapshot.</summary>
+    /// <summary>Whether the entry was overwritten by another leader, or trimmed after a snapshot.</summary>
     private bool IsGone(ulong index, ulong term) =>
         index > group.Suffix.LastIndex || index < group.Suffix.BaseIndex || group.Suffix.TermAt(index) != term;
 
@@ -193,7 +191,7 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
         }
         else
         {
-            // It will hear of the commit, later: weaker than the truth, never wrong.
+            // The origin learns of the commit later, so a lost answer only delays its caller.
             loop.Counters.FramesDropped++;
         }
     }

@@ -8,12 +8,14 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
-/// <summary>Groups that have stopped here while their node lives on. Members at rest trust the node's beats, and would
-/// wait for ever for a leader that is gone: they are told, with every beat, until they have another one.</summary>
-/// <remarks>Who does not trust us passes it over. Shard's thread only.</remarks>
+/// <summary>
+/// Wakes the other members of groups that have stopped on this node. Quiescent members rely on node heartbeats, so they
+/// would otherwise wait forever for a leader that is gone.
+/// </summary>
+/// <remarks>A member that does not depend on this replica ignores the notice. Shard's thread only.</remarks>
 internal sealed class FaultedGroups(EngineLoop loop)
 {
-    /// <summary>Groups told of with one beat; of more, others with the next one.</summary>
+    /// <summary>Groups notified per node heartbeat. The rest follow with later heartbeats.</summary>
     private const int ToldMax = 64;
 
     /// <summary>Notices for a group that has left the shard. A peer that misses them all has also missed the node's
@@ -23,7 +25,6 @@ internal sealed class FaultedGroups(EngineLoop loop)
     private readonly List<Notice> _groups = [];
     private int _next;
 
-    /// <summary>A group has stopped.</summary>
     internal void Add(GroupRuntime group)
     {
         if (loop.Shard.GroupsClosed > 0)
@@ -35,7 +36,7 @@ internal sealed class FaultedGroups(EngineLoop loop)
             group.Number, group.Context.BootId, group.Core.Status.Term, group.IdentityHash, group.Configuration));
     }
 
-    /// <summary>A beat is due.</summary>
+    /// <summary>Sends the notices that accompany one node heartbeat.</summary>
     internal void Tell()
     {
         for (int told = 0; told < int.Min(ToldMax, _groups.Count); told++)

@@ -2,20 +2,22 @@ using System;
 
 namespace CoreEngine.Raft;
 
-/// <summary>The last Forward frame that a replica has taken of each other one, in each of its last lives: no network
-/// can make a proposal take effect twice, and a late frame of a life that is over does not end the one after
-/// it.</summary>
-/// <remarks>Lives are random: which one is the newer cannot be told. Shard's thread only.</remarks>
+/// <summary>
+/// Remembers the last Forward frame of each sender, so that a duplicate cannot apply a proposal twice.
+/// </summary>
+/// <remarks>
+/// Boot IDs are random and cannot be ordered, so several are kept per sender: a late frame from an earlier boot must
+/// not erase the current boot's sequence. Shard's thread only.
+/// </remarks>
 internal sealed class ForwardDeduplicator
 {
-    /// <summary>Lives of one replica that are remembered.</summary>
+    /// <summary>Boot IDs remembered per sender.</summary>
     internal const int Lives = 4;
 
     private (ulong Life, ulong Sequence)[] _seen = [];
 
-    /// <summary>Notes a frame.</summary>
-    /// <param name="place">The sender's, from 0.</param>
-    /// <returns>False for one seen before, or overtaken.</returns>
+    /// <summary>Records a frame. Returns false if it is a duplicate or was overtaken.</summary>
+    /// <param name="place">The sender's slot, from 0.</param>
     internal bool IsNew(int place, ulong life, ulong sequence)
     {
         if ((place + 1) * Lives > _seen.Length)
@@ -35,13 +37,13 @@ internal sealed class ForwardDeduplicator
             return false;
         }
 
-        // The one heard last in front: what is forgotten is what was silent for longest.
+        // Most recent first, so that the least recently used boot ID is evicted.
         seen[..known].CopyTo(seen[1..]);
         seen[0] = (life, sequence);
         return true;
     }
 
-    /// <summary>Another replica has the place.</summary>
+    /// <summary>Clears a slot that now belongs to another replica.</summary>
     internal void Forget(int place)
     {
         if (place * Lives < _seen.Length)

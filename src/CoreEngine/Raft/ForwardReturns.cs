@@ -9,30 +9,28 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Raft;
 
 /// <summary>
-/// Proposals that were handed to a replica that gives way to another leader, or leads no more, come back whole: they
-/// wait in the queue of their origin and go to who leads next, so that no host sees a hand-over in good order.
+/// Returns forwarded proposals to their origin if this replica is transferring leadership or no longer leads. The
+/// origin queues them for the next leader, so callers do not notice an orderly transfer.
 /// </summary>
 /// <remarks>
-/// Where they were refused nothing of them is left, and a late copy of their frame is not taken there (see
-/// <see cref="Forwarding"/>): handing them on again is no repetition. A return names the frame that it answers, and
-/// counts once. <c>u64 code | u64 first | u64 second | the proposals as they came</c>.
+/// Forwarding them again cannot duplicate them: the refusing replica kept nothing, and drops a late copy of the frame
+/// (see <see cref="Forwarding"/>). A return names the frame that it answers, and counts once. Body: <c>u64 code | u64
+/// first | u64 second | the proposals as received</c>.
 /// </remarks>
 internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
 {
     private const int HeaderBytes = RefusalCodec.Bytes;
 
-    /// <summary>The level of a group from which on all members know what a return is.</summary>
+    /// <summary>The lowest feature level at which all members understand ForwardReturn.</summary>
     private const int LevelMin = 2;
 
-    /// <summary>The leader that took nothing of what was handed to it last, in which term, and until when it is not
-    /// asked again. Monotonic nanoseconds.</summary>
+    /// <summary>The last leader that returned proposals, its term, and when to try it again (monotonic ns).</summary>
     private (uint Leader, ulong Term, long UntilNs) _backoff;
 
-    /// <summary>Sends back what was refused for a reason that another leader may not have.</summary>
-    /// <param name="header">Of the frame that brought them.</param>
-    /// <param name="refused">They, and nothing else.</param>
-    /// <param name="refusal">Why.</param>
-    /// <returns>False when their origin is to be told the refusal instead.</returns>
+    /// <summary>Sends proposals back if another leader might accept them.</summary>
+    /// <param name="header">The header of the Forward frame.</param>
+    /// <param name="refused">Only the refused proposals.</param>
+    /// <returns>False if the origin must be sent the refusal instead.</returns>
     internal bool TrySend(in FrameHeader header, ReadOnlySpan<byte> refused, Refusal refusal)
     {
         if (!MayPass(refusal.Code) || group.Configuration.Level < LevelMin)
@@ -56,7 +54,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         return isSent;
     }
 
-    /// <summary>The origin takes them back.</summary>
+    /// <summary>On the origin: queues returned proposals again.</summary>
     internal ReceiveResult Take(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (body.Length <= HeaderBytes || !RefusalCodec.TryRead(body, out Refusal refusal) || !MayPass(refusal.Code))
@@ -69,7 +67,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             return ReceiveResult.Stale;
         }
 
-        // It may go on leading in this term after all: it is asked again, but not at once.
+        // The transfer may fail and leave that replica leading this term, so retry it after a pause.
         _backoff = (header.From, group.Core.Status.Term, loop.Now + (loop.Options.Heartbeat.Ticks * 100));
         var reader = new ProposalReader(body[HeaderBytes..]);
         bool any = false;
@@ -86,7 +84,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         return !reader.IsSound ? ReceiveResult.Malformed : any ? ReceiveResult.Accepted : ReceiveResult.Stale;
     }
 
-    /// <summary>The leader has just said that it takes nothing.</summary>
+    /// <summary>Whether this leader has just returned proposals and must not be sent more yet.</summary>
     internal bool IsGivingWay(uint leader) =>
         _backoff.Leader == leader
         && _backoff.Term == group.Core.Status.Term

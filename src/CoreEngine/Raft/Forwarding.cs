@@ -12,17 +12,13 @@ using CoreEngine.Storage;
 
 namespace CoreEngine.Raft;
 
-/// <summary>Hands proposals made at a follower to the leader, once each.</summary>
+/// <summary>Forwards a follower's proposals to the leader, at most once each.</summary>
 /// <remarks>
-/// A frame is numbered within its sender's life; one that is not newer than the last is dropped, so that no network
-/// can make a proposal
-/// take effect twice.
-/// A Forward frame carries the queue's own layout with the origin filled in. The origin needs no reply for what was
-/// accepted: it finds its
-/// proposals by their origin when it applies them. What another leader may take comes back whole
-/// (<see cref="ForwardReturns"/>), what the leader refuses for good in a ForwardReply:
-/// <c>u64 code | u64 first | u64 second | u64 correlation ...</c>. Its header repeats the sequence and boot ID of the
-/// Forward frame.
+/// Frames are numbered per boot ID, and the leader drops one that is not newer than the last. A Forward frame has the
+/// queue's layout, with the origin filled in. Accepted proposals get no reply: the origin recognizes them when it
+/// applies them. Those that another leader might accept are sent back (<see cref="ForwardReturns"/>). Other refusals go
+/// in a ForwardReply, whose header repeats the Forward frame's sequence and boot ID: <c>u64 code | u64 first | u64
+/// second | u64 correlation ...</c>.
 /// </remarks>
 internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore core, EarlyAcknowledger early)
 {
@@ -34,10 +30,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     internal ForwardReturns Returns { get; } = new(loop, group);
 
-    /// <summary>
-    /// Sends a batch of the queue to the leader. Returns the bytes that left; 0 when there is no leader or its link
-    /// is full.
-    /// </summary>
+    /// <summary>Sends a batch to the leader. Returns the bytes sent; 0 if it cannot be forwarded now.</summary>
     internal int Send(Span<byte> batch, uint leader)
     {
         bool isReady = leader != 0 && leader != loop.Replica && !Returns.IsGivingWay(leader);
@@ -73,9 +66,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         return batch.Length;
     }
 
-    /// <summary>
-    /// A Forward at the leader, or a ForwardReply at the origin. What makes no sense is counted and dropped.
-    /// </summary>
+    /// <summary>Handles a Forward on the leader or a ForwardReply on the origin. Drops malformed frames.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if ((MessageType)header.Type == MessageType.ForwardReply)
@@ -206,7 +197,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
         else
         {
-            // The origin will end these as Unknown: weaker than the truth, never wrong.
+            // The origin will time these out as Unknown, which is imprecise but safe.
             loop.Counters.FramesDropped++;
         }
     }

@@ -12,28 +12,25 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Raft;
 
 /// <summary>
-/// A replica that was away while the members replaced another one refuses the new life of that one, and cannot follow
-/// it when it leads. It asks those whom it hears: whose committed configuration names the life says so, and from then
-/// on it is heard.
+/// Asks peers whether a rejected incarnation is a legitimate member. A replica that was offline while another was
+/// replaced would otherwise reject the replacement forever, even as its leader.
 /// </summary>
 /// <remarks>
-/// Only what is committed counts: an empty directory under an old number that no group has agreed on stays refused,
-/// whoever speaks for it. What was committed is true from whoever tells it, member or not, and what is older than what
-/// is known here is passed over.
-/// Where all others were replaced nobody is left who is heard; and one that is heard may have come back too, and not
-/// know yet how much of its log is committed. Then those who were refused are asked themselves. Their word counts if
-/// the committed configuration that names them names this replica too, under its own life: a wiped directory is named
-/// by none, and a group that somebody has begun anew beside ours does not know the random number of this directory.
-/// Shard's thread only.
+/// Only a committed configuration counts, so a reformatted directory that no group has added stays rejected. Any
+/// accepted peer may vouch for it, member or not, unless its configuration is older than the one known here.
+/// There may be no witness: all others were replaced, or have restarted and do not know their commit index yet. Then
+/// the rejected replica itself is asked. It is believed only if the committed configuration that contains it also
+/// contains this replica's incarnation: a merely reformatted directory is in no configuration, and a group that was
+/// bootstrapped separately cannot know this directory's random ID. Shard's thread only.
 /// </remarks>
 internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 {
     private const long PeriodNs = 250_000_000;
 
-    /// <summary>So often those who are heard are asked before the refused are.</summary>
+    /// <summary>Rounds of asking accepted peers before the rejected replicas are asked too.</summary>
     private const int WitnessRounds = 4;
 
-    /// <summary>Flag of a reply: the same configuration names the one who asked, in the life that is linked.</summary>
+    /// <summary>Reply flag: the same configuration contains the requester's connected incarnation.</summary>
     private const ushort NamesAsker = 1;
 
     private readonly List<(uint Replica, ulong Incarnation)> _refused = [];
@@ -42,14 +39,14 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     private int _rounds;
     private int _cursor;
 
-    /// <summary>Lives that are heard since somebody told of them.</summary>
+    /// <summary>The number of incarnations accepted because a peer vouched for them.</summary>
     internal int Learned { get; private set; }
 
-    /// <summary>How often others were admitted than before: whom nobody had told of, or who may speak for
-    /// themselves.</summary>
+    /// <summary>
+    /// Counts each widening of admission: an incarnation was accepted, or rejected peers may connect.
+    /// </summary>
     internal int Openings { get; private set; }
 
-    /// <summary>When it is asked again. Monotonic nanoseconds.</summary>
     public long NextDeadline => loop.Peers.HasRefused ? _nextNs : long.MaxValue;
 
     public bool TrustsPeers => true;
@@ -62,7 +59,6 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         return false;
     }
 
-    /// <summary>Asks, when somebody was refused and it is time.</summary>
     private void AskIfDue()
     {
         if (!loop.Peers.HasRefused)
@@ -126,8 +122,10 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         return 0;
     }
 
-    /// <summary>Some group here has members. Before that nobody can have agreed on anybody, and founders that are
-    /// linked would note lives that are formatted anew.</summary>
+    /// <summary>
+    /// Whether any group here has been bootstrapped. Before that no incarnation can be committed, and connected initial
+    /// members would record incarnations that may yet be reformatted.
+    /// </summary>
     private bool HasBegun()
     {
         foreach (GroupRuntime group in loop.Groups)
@@ -141,7 +139,6 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         return false;
     }
 
-    /// <summary>A heard replica asks or answers.</summary>
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> content)
     {
         bool isRequest = (MessageType)header.Type == MessageType.LifeRequest;
@@ -192,7 +189,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             return ReceiveResult.Stranger;
         }
 
-        // Who is not heard speaks for nobody but itself, and only as a fellow member.
+        // A rejected replica may vouch only for itself, and only as a fellow member.
         bool isWitnessed = !loop.Peers.IsSilenced(header.From) && body.Replica != header.From;
         if (!isWitnessed && ((header.Flags & NamesAsker) == 0 || body.Replica != header.From))
         {
@@ -223,7 +220,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         loop.Peers.Readmit(replica, incarnation);
         if (loop.Peers.IsLinked(replica))
         {
-            // The groups were not told of a link to somebody who was not heard.
+            // The groups were not notified of this connection while the peer was rejected.
             Ingress.LinkChanged(loop, new LinkEvent(replica, true, incarnation));
         }
     }

@@ -7,10 +7,10 @@ using CoreEngine.Protocol.Raft;
 
 namespace CoreEngine.Raft;
 
-/// <summary>Changes of leaders that hosts wait for. A cold path: it locks and allocates.</summary>
+/// <summary>The leadership transfers that callers are waiting for. A cold path that locks and allocates.</summary>
 internal sealed class LeaderTransfers
 {
-    /// <summary>More are refused: operators ask, not programs.</summary>
+    /// <summary>Further requests are refused. Transfers come from operators, so few are needed.</summary>
     internal const int WaitingMax = 64;
 
     private readonly Lock _lock = new();
@@ -18,7 +18,7 @@ internal sealed class LeaderTransfers
     private ulong _lastId;
     private int _unasked;
 
-    /// <summary>Any thread. Somebody waits.</summary>
+    /// <summary>Any thread. Whether a caller is waiting.</summary>
     internal bool IsPending
     {
         get
@@ -30,10 +30,10 @@ internal sealed class LeaderTransfers
         }
     }
 
-    /// <summary>Any thread. The core was not asked yet.</summary>
+    /// <summary>Any thread. Whether some request has not been passed to the core yet.</summary>
     internal bool HasUnasked => Volatile.Read(ref _unasked) > 0;
 
-    /// <summary>Any thread. Null when too many wait.</summary>
+    /// <summary>Any thread. Returns null if too many requests are waiting.</summary>
     internal Task<TransferResult>? TryAdd(uint target, long withinNs)
     {
         lock (_lock)
@@ -50,7 +50,7 @@ internal sealed class LeaderTransfers
         }
     }
 
-    /// <summary>The shard's thread: hands what is new to the core.</summary>
+    /// <summary>The shard's thread: passes new requests to the core.</summary>
     internal bool Ask(IRaftCore core, Outputs outputs)
     {
         if (!HasUnasked)
@@ -74,7 +74,7 @@ internal sealed class LeaderTransfers
         return true;
     }
 
-    /// <summary>The shard's thread: resumes those that the core has answered.</summary>
+    /// <summary>The shard's thread: completes the requests that the core has decided.</summary>
     internal void Answer(Outputs outputs)
     {
         foreach (ref readonly TransferOutcome outcome in outputs.Transfers)
@@ -90,7 +90,7 @@ internal sealed class LeaderTransfers
         }
     }
 
-    /// <summary>The group ends: nobody is kept waiting.</summary>
+    /// <summary>Refuses all waiting requests when the group stops.</summary>
     internal void EndAll(Refusal refusal)
     {
         lock (_lock)

@@ -12,12 +12,12 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
-/// <summary>Changes of members that hosts of this replica wait for. The shard's thread only; cold.</summary>
+/// <summary>The membership changes that local callers are waiting for. Shard's thread only; a cold path.</summary>
 /// <remarks>
-/// A follower hands the change to the leader, once, and hears which entry it became (MemberRequest, MemberReply: <c>u64
-/// epoch | u64 term | u64 first | u64 second | u32 code | u32 zero</c>); whether that entry is committed, it sees in
-/// its own log. The correlation in the frame names one asking of the waiting call, in its upper half by the asker's
-/// life: an answer to another asking, or to a former life, is none; and a leader takes no asking twice.
+/// A follower forwards the change in a MemberRequest, learns its log entry from the MemberReply (<c>u64 epoch | u64
+/// term | u64 first | u64 second | u32 code | u32 zero</c>), and watches its own log for the commit. The correlation
+/// identifies one attempt and has the boot ID in its upper half, so the follower ignores replies to other attempts and
+/// the leader never serves an attempt twice.
 /// </remarks>
 internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCore core)
 {
@@ -29,13 +29,11 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
     private Dictionary<uint, ulong>? _taken;
     private uint _asked;
 
-    /// <summary>Somebody waits: the group wants turns.</summary>
     internal bool Any => _waiting.Count > 0;
 
-    /// <summary>When they are looked at next; never when nobody waits. Monotonic nanoseconds.</summary>
+    /// <summary>When to poll the waiting changes next, if there are any. Monotonic nanoseconds.</summary>
     internal long DeadlineAfter(long now) => Any ? now + PeriodNs : long.MaxValue;
 
-    /// <summary>A host asks.</summary>
     internal void Add(MemberChange change, TaskCompletionSource<MembershipOutcome> done)
     {
         if (_waiting.Count == WaitingMax)
@@ -57,7 +55,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
         _waiting.RemoveAll(static item => item.Done.Task.IsCompleted);
     }
 
-    /// <summary>An operator forces recovery; the change is decided as any other.</summary>
+    /// <summary>Starts a forced recovery, which then completes like any other change.</summary>
     internal void Force(TaskCompletionSource<MembershipOutcome> done)
     {
         var waiting = new Waiting(new MemberChange(), done, loop.Now + loop.ProposalTimeoutNs);
@@ -68,7 +66,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
         }
     }
 
-    /// <summary>Ends what is decided, or has waited for too long; asks again where nobody led.</summary>
+    /// <summary>Completes changes that are decided or have timed out, and retries those that found no leader.</summary>
     internal void Advance()
     {
         if (!Any)
@@ -100,7 +98,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
         _waiting.RemoveAll(static item => item.Done.Task.IsCompleted);
     }
 
-    /// <summary>The group stops.</summary>
+    /// <summary>Completes all waiting changes as Unknown when the group stops.</summary>
     internal void EndAll()
     {
         foreach (Waiting waiting in _waiting)
@@ -111,7 +109,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
         _waiting.Clear();
     }
 
-    /// <summary>A frame of another replica: a change for us as the leader, or what became of one of ours.</summary>
+    /// <summary>Handles a MemberRequest on the leader, or a MemberReply on the requester.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if ((MessageType)header.Type == MessageType.MemberRequest)
@@ -162,8 +160,9 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
             : new ChangeResult(0, 0, new Refusal(RefusalCode.MemberInvalid));
     }
 
-    /// <summary>False for a frame that came before, or was overtaken: it may have been refused then, and its sender
-    /// told so.</summary>
+    /// <summary>
+    /// False for a duplicate or overtaken request, whose sender may already have been sent a refusal.
+    /// </summary>
     private bool IsNewRequest(in FrameHeader header)
     {
         _taken ??= [];
@@ -185,7 +184,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
 
     private void Start(Waiting waiting)
     {
-        // Where nobody leads the answer comes at once: without a pause the question would follow it at once.
+        // Without a leader the refusal is immediate, so retries need a pause.
         waiting.NextAsk = loop.Now + PeriodNs;
         waiting.Correlation = ((ulong)group.Context.BootId << 32) | unchecked(loop.Options.CounterStart + ++_asked);
         ChangeResult result = core.ChangeMembers(MemberDefaults.Complete(loop, group, waiting.Change), group.Outputs);
@@ -209,7 +208,9 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
         Note(waiting, result);
     }
 
-    /// <summary>What is sure ends the call; a missing leader or anchor may come.</summary>
+    /// <summary>
+    /// Records a result. A refusal is final unless the leader, or the commit of its no-op entry, is missing.
+    /// </summary>
     private static void Note(Waiting waiting, in ChangeResult result)
     {
         bool isTransient = result.Refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader or RefusalCode.NoAnchor;
@@ -223,16 +224,19 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
         }
     }
 
-    /// <summary>Whoever leaves is sent nothing more, and so hears of the end of its own removal from a member that it
-    /// asks for a vote: that a committed configuration is without it. The leader's answer to the asking may be lost
-    /// with the connection, which ends as soon as it has left.</summary>
+    /// <summary>
+    /// A removed replica receives no more entries, and the leader's reply may be lost with the connection. It learns
+    /// that its removal is committed from a member that it asks for a vote.
+    /// </summary>
     private bool HasRemovedUs(Waiting waiting) =>
         (waiting.Epoch != 0 || waiting.IsForwarded)
         && Array.IndexOf(waiting.Change.Remove, loop.Replica) >= 0
         && core.Status.IsRemoved;
 
-    /// <summary>It may have been another change that has removed us: who wanted no more has got it, of anything else we
-    /// shall not hear.</summary>
+    /// <summary>
+    /// Another change may have removed this replica. That satisfies a request for the removal alone; the outcome of any
+    /// other request will never be known here.
+    /// </summary>
     private static void EndOfRemoved(Waiting waiting, ulong removedAt)
     {
         MemberChange change = waiting.Change;
@@ -253,7 +257,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
 
         if (waiting.Epoch < group.Suffix.BaseIndex)
         {
-            // A snapshot took the place of the entry: whether it was this change cannot be told any more.
+            // The entry was trimmed after a snapshot, so it is no longer known whether it was this change.
             waiting.Done.TrySetResult(new MembershipOutcome(Outcome.Unknown, waiting.Epoch, default));
             return;
         }
@@ -287,7 +291,6 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
 
     private static MembershipOutcome Refused(Refusal refusal) => new(Outcome.Refused, 0, refusal);
 
-    /// <summary>One call.</summary>
     private sealed class Waiting(
         MemberChange change, TaskCompletionSource<MembershipOutcome> done, long deadline)
     {
@@ -295,19 +298,19 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
 
         internal TaskCompletionSource<MembershipOutcome> Done => done;
 
-        /// <summary>Of the newest asking.</summary>
+        /// <summary>Identifies the latest attempt.</summary>
         internal ulong Correlation { get; set; }
 
-        /// <summary>Not asked again before. Monotonic nanoseconds.</summary>
+        /// <summary>The earliest time for a retry. Monotonic nanoseconds.</summary>
         internal long NextAsk { get; set; }
 
         /// <summary>Monotonic nanoseconds.</summary>
         internal long Deadline => deadline;
 
-        /// <summary>At the leader, or lost on the way: then it ends as Unknown.</summary>
+        /// <summary>Sent to the leader, with no reply yet. If the frame was lost, the call ends as Unknown.</summary>
         internal bool IsForwarded { get; set; }
 
-        /// <summary>The entry that it has become; 0 before.</summary>
+        /// <summary>The index of the change's log entry; 0 until it is known.</summary>
         internal ulong Epoch { get; set; }
 
         internal ulong Term { get; set; }

@@ -9,8 +9,9 @@ namespace CoreEngine.Raft;
 /// <summary>Fills in the parts of a membership change that its caller may omit.</summary>
 internal static class MemberDefaults
 {
-    /// <summary>Fills in what the asker may leave out: the life of a new member that we have met, and the addresses of
-    /// members that only the hosts' options name.</summary>
+    /// <summary>
+    /// Adds new members' incarnations, and addresses that so far appear only in the engine's options.
+    /// </summary>
     internal static MemberChange Complete(EngineLoop loop, GroupRuntime group, MemberChange change)
     {
         if (change.IsLeave)
@@ -34,7 +35,9 @@ internal static class MemberDefaults
         return change with { Set = [.. rows] };
     }
 
-    /// <summary>Fills in the lives of new members that this replica has met: the leader may not have.</summary>
+    /// <summary>
+    /// Adds the incarnations of new members that this replica has seen, since the leader may not have.
+    /// </summary>
     internal static MemberChange AddIncarnations(EngineLoop loop, GroupRuntime group, MemberChange change)
     {
         Configuration current = group.Suffix.Configurations.Latest;

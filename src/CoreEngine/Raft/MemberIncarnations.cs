@@ -8,14 +8,13 @@ namespace CoreEngine.Raft;
 /// <summary>Accepts the incarnations that a group's configurations name.</summary>
 internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
 {
-    /// <summary>The newest configuration of which another member has told that it is committed.</summary>
+    /// <summary>The epoch of the newest configuration that a peer has reported as committed.</summary>
     internal ulong ToldEpoch { get; set; }
 
-    /// <summary>Behind a forced recovery the entries are counted anew: those who were given up tell of another
-    /// history.</summary>
+    /// <summary>After a forced recovery, epochs reported by the dropped members belong to another history.</summary>
     internal bool IsForced => group.Suffix.Configurations.Latest.ForcedEpoch != 0;
 
-    /// <summary>The newest configuration that is known to be committed, here or elsewhere.</summary>
+    /// <summary>The epoch of the newest configuration known to be committed, here or on a peer.</summary>
     internal ulong AgreedEpoch =>
         IsForced ? group.CommitProof.ConfigEpoch : ulong.Max(group.CommitProof.ConfigEpoch, ToldEpoch);
 
@@ -24,13 +23,11 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
         members.Find(replica) is { Incarnation: var life } && (life == incarnation
             || (members.ForcedEpoch != 0 && life == ForcedRecovery.IncarnationAfter(incarnation, members.ForcedEpoch)));
 
-    /// <summary>A group counts by other members: their lives are the ones to hear.</summary>
-    /// <param name="before">The members until now.</param>
-    /// <param name="configuration">The members from now on.</param>
-    /// <param name="leader">Who leads; 0 when nobody is known to.</param>
+    /// <summary>Accepts the incarnations of a group's new configuration.</summary>
+    /// <param name="leader">The current leader; 0 if none is known.</param>
     internal void MembersChanged(Configuration before, Configuration configuration, uint leader)
     {
-        // One that catches up takes in what was long ago: the lives of then are not the ones to hear now.
+        // A replica that is catching up passes through old configurations, whose incarnations may be obsolete.
         bool isPast = configuration.Epoch < AgreedEpoch;
         foreach (ConfigurationMember member in before.Members)
         {
@@ -56,9 +53,10 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
         }
     }
 
-    /// <summary>The replica is here in another life, by which another group counts: this one goes by members of long
-    /// ago, and may not silence it for all. A replica that has just come back has not heard how much of its log is
-    /// committed, so the members that its log ends with speak as well.</summary>
+    /// <summary>
+    /// Whether another group relies on the connected incarnation, which an outdated group must then not silence. Latest
+    /// configurations count too, because a restarted replica does not know its commit index.
+    /// </summary>
     private bool IsNamedElsewhere(ConfigurationMember member)
     {
         ulong linked = loop.Peers.LinkedLife(member.Replica);
@@ -74,7 +72,7 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
         return isNamed;
     }
 
-    /// <summary>A life that was linked and not heard is heard from now on: for documents its link comes up.</summary>
+    /// <summary>Accepts an incarnation. If it was connected but silenced, services see its link come up.</summary>
     private void Readmit(uint replica, ulong incarnation)
     {
         bool wasSilenced = loop.Peers.IsSilenced(replica);
@@ -86,8 +84,10 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
         }
     }
 
-    /// <summary>After a forced recovery its survivor takes part under a life that is not its directory's, by which
-    /// links know it; whom nobody has met yet may be the one.</summary>
+    /// <summary>
+    /// The survivor of a forced recovery is listed under an incarnation derived from its directory's, while connections
+    /// use the original. A replica that has never connected may be that survivor.
+    /// </summary>
     private bool IsSurvivor(Configuration configuration, ConfigurationMember member)
     {
         ulong life = loop.Peers.LinkedLife(member.Replica);

@@ -10,18 +10,18 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Raft;
 
 /// <summary>
-/// One heartbeat per pair of nodes, whatever the number of groups: who is alive, and who hears us. Groups at rest rely
-/// on it (see <see cref="Quiescence"/>); it decides nothing else.
+/// Sends one heartbeat per pair of nodes, however many groups they share, to learn which nodes are alive and can hear
+/// this one. Only quiescent groups depend on it (see <see cref="Quiescence"/>).
 /// </summary>
 /// <remarks>
-/// A beat names its sender's life and round, and the newest round of ours that it heard. A node is silent when no beat
-/// came for the shortest election timeout, and was lost when its life changed. A group learns of a change on its next
-/// turn. The others are visited at the rate at which they could elect leaders, so most of them never notice a short
-/// silence. Shard's thread only.
+/// A heartbeat carries the sender's boot ID and round, and echoes the newest round received from the addressee. A node
+/// is silent after the minimum election timeout without one, and has restarted if its boot ID changes. A group learns
+/// of a change on its next turn. Idle groups are visited at the rate at which they could elect leaders, so most never
+/// notice a short silence. Shard's thread only.
 /// </remarks>
 internal sealed class NodeLiveness : IShardService, IPeerObserver
 {
-    /// <summary>Groups that are told in one step, and those among them that wake.</summary>
+    /// <summary>The most groups visited in one step, and the most of them that may wake.</summary>
     private const int ToldPerStep = 256;
     private const int WokenPerStep = 16;
     private const int ExcusedPeriods = 3;
@@ -52,13 +52,12 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
     }
 
-    /// <summary>False when groups never rest: then no beat is sent.</summary>
+    /// <summary>False if quiescence is disabled. No node heartbeats are sent then.</summary>
     internal bool IsOn { get; }
 
-    /// <summary>Groups that have stopped.</summary>
     internal FaultedGroups Faulted { get; }
 
-    /// <summary>Counts the changes of all nodes.</summary>
+    /// <summary>Increases whenever any node's liveness changes or a node restarts.</summary>
     internal long Version { get; private set; }
 
     public bool TrustsPeers => true;
@@ -68,12 +67,11 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         : IsTelling ? long.Min(_nextBeatNs, _nextStepNs)
         : _nextBeatNs;
 
-    /// <summary>Our life as beats name it: never 0.</summary>
+    /// <summary>This process's boot ID as sent in heartbeats; never 0.</summary>
     private ulong OwnLife => (1UL << 32) | _loop.Life;
 
     private bool IsTelling => _visited < _loop.Groups.Length;
 
-    /// <summary>A replica with which groups may be shared.</summary>
     public void PeerAdded(uint replica)
     {
         foreach (Node known in _nodes)
@@ -84,16 +82,14 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
             }
         }
 
-        // It has been silent for a moment only: groups that open now need not hear of it.
+        // Assume that the node is alive, so that groups opening now are not told that it is silent.
         _nodes.Add(new Node(replica) { HeardNs = _loop.Now, EchoedNs = _loop.Now });
         _nodes.Sort(static (one, other) => one.Replica.CompareTo(other.Replica));
     }
 
-    /// <summary>No group is shared with a replica any more.</summary>
     public void PeerRemoved(uint replica) => _nodes.RemoveAll(node => node.Replica == replica);
 
-    /// <summary>A group counts by other members from now on: what was told of their nodes before has reached nobody in
-    /// it.</summary>
+    /// <summary>Repeats the nodes' liveness after a membership change, since the core tracks only members.</summary>
     internal void TellAgain(GroupRuntime group)
     {
         foreach (Node node in _nodes)
@@ -105,7 +101,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
     }
 
-    /// <summary>Tells a core, whose turn has begun, what has changed since the given <see cref="Version"/>.</summary>
+    /// <summary>Reports the changes since the given <see cref="Version"/> to a core whose turn has begun.</summary>
     internal void Tell(IRaftCore core, long since)
     {
         foreach (Node node in _nodes)
@@ -117,7 +113,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
     }
 
-    /// <summary>Beats that are due, and what they tell. Returns true when some group was told something.</summary>
+    /// <summary>Sends due heartbeats and notifies groups of changes. Returns true if groups were visited.</summary>
     public bool Turn()
     {
         if (_loop.Now < NextDeadline)
@@ -153,7 +149,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
             return ReceiveResult.Malformed;
         }
 
-        // Of an incarnation that we do not admit nothing counts, least of all that it is alive.
+        // A rejected incarnation must not make its replica look alive.
         Node? node = Find(replica);
         if (node is null || !_loop.Peers.Knows(replica, body.Incarnation))
         {
@@ -162,8 +158,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
         ExcusePause();
 
-        // Of two lives that follow each other at once the beats may come in the wrong order: the one that lives speaks
-        // on.
+        // After a quick restart, heartbeats of the two boots may be reordered. The live one keeps sending.
         bool isSameLife = header.Correlation == node.Life;
         bool isSilent = _loop.Now - node.HeardNs >= _patienceNs;
         bool isLate = isSameLife ? header.Sequence <= node.Round
@@ -284,22 +279,22 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     {
         internal uint Replica => replica;
 
-        /// <summary>Its life, as its beats name it; 0 before the first one.</summary>
+        /// <summary>The node's boot ID; 0 before its first heartbeat.</summary>
         internal ulong Life { get; set; }
 
-        /// <summary>The life before: its late beats do not count.</summary>
+        /// <summary>Its previous boot ID, whose late heartbeats are ignored.</summary>
         internal ulong EarlierLife { get; set; }
 
-        /// <summary>Newest round heard of that one.</summary>
+        /// <summary>The newest round received from the previous boot.</summary>
         internal ulong EarlierRound { get; set; }
 
-        /// <summary>Newest round heard of that life.</summary>
+        /// <summary>The newest round received from the current boot.</summary>
         internal ulong Round { get; set; }
 
-        /// <summary>When the newest beat came.</summary>
+        /// <summary>When its newest heartbeat arrived.</summary>
         internal long HeardNs { get; set; }
 
-        /// <summary>Our newest round that it has heard.</summary>
+        /// <summary>The newest local round that it has echoed.</summary>
         internal ulong EchoedRound { get; set; }
 
         /// <summary>When it first reported that round.</summary>

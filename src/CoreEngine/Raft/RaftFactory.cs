@@ -10,10 +10,12 @@ namespace CoreEngine.Raft;
 /// <summary>Opens Raft groups.</summary>
 internal sealed class RaftFactory : IProtocolFactory
 {
-    /// <summary>An idle group's followers hear of a commit after this; a busy one's by the next entries.</summary>
+    /// <summary>
+    /// An idle group's followers learn of a commit after this delay; a busy group's with the next entries.
+    /// </summary>
     private const long NoticeDelayNsMax = 1_000_000;
 
-    /// <summary>A shared disk may well be busy with others for most of a second, whatever the timeouts are.</summary>
+    /// <summary>A shared disk can be busy for most of a second, however short the election timeouts are.</summary>
     private const long DefaultStallNsMin = 1_000_000_000;
 
     private volatile InitialMembers? _initial;
@@ -77,8 +79,7 @@ internal sealed class RaftFactory : IProtocolFactory
         return new ProtocolInstance(tapped, core.Frontiers, group => new RaftDriver(loop, group, tapped));
     }
 
-    /// <summary>What the first configuration is to be, while there is none and this replica was not opened to
-    /// join.</summary>
+    /// <summary>The configuration to bootstrap; null if the group has one or this replica is joining.</summary>
     private Configuration? FoundersOf(RecoveredGroup recovered, GroupDescriptor wanted, int level)
     {
         bool isFounder = recovered.First is null

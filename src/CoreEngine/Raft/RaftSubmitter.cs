@@ -24,7 +24,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
         return mustForward ? Forwarding.Send(batch, (uint)refusal.First) : taken;
     }
 
-    /// <summary>Notes where the accepted ones stand; returns their bytes.</summary>
+    /// <summary>Records the log indexes of the accepted proposals, and returns their size in bytes.</summary>
     private int Accept(ReadOnlySpan<byte> batch, in ProposeResult result)
     {
         var reader = new ProposalReader(batch);
@@ -57,7 +57,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
         return batch.Length - reader.Left;
     }
 
-    /// <summary>One of which more is to be kept than where it stands.</summary>
+    /// <summary>Starts to track an appended proposal that is not on the fast path.</summary>
     private void Note(in Proposal proposal, ulong index, ulong term)
     {
         if (group.Proposals.Departs(proposal) is not { } source)

@@ -9,7 +9,9 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
-/// <summary>A leader's part in the end of idle sessions: it proposes it, and the stamps of the log decide.</summary>
+/// <summary>
+/// On the leader, proposes the expiry of idle sessions. The timestamps in the log decide the outcome.
+/// </summary>
 internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCore core)
 {
     private const long PeriodNsMin = 200_000_000;
@@ -22,7 +24,7 @@ internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCo
 
     private long _nextScanNs;
 
-    /// <summary>When the leader wants to look next. Monotonic nanoseconds.</summary>
+    /// <summary>When the leader scans next. Monotonic nanoseconds.</summary>
     internal long Deadline =>
         group.Sessions.Open == 0 || core.Status.Role != Role.Leader
             ? long.MaxValue
@@ -66,7 +68,7 @@ internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCo
             proposed += idleMs <= nowMs && sinceJumpMs >= table[i].TimeoutMs && Propose(table[i].Number) ? 1 : 0;
         }
 
-        // Nobody of these can be idle before that, and a new session not before the longest period.
+        // No existing session can expire sooner, and a new one cannot within the longest scan period.
         long restNs = earliestMs <= nowMs ? 0 : (long)ulong.Min(earliestMs - nowMs, int.MaxValue) * 1_000_000;
         _nextScanNs = loop.Now + long.Clamp(restNs, PeriodNsMin, PeriodNsMax);
         return proposed > 0;

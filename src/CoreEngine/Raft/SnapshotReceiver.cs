@@ -8,18 +8,18 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
-/// <summary>A snapshot on its way from a leader to this replica's disk.</summary>
+/// <summary>Receives a snapshot from the leader and writes it to disk.</summary>
 /// <remarks>
-/// Pieces are taken in order; each chunk is checked before it is written, and the file gets its name only when all of
-/// them together are what the manifest says (Raft S39). Another leader that has the very same snapshot goes on where
-/// the last one stopped; any other begins anew (S41).
+/// Chunks are accepted in order and verified before they are written. The file gets its final name only if the whole
+/// matches the manifest (Raft S39). A new leader with the identical snapshot resumes the transfer; any other snapshot
+/// restarts it (S41).
 /// </remarks>
 internal sealed class SnapshotReceiver
 {
-    /// <summary>Bytes that a leader may have under way beyond what was written here.</summary>
+    /// <summary>Bytes that the leader may have in flight beyond those written here.</summary>
     internal const long WindowBytes = 8 * SnapshotFormat.ChunkBytesMax;
 
-    /// <summary>Chunks kept at most: small ones make many.</summary>
+    /// <summary>Bounds the queue if chunks are small.</summary>
     private const int QueueMax = 64;
 
     private readonly EngineLoop _loop;
@@ -46,20 +46,19 @@ internal sealed class SnapshotReceiver
 
     internal SnapshotIdentity Identity { get; }
 
-    /// <summary>The whole snapshot, once it is durable under its name.</summary>
+    /// <summary>The complete snapshot, once it is durable under its final name.</summary>
     internal SnapshotFile? File => _sink.File;
 
-    /// <summary>Published, or given up and gone.</summary>
+    /// <summary>The file was published, or the transfer was aborted and the file deleted.</summary>
     internal bool IsOver => _sink.State is SinkState.Published or SinkState.Closed;
 
-    /// <summary>Pieces of this stream are not wanted any more.</summary>
     internal void GiveUp()
     {
         _queue.Clear();
         _sink.GiveUp();
     }
 
-    /// <summary>A leader speaks of this snapshot: it is told where we stand.</summary>
+    /// <summary>Records the sending leader, which is now owed a progress reply.</summary>
     internal void Hear(in FrameHeader header)
     {
         _leader = header.From;
@@ -67,7 +66,7 @@ internal sealed class SnapshotReceiver
         _isReplyOwed = true;
     }
 
-    /// <summary>Takes a chunk, when it is the one that comes next.</summary>
+    /// <summary>Queues a chunk if it is the next one and is intact.</summary>
     internal void Take(long offset, ReadOnlySpan<byte> piece)
     {
         if (offset != _expected || _sink.State != SinkState.Writing || _queue.Count >= QueueMax)
@@ -90,7 +89,7 @@ internal sealed class SnapshotReceiver
         _content = chunk.ChainTo(_content);
     }
 
-    /// <summary>Goes on writing. Returns true when something was done.</summary>
+    /// <summary>Writes queued chunks and reports progress. Returns true if any work was done.</summary>
     internal bool Step()
     {
         bool any = false;

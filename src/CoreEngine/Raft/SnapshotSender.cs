@@ -7,18 +7,16 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
-/// <summary>A leader's snapshot on its way to one member: the manifest, then chunk by chunk from where the member
-/// is.</summary>
+/// <summary>Sends a snapshot to one member: the manifest, then the chunks from the offset that it reports.</summary>
 /// <remarks>
-/// At most a window is under way and unwritten at the member; the byte rate is capped, so that replication and the
-/// other members keep the link and the disk (Raft S46). What is lost is sent again from where the member says that
-/// it stands.
+/// At most one window is in flight, and the byte rate is capped to leave network and disk for replication (Raft S46).
+/// After a loss, sending resumes from the member's reported offset.
 /// </remarks>
 internal sealed class SnapshotSender
 {
     private const long NsPerSecond = 1_000_000_000;
 
-    /// <summary>Retries without anything new at the member, after which it counts as gone.</summary>
+    /// <summary>Retries without progress after which the member counts as gone.</summary>
     private const int RetriesMax = 16;
 
     private readonly EngineLoop _loop;
@@ -29,14 +27,14 @@ internal sealed class SnapshotSender
     private readonly long _retryNs;
     private readonly long _patienceNs;
 
-    /// <summary>The next offset to send; 0: the manifest.</summary>
+    /// <summary>The next offset to send; 0 means the manifest.</summary>
     private long _next;
 
-    /// <summary>The member has written everything before it; 0 while it has not answered.</summary>
+    /// <summary>The member has written everything before this offset; 0 until it replies.</summary>
     private long _reached;
     private long _movedNs;
 
-    /// <summary>The most that the member has written of this snapshot, and since when.</summary>
+    /// <summary>The highest offset that the member has ever reported, and when it first did.</summary>
     private long _most;
     private long _mostSinceNs;
     private long _paidUntilNs;
@@ -62,29 +60,29 @@ internal sealed class SnapshotSender
 
     internal uint Replica { get; }
 
-    /// <summary>The file, as it was when the stream began.</summary>
+    /// <summary>The file that was newest when the transfer began.</summary>
     internal SnapshotFile File => _source.File;
 
-    /// <summary>The bytes on the disk are not what was written.</summary>
+    /// <summary>The local file is corrupt or unreadable.</summary>
     internal bool IsDamaged { get; private set; }
 
-    /// <summary>The member takes it in: what follows this snapshot in the log is kept for it.</summary>
+    /// <summary>The member is making progress, so the log after this snapshot is kept for it.</summary>
     internal bool IsMoving => _loop.Now - _mostSinceNs < _patienceNs;
 
-    /// <summary>Bytes that left, sent again ones too.</summary>
+    /// <summary>Includes retransmissions.</summary>
     internal long BytesSent { get; private set; }
 
-    /// <summary>When there is something to do, if nothing arrives.</summary>
+    /// <summary>When the next retry or rate-limited send is due. Monotonic nanoseconds.</summary>
     internal long Deadline => long.Min(_movedNs + _retryNs, MaySend && !IsReading ? _paidUntilNs : long.MaxValue);
 
-    // What is read from the disk announces itself.
+    // A disk read needs no deadline, because its completion wakes the shard.
     private bool IsReading => _reached != 0 && !_source.IsReady && _source.Errno == 0;
 
     private bool MaySend => !IsDamaged
         && (_reached == 0 ? !_isProbeSent : _next < _identity.FileBytes)
         && _next - _reached < SnapshotReceiver.WindowBytes;
 
-    /// <summary>Sends what may be sent now. Returns true when something left.</summary>
+    /// <summary>Sends what the window and the rate allow. Returns true if any work was done.</summary>
     internal bool Step()
     {
         if (_loop.Now - _movedNs >= _retryNs)
@@ -105,7 +103,7 @@ internal sealed class SnapshotSender
         return any;
     }
 
-    /// <summary>The member says where it stands.</summary>
+    /// <summary>Handles the member's progress report.</summary>
     internal void OnReply(in InstallReplyBody body)
     {
         if (body.Identity != _identity || body.Next == 0)
@@ -185,7 +183,7 @@ internal sealed class SnapshotSender
             _group.IdentityHash);
         if (!_loop.Transport.TrySend(Replica, Lane.Bulk, frame, body, piece))
         {
-            // The link is full or down: replication goes first, and a retry comes.
+            // The link is full or down. Back off, so that replication goes first.
             _paidUntilNs = _loop.Now + (_retryNs / 8);
             return false;
         }

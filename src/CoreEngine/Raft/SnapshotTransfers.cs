@@ -13,20 +13,17 @@ using CoreEngine.Snapshots;
 
 namespace CoreEngine.Raft;
 
-/// <summary>The snapshots of one group that are on their way from or to other replicas.</summary>
-/// <remarks>Shard's thread only. Streams are made when a member needs one, and gone when it does not any
-/// more.</remarks>
+/// <summary>One group's incoming and outgoing snapshot transfers. Shard's thread only.</summary>
 internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRaftCore core) : ISnapshotTransfer
 {
     private readonly List<SnapshotSender> _sending = [];
     private SnapshotReceiver? _receiving;
 
-    /// <summary>Something is under way.</summary>
     public bool IsBusy => _sending.Count > 0 || _receiving is not null;
 
     public ulong SlowestNeed => core.SlowestNeed();
 
-    /// <summary>The index of the oldest snapshot that some member is taking in.</summary>
+    /// <summary>The index of the oldest snapshot whose transfer is making progress.</summary>
     public ulong OldestSent
     {
         get
@@ -41,7 +38,6 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
         }
     }
 
-    /// <summary>When there is something to do, if nothing arrives.</summary>
     public long Deadline
     {
         get
@@ -56,7 +52,7 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
         }
     }
 
-    /// <summary>A leader's piece, accepted by the core.</summary>
+    /// <summary>Handles an InstallSnapshot frame that the core has accepted.</summary>
     internal void OnPiece(in FrameHeader header, ReadOnlySpan<byte> source)
     {
         if (!InstallSnapshotBody.TryRead(source, out InstallSnapshotBody body, out ReadOnlySpan<byte> piece))
@@ -67,7 +63,7 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
 
         if (group.Snapshots.IsInstalling)
         {
-            // Everything is here already; the acknowledgement follows when the machine has it.
+            // The whole file is here. The acknowledgement follows once the state machine has restored it.
             ulong own = loop.Log.Identity.Incarnation;
             var all = new InstallReplyBody(body.Identity, own, body.Identity.FileBytes);
             SnapshotReceiver.Reply(loop, group, header.From, header.Term, all);
@@ -76,7 +72,7 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
 
         if (_receiving is not null && _receiving.Identity != body.Identity)
         {
-            // Another snapshot: the file must be gone before the next one may begin. The leader asks again.
+            // A different snapshot. The partial file must be deleted first; the leader will retry.
             _receiving.GiveUp();
             return;
         }
@@ -93,7 +89,7 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
         }
     }
 
-    /// <summary>A member's answer, accepted by the core.</summary>
+    /// <summary>Handles an InstallReply that the core has accepted.</summary>
     internal void OnReply(in FrameHeader header, ReadOnlySpan<byte> source)
     {
         bool isRead = InstallReplyBody.TryRead(source, out InstallReplyBody body);
@@ -107,7 +103,6 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
         }
     }
 
-    /// <summary>Goes on with everything. Returns true when something was done.</summary>
     public bool Step()
     {
         bool any = StepReceiving();
@@ -125,14 +120,14 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
             int place = core.PlaceOf(sending.Replica);
             bool isWanted = place >= 0 && (wanted & (1UL << place)) != 0;
 
-            // Who leads no more sends no more: the pieces carry the term, and another leads that one.
+            // A deposed leader must stop: chunks carry the current term, which another replica leads.
             any |= isWanted && sending.Step();
             if (sending.IsDamaged)
             {
                 corrupt = sending.File;
             }
 
-            // The log was trimmed beyond what is being sent: only a newer one helps now.
+            // If the log was trimmed beyond this snapshot, only a newer one can help the member.
             bool isOutdated = sending.File.Manifest.Index < group.Suffix.BaseIndex;
             if (!isWanted || isOutdated || sending.IsDamaged)
             {
@@ -149,7 +144,6 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
         return any;
     }
 
-    /// <summary>The group stops.</summary>
     public void Stop()
     {
         _receiving?.GiveUp();

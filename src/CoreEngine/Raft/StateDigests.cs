@@ -12,10 +12,14 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
-/// <summary>Replicas tell each other the digest of their state, every so many entries; who finds itself in the minority
-/// stops its group and names the index (Raft S59).</summary>
-/// <remarks>A notice that is lost costs nothing but time: who hears a digest that differs from its own answers, and a
-/// state that has diverged differs at the next point too.</remarks>
+/// <summary>
+/// Detects divergence by exchanging state digests at regular log indexes. A replica in the minority stops its group and
+/// reports the index (Raft S59).
+/// </summary>
+/// <remarks>
+/// A lost notice only delays detection: a replica that receives a different digest replies with its own, and a diverged
+/// state also differs at the next index.
+/// </remarks>
 internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
 {
     private readonly ulong _every = (ulong)group.Options.DigestEvery;
@@ -24,11 +28,10 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
     /// <summary>A group in strict mode compares its state through the log instead.</summary>
     private bool IsOn => _every != 0 && !group.Sessions.IsStrict;
 
-    /// <summary>A state after this entry is compared.</summary>
+    /// <summary>Whether the states are compared after this entry.</summary>
     internal bool IsPoint(ulong index) => IsOn && index % _every == 0 && index >= group.Applier.ResumeIndex;
 
-    /// <summary>The last entry of a batch that begins at <paramref name="first"/> and could go to
-    /// <paramref name="last"/>: it ends where a digest is taken.</summary>
+    /// <summary>Shortens a batch so that it ends at the next index where a digest is taken.</summary>
     internal ulong EndOf(ulong first, ulong last)
     {
         if (!IsOn)
@@ -41,11 +44,11 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
         return last - first < ahead ? last : first + ahead;
     }
 
-    /// <summary>Whoever applies: the state as it is now, machine and session table.</summary>
+    /// <summary>On the applying thread: the current digest of the state machine and the session table.</summary>
     internal ulong Now() =>
         unchecked((group.Machine.StateDigest * 0x9E3779B97F4A7C15) ^ group.Sessions.Digest);
 
-    /// <summary>The machine has applied up to a point.</summary>
+    /// <summary>Records this replica's digest at an index and sends it to the other members.</summary>
     internal void Taken(ulong index, ulong digest)
     {
         Configuration members = group.Suffix.Configurations.Latest;
@@ -69,7 +72,6 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
         Judge(point, members);
     }
 
-    /// <summary>Another replica tells its digest.</summary>
     internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (!DigestBody.TryRead(body, out DigestBody told))
@@ -103,10 +105,10 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>A snapshot took the state's place.</summary>
+    /// <summary>Forgets all digests after a snapshot has replaced the state.</summary>
     internal void Replaced() => _board?.Clear();
 
-    /// <summary>Made by the first point: an idle group has none.</summary>
+    /// <summary>Created on first use, to keep idle groups small.</summary>
     private DigestBoard BoardOf() => _board ??= new DigestBoard(_every);
 
     private static bool HoldsData(ConfigurationMember member) =>

@@ -5,17 +5,16 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Recovery;
 
-/// <summary>A local group whose state others can give back begins anew: what the log and the snapshots hold of it is
-/// given up.</summary>
+/// <summary>Resets a local group whose state can be fetched from peers, discarding its log and snapshots.</summary>
 /// <remarks>
-/// By marks at the log's end, never by an edit in place. Term and vote stay, so that everything from here on is of a
-/// newer term than what came before: a snapshot of that time whose file outlives a crash is known by its term. The
-/// marks also take the place of those that would be carried forward, and that speak of the old line.
+/// The reset appends markers and never edits the log in place. Term and vote are kept, so everything later has a newer
+/// term, and an old snapshot file that survives a crash is recognized by its term. The markers also supersede the old
+/// ones, which would otherwise be carried forward.
 /// </remarks>
 internal static class FreshStart
 {
-    /// <summary>Stages the marks, and forgets what recovery has found.</summary>
-    /// <returns>False when the log has no room now: nothing is changed.</returns>
+    /// <summary>Stages the markers and clears the recovered state.</summary>
+    /// <returns>False, with nothing changed, if the log has no space now.</returns>
     internal static bool TryStage(EngineLoop loop, RecoveredGroup recovered, uint group)
     {
         SnapshotFile? snapshot = loop.Snapshots.Newest(group);

@@ -6,8 +6,8 @@ using CoreEngine.Model;
 namespace CoreEngine.Recovery;
 
 /// <summary>
-/// A group's first record: its name, its contract and its founders (none: this replica joins), so that another group
-/// under its number is refused.
+/// A group's first record: its name, contract and initial members (none if this replica joins). It prevents another
+/// group from being opened under the same ID.
 /// </summary>
 /// <remarks>
 /// Body, little endian: <c>u64 contract | u32 version | u32 memberCount | u32 member ... | u32 nameLength | name
@@ -25,7 +25,6 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
     /// <summary>A hash of the protocol's permanent settings; 0 for Raft.</summary>
     internal ulong Settings { get; init; }
 
-    /// <summary>Writes the whole record.</summary>
     internal byte[] ToRecord(uint group)
     {
         byte[] name = Encoding.UTF8.GetBytes(Name);
@@ -55,7 +54,7 @@ internal sealed record GroupDescriptor(string Name, ulong Contract, uint[] Membe
         return record;
     }
 
-    /// <summary>Reads the body. Null when it makes no sense.</summary>
+    /// <summary>Parses the record's body. Returns null if it is malformed.</summary>
     internal static GroupDescriptor? Read(in RecordHeader header, ReadOnlySpan<byte> record)
     {
         ReadOnlySpan<byte> body = record.Slice(RecordHeader.Bytes, header.BodyLength);

@@ -11,37 +11,36 @@ using CoreEngine.Storage;
 
 namespace CoreEngine.Recovery;
 
-/// <summary>What a host asks for when it opens a group.</summary>
+/// <summary>The application's arguments for opening a group.</summary>
 internal readonly record struct GroupRequest(string Name, IStateMachine Machine, GroupOptions Options);
 
-/// <summary>Who takes part, and this replica's own numbers in it.</summary>
+/// <summary>The cluster's members, and this replica's random seed and incarnation.</summary>
 internal readonly record struct GroupMembership(uint[] Members, ulong Seed, ulong Incarnation)
 {
     /// <summary>The members come from the replica's other groups, and may change until the group has formed.</summary>
     internal bool IsCurrent { get; init; }
 }
 
-/// <summary>How many of a group's first records are staged.</summary>
+/// <summary>How many of a group's first records have been staged.</summary>
 internal enum OpeningStep
 {
-    /// <summary>None yet.</summary>
     None,
 
-    /// <summary>Where the log goes on when something of the group is lost.</summary>
+    /// <summary>The records that say where the log continues after corruption.</summary>
     Joined,
 
-    /// <summary>The snapshot that the entries to come will follow.</summary>
+    /// <summary>The marker of the snapshot that new entries will follow.</summary>
     Marked,
 
-    /// <summary>All, the group's descriptor too.</summary>
+    /// <summary>All records, including the group's descriptor.</summary>
     Staged,
 }
 
-/// <summary>Joins what the log holds of a group with what the host asks for.</summary>
+/// <summary>Opens a group from its recovered state and the application's options.</summary>
 internal static class GroupOpening
 {
-    /// <summary>Stages the group's first records and makes it, where the log is known to have room.</summary>
-    /// <exception cref="EngineOpenException">It has none, or the group cannot be opened as asked for.</exception>
+    /// <summary>Stages the group's first records and creates it, without waiting for log space.</summary>
+    /// <exception cref="EngineOpenException">The log is full, or the options do not fit the stored group.</exception>
     internal static GroupRuntime Create(
         EngineLoop loop,
         RecoveredGroup recovered,
@@ -54,10 +53,10 @@ internal static class GroupOpening
             : throw new EngineOpenException($"the log has no space for the first records of group '{request.Name}'");
     }
 
-    /// <summary>Stages what the log must hold before the group takes part: each record once, in order.</summary>
-    /// <param name="step">How far it has come; goes on from there when called again.</param>
-    /// <returns>False while the log has no room: submit, reap, call again.</returns>
-    /// <exception cref="EngineOpenException">The group cannot be opened as asked for.</exception>
+    /// <summary>Stages the records that must precede the group's activity, each once and in order.</summary>
+    /// <param name="step">The progress so far, from which a repeated call resumes.</param>
+    /// <returns>False while the log has no space. Call again after a write has completed.</returns>
+    /// <exception cref="EngineOpenException">The options do not fit the stored group.</exception>
     internal static bool TryStage(
         EngineLoop loop,
         RecoveredGroup recovered,
@@ -102,7 +101,7 @@ internal static class GroupOpening
         return step == OpeningStep.Staged;
     }
 
-    /// <summary>Makes the group, once its first records are staged.</summary>
+    /// <summary>Creates the group, once its first records are staged.</summary>
     internal static GroupRuntime Make(
         EngineLoop loop,
         RecoveredGroup recovered,
@@ -132,8 +131,7 @@ internal static class GroupOpening
         return group;
     }
 
-    /// <summary>Entries will follow the snapshot, not what the log ends with: without the mark the next recovery would
-    /// take that for a gap.</summary>
+    /// <summary>Records that new entries follow the snapshot. Otherwise the next recovery would see a gap.</summary>
     internal static bool TryMark(EngineLoop loop, uint group, LogSuffix suffix)
     {
         Span<byte> marks = stackalloc byte[2 * RecordHeader.Bytes];
@@ -144,8 +142,7 @@ internal static class GroupOpening
         return loop.Log.TryAppend(marks);
     }
 
-    /// <summary>What the group has gone on to cannot be taken back: an older build would misread what
-    /// follows.</summary>
+    /// <summary>A feature level cannot be lowered: an older build would misread the later entries.</summary>
     private static void CheckLevel(RecoveredGroup recovered, GroupDescriptor wanted, int spoken)
     {
         Configuration latest = recovered.Suffix.Configurations.Latest;
@@ -211,7 +208,7 @@ internal static class GroupOpening
                 + "requested; use the GroupOptions.Lease value that the group was created with");
         }
 
-        // Who joins, or has founded, knows the members better than the host's options; a local group never has others.
+        // After a join or bootstrap the log, not the options, decides the members. A local group's never change.
         bool isOpen = found.Members.Length > 0 && wanted.Members.Length > 0 && recovered.First is null;
         if (((isOpen && !mayChange) || options.IsLocal) && !found.Members.SequenceEqual(wanted.Members))
         {
@@ -222,7 +219,7 @@ internal static class GroupOpening
         }
     }
 
-    /// <summary>What cannot be read is asked of the others; who has none refuses, and says what is lost.</summary>
+    /// <summary>Refuses a contradictory log, and corruption that no other replica could repair.</summary>
     private static void CheckDamage(RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options)
     {
         if (recovered.Complaint is not null)
@@ -301,7 +298,7 @@ internal static class GroupOpening
         }
     }
 
-    /// <summary>Notes where the log goes on when it cannot be joined, and that a new group has lost nothing.</summary>
+    /// <summary>Records where the log continues after a gap, or that a new group has lost nothing.</summary>
     private static bool TryGoOn(SegmentedLog log, RecoveredGroup recovered, uint group)
     {
         if (recovered.LostBase > 0)

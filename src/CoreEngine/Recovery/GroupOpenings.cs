@@ -8,11 +8,8 @@ using CoreEngine.Loop;
 
 namespace CoreEngine.Recovery;
 
-/// <summary>
-/// Groups that hosts wait for, opened one after the other as the log has room: thousands asked for at once take as many
-/// batches as they need.
-/// </summary>
-/// <remarks>Shard's thread only. Each waits for an await of a host, so there are no more than those.</remarks>
+/// <summary>Opens requested groups in order, as log space permits. Thousands may take several batches.</summary>
+/// <remarks>Shard's thread only. The queue is bounded by the application's pending calls.</remarks>
 internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Action<GroupRuntime> opened)
 {
     private readonly Queue<Opening> _waiting = new();
@@ -20,7 +17,6 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
     /// <summary>Any thread: the application's open groups, without documents and the control group.</summary>
     internal ConcurrentDictionary<uint, Group> Handles { get; } = new();
 
-    /// <summary>Puts an opening behind those that wait.</summary>
     internal void Add(Opening opening)
     {
         // Requested here, so that one replay serves all waiting openings.
@@ -29,8 +25,8 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
         _waiting.Enqueue(opening);
     }
 
-    /// <summary>Opens as many as the log takes now; the others go on when it has written.</summary>
-    /// <returns>True when any has ended: what it staged is to be submitted.</returns>
+    /// <summary>Opens as many groups as the log has space for now.</summary>
+    /// <returns>True if any call has completed, so that its staged records must be submitted.</returns>
     internal bool Step()
     {
         bool any = false;

@@ -11,11 +11,9 @@ using CoreEngine.Storage;
 
 namespace CoreEngine.Recovery;
 
-/// <summary>
-/// Rebuilds every group from the records of the log, the same code in production and in the simulator.
-/// </summary>
-/// <param name="chunkBytes">Size of a full chunk of each group's <see cref="LogSuffix"/>.</param>
-/// <param name="capacityBytes">Bound of its memory.</param>
+/// <summary>Rebuilds every group from the log's records, in production and in the simulator alike.</summary>
+/// <param name="chunkBytes">The chunk size of each group's <see cref="LogSuffix"/>.</param>
+/// <param name="capacityBytes">The memory limit of each suffix.</param>
 internal sealed class GroupRecovery(
     IReadOnlyList<IProtocolRecovery> protocols,
     int chunkBytes = LogSuffix.DefaultChunkBytes,
@@ -23,13 +21,13 @@ internal sealed class GroupRecovery(
 {
     private readonly Dictionary<uint, RecoveredGroup> _groups = [];
 
-    /// <summary>Records are lost of which not even the groups are known.</summary>
+    /// <summary>Some lost records are unidentified, so they may belong to any group.</summary>
     private bool _isUnknown;
 
     /// <summary>The group of the last record. Most records belong to the same group as the one before.</summary>
     private (uint Number, RecoveredGroup? Group) _recent;
 
-    /// <summary>What the log holds of a group; nothing when the log does not know it.</summary>
+    /// <summary>A group's recovered state; empty if the log has no record of it.</summary>
     /// <remarks>It stays here until <see cref="Release"/>: a refused opening must not make the next one see an empty
     /// group.</remarks>
     internal RecoveredGroup Find(uint group)
@@ -39,7 +37,7 @@ internal sealed class GroupRecovery(
         Invariant.Holds(!Deleted.Contains(group));
         if (!_groups.TryGetValue(group, out RecoveredGroup? found))
         {
-            // All that the log held of it may be lost.
+            // All of the group's records may have been lost.
             found = Make(group);
             Doubts.Add(group, found.Doubt);
         }
@@ -47,10 +45,10 @@ internal sealed class GroupRecovery(
         return found;
     }
 
-    /// <summary>What the log holds of a group that is not open; null if it holds nothing.</summary>
+    /// <summary>The recovered state of a group that is not open; null if there is none.</summary>
     internal RecoveredGroup? Peek(uint group) => _groups.GetValueOrDefault(group);
 
-    /// <summary>The groups of which the log, or a snapshot, holds anything.</summary>
+    /// <summary>The IDs of the unopened groups found in the log or in snapshots.</summary>
     internal IEnumerable<uint> Groups => _groups.Keys;
 
     /// <summary>The voters of the groups that are not open, with repeats.</summary>
@@ -64,19 +62,17 @@ internal sealed class GroupRecovery(
     /// <summary>The groups that have a tombstone.</summary>
     internal HashSet<uint> Deleted { get; } = [];
 
-    /// <summary>The places of which nothing tells what stood there.</summary>
+    /// <summary>The corrupt ranges whose records are unidentified.</summary>
     internal LostRanges Unknown { get; } = new();
 
-    /// <summary>What is doubted of any group, for the log to say.</summary>
+    /// <summary>Possible state loss that has yet to be recorded in the log.</summary>
     internal StateLossRecords Doubts { get; } = new();
 
-    /// <summary>The places that cannot be read.</summary>
+    /// <summary>All corrupt ranges of the log.</summary>
     internal List<LogDamage> Damages { get; } = [];
 
-    /// <summary>
-    /// Joins the log with the snapshots beside it: each group's log then begins where its snapshot lets it.
-    /// </summary>
-    /// <param name="index">Of the same log; null when nobody will read entries back.</param>
+    /// <summary>Matches each group's log with its newest snapshot, which decides where the log begins.</summary>
+    /// <param name="index">The same log's index; null if no entries will be read back.</param>
     internal void Join(SnapshotStore snapshots, LogIndex? index = null)
     {
         foreach (uint number in (uint[])[.. snapshots.Groups])
@@ -130,7 +126,7 @@ internal sealed class GroupRecovery(
             SnapshotJoin.Join(group);
             if (group.LostBase == 0 && group.Trimmed.Index > (group.Snapshot?.Manifest.Index ?? 0))
             {
-                // The snapshot that allowed it is gone: the log goes on from an older one, or from its beginning.
+                // The snapshot that allowed the trim is gone, so replay starts at an older one or at the beginning.
                 index?.Untrim(number, group.Suffix.BaseIndex);
             }
 
@@ -138,14 +134,14 @@ internal sealed class GroupRecovery(
         }
     }
 
-    /// <summary>The group has opened and owns what was found.</summary>
+    /// <summary>Forgets a group's recovered state, which the open group now owns.</summary>
     internal void Release(uint group)
     {
         _ = _groups.Remove(group);
         _recent = default;
     }
 
-    /// <summary>The other replicas' incarnations, as noted when they were met.</summary>
+    /// <summary>The peers' incarnations, as recorded in the log.</summary>
     internal PeerIncarnations Peers { get; } = new();
 
     public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record)
@@ -284,10 +280,10 @@ internal sealed class GroupRecovery(
         suffix.ReleaseThrough(header.Index);
     }
 
-    /// <summary>An empty line may be one whose beginning was trimmed.</summary>
+    /// <summary>An empty log may be one whose beginning was trimmed.</summary>
     private static bool MayBegin(RecoveredGroup group) => !group.IsRestarted && !group.IsGap;
 
-    /// <summary>Entries above an index are void from here on.</summary>
+    /// <summary>Discards the entries above an index.</summary>
     internal static void Truncate(RecoveredGroup group, ulong index)
     {
         if (group.IsCut || TryTruncate(group, index))
@@ -304,14 +300,14 @@ internal sealed class GroupRecovery(
         group.Complaint ??= $"a truncation to {index} is past the last entry, {group.Suffix.LastIndex}";
     }
 
-    /// <returns>False when the line ends before the index.</returns>
+    /// <returns>False if the group's log ends before the index.</returns>
     internal static bool TryTruncate(RecoveredGroup group, ulong index)
     {
         LogSuffix suffix = group.Suffix;
         bool isEmpty = suffix.LastIndex == suffix.BaseIndex;
         if (index < suffix.BaseIndex || (isEmpty && index > suffix.LastIndex && MayBegin(group)))
         {
-            // What it cut off began before the oldest segment: the line goes on behind it.
+            // The truncated entries began before the oldest segment, so the log continues after this index.
             suffix.Reset(index, 0);
             group.Copies?.TruncateTo(index);
             return true;

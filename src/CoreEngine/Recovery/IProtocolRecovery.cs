@@ -9,7 +9,9 @@ namespace CoreEngine.Recovery;
 /// records. Implementations are shared between shards and keep their state in the group.</remarks>
 internal interface IProtocolRecovery
 {
-    /// <summary>An intact record, in log order. Of the entries, only those with the anchor flag.</summary>
+    /// <summary>
+    /// Replays an intact record, in log order. The only entries passed are those with the no-op flag.
+    /// </summary>
     void OnRecord(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record);
 
     /// <summary>Corrupt records, of which only a summary is left. The run is default if not even that is.</summary>

@@ -5,12 +5,12 @@ using CoreEngine.Protocol.Log;
 namespace CoreEngine.Recovery;
 
 /// <summary>
-/// What becomes of a group when records of it cannot be read: what neighbours name stays a claim; where nothing names
-/// it, the next record may prove what is missing, or the group is in doubt.
+/// Accounts for corrupt records during replay. If a neighbouring batch describes them, entries become holes to repair.
+/// Otherwise the next entry may prove what is missing, or the group may have lost state.
 /// </summary>
 internal static class LostRecords
 {
-    /// <summary>Records stood here that a neighbour names.</summary>
+    /// <summary>Replays corrupt records from their summary in a neighbouring batch.</summary>
     internal static void OnLost(RecoveredGroup group, in Run run)
     {
         switch (run.Type)
@@ -37,12 +37,12 @@ internal static class LostRecords
                 (group.Copies ??= new RecoveredCopies(group)).AddLost(run);
                 break;
             default:
-                // A descriptor is written again.
+                // A lost descriptor is written again when the group opens.
                 break;
         }
     }
 
-    /// <summary>Nobody knows what stood here.</summary>
+    /// <summary>Handles a corrupt range that could have held any record.</summary>
     internal static void OnUnknown(RecoveredGroup group)
     {
         group.Doubt = StateLoss.All;
@@ -50,8 +50,8 @@ internal static class LostRecords
         group.Copies?.NoteGap();
     }
 
-    /// <summary>A leader had confirmed what there was.</summary>
-    /// <param name="isAll">All that is lost before was lost then.</param>
+    /// <summary>Replays the record that a leader had confirmed this replica's log.</summary>
+    /// <param name="isAll">The record covers every unidentified range found so far.</param>
     internal static void OnSettled(RecoveredGroup group, bool isAll)
     {
         if (isAll)
@@ -61,7 +61,7 @@ internal static class LostRecords
         }
     }
 
-    /// <summary>Repair noted how far it had come.</summary>
+    /// <summary>Replays a repair's progress record.</summary>
     internal static void OnRepair(RecoveredGroup group, ushort flags, ulong index, ulong term)
     {
         if (flags == RepairFlags.Begun && group.IsUntouched)
@@ -81,7 +81,7 @@ internal static class LostRecords
         }
     }
 
-    /// <summary>Decides whether the next entry of the log belongs to the group's line.</summary>
+    /// <summary>Whether the next entry on disk can be attached to the group's log.</summary>
     internal static bool MayTake(RecoveredGroup group, ulong index, ulong term) =>
         !group.IsCut && (!group.IsGap || TryJoin(group, index, term));
 
@@ -104,8 +104,8 @@ internal static class LostRecords
     }
 
     /// <summary>
-    /// Behind a gap of which nothing is known. An entry of the same term as the last one before it proves that nothing
-    /// was overwritten in between: that takes a newer term. So what is missing has this term too.
+    /// Bridges a gap of unidentified records. If the entry has the same term as the last one before the gap, nothing
+    /// was overwritten in between, since that needs a newer term. So the missing entries have that term too.
     /// </summary>
     private static bool TryJoin(RecoveredGroup group, ulong index, ulong term)
     {

@@ -9,18 +9,16 @@ using CoreEngine.Storage;
 namespace CoreEngine.Recovery;
 
 /// <summary>
-/// What becomes of a group whose log goes on from a snapshot that cannot be read: nobody may be served from a state
-/// that is not there, and the log behind it leads to none.
+/// Handles a group whose log continues from a missing or corrupt snapshot, and so cannot rebuild its state.
 /// </summary>
 /// <remarks>
-/// The group opens empty and in doubt (CTRL, FAST'18, for entries that not even their names are left of): it gives no
-/// vote and does not lead until a leader that was elected without it has confirmed what there is, and that leader sends
-/// its snapshot or its whole log. Term and vote are known, and stay. The doubt outlives restarts, by a record that is
-/// carried forward until a leader has confirmed.
+/// The group opens empty and marked as having lost state (CTRL, FAST'18, for entries whose identifiers are lost too).
+/// It neither votes nor leads until a leader elected without it has confirmed its log; that leader sends its snapshot
+/// or whole log. Term and vote are kept. A record that is carried forward preserves the mark across restarts.
 /// </remarks>
 internal static class LostState
 {
-    /// <summary>Throws away what leads nowhere, but for whom to ask.</summary>
+    /// <summary>Discards the unusable log, but keeps the members, from which the state is fetched.</summary>
     internal static void Doubt(RecoveredGroup group)
     {
         LogSuffix suffix = group.Suffix;
@@ -38,16 +36,15 @@ internal static class LostState
             members = read;
         }
 
-        // Others than the founders may be members by now. What comes with a snapshot takes its place.
+        // The members may have changed since bootstrap. A received snapshot's configuration replaces this one.
         if (members.Epoch > suffix.Configurations.Base.Epoch)
         {
             suffix.Configurations.SetBase(members);
         }
     }
 
-    /// <summary>Stages the records by which the next opening knows all of this, behind the doubt itself
-    /// (<see cref="StateLossRecords"/>).</summary>
-    /// <returns>False when the log has no room now.</returns>
+    /// <summary>Stages the markers of the discarded log, after the <see cref="StateLossRecords"/>.</summary>
+    /// <returns>False if the log has no space now.</returns>
     internal static bool TryStage(SegmentedLog log, uint group)
     {
         Span<byte> marks = stackalloc byte[2 * RecordHeader.Bytes];
@@ -57,9 +54,9 @@ internal static class LostState
         return log.TryAppend(marks);
     }
 
-    /// <summary>Stages the records of the doubt's end.</summary>
-    /// <param name="unknown">The places whose records nothing names: of these it is the end, and of no other.</param>
-    /// <returns>False when the log has no room now.</returns>
+    /// <summary>Stages the records that end the state loss.</summary>
+    /// <param name="unknown">The unidentified ranges that this covers. Later corruption is not covered.</param>
+    /// <returns>False if the log has no space now.</returns>
     internal static bool TryStageSettled(SegmentedLog log, uint group, LostRanges unknown)
     {
         int bodyBytes = unknown.BodyBytes;

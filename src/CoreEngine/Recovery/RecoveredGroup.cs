@@ -6,68 +6,69 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Recovery;
 
-/// <summary>What the log holds of one group.</summary>
+/// <summary>One group's state as recovered from disk.</summary>
 internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBytes)
 {
-    /// <summary>The end of the group's log, as found.</summary>
     internal LogSuffix Suffix { get; } = new(number, capacityBytes, chunkBytes);
 
     internal ulong Term { get; set; }
 
     internal uint Vote { get; set; }
 
-    /// <summary>Term and vote with which the group goes on. Where damage has hidden the last of them the log may hold
-    /// entries of a newer term: it was reached, and who got the vote is not known.</summary>
+    /// <summary>
+    /// The term and vote to continue with. If corruption hid the last hard state, the log may have entries of a newer
+    /// term. That term was reached, and the vote in it is unknown.
+    /// </summary>
     internal (ulong Term, uint Vote) Promise => (Doubt & StateLoss.Vote) != 0 && Suffix.LastTerm > Term
         ? (Suffix.LastTerm, 0)
         : (Term, Vote);
 
-    /// <summary>A commit index that was true when it was written; the truth may be further.</summary>
+    /// <summary>The last stored commit index, a lower bound of the real one.</summary>
     internal ulong Commit { get; set; }
 
     internal GroupDescriptor? Descriptor { get; set; }
 
-    /// <summary>The first configuration; null while nobody has founded the group here.</summary>
+    /// <summary>The first configuration; null until the group has been bootstrapped here.</summary>
     internal Configuration? First { get; set; }
     /// <summary>The newest snapshot; null when there is none.</summary>
     internal SnapshotFile? Snapshot { get; set; }
 
-    /// <summary>Proves the snapshot and names the log's base; default when there is none.</summary>
+    /// <summary>The snapshot's certificate, with the log's base index; default if there is no snapshot.</summary>
     internal TrimCertificate Base { get; set; }
 
-    /// <summary>What could still be read of the configuration in a snapshot that is damaged; empty for
-    /// nothing.</summary>
+    /// <summary>The configuration section salvaged from a corrupt snapshot; empty if there is none.</summary>
     internal ReadOnlyMemory<byte> Remains { get; set; }
 
-    /// <summary>Where the log began whose snapshot cannot be read; 0 when none is missing.</summary>
+    /// <summary>The log's base index if the snapshot that it depends on is lost; otherwise 0.</summary>
     internal ulong LostBase { get; set; }
 
-    /// <summary>T as the log has it, and the term of the entry there.</summary>
+    /// <summary>The trim index recorded in the log, and the term of the entry there.</summary>
     internal (ulong Index, ulong Term) Trimmed { get; private set; }
 
-    /// <summary>What the log contradicts itself in; null when sound.</summary>
+    /// <summary>Describes a contradiction or malformed record in the log; null if there is none.</summary>
     internal string? Complaint { get; set; }
 
-    /// <summary>What damage has hidden.</summary>
+    /// <summary>The state that corruption may have destroyed.</summary>
     internal StateLoss Doubt { get; set; }
 
-    /// <summary>Records may be missing here: the next one tells, or does not.</summary>
+    /// <summary>Records may be missing at this point of the replay. The next entry may prove which.</summary>
     internal bool IsGap { get; set; }
 
-    /// <summary>What follows cannot be joined to what came before: it is passed over, until the log says where it
-    /// went on.</summary>
+    /// <summary>
+    /// Later entries cannot be attached to the log, and are skipped until a marker says where it continues.
+    /// </summary>
     internal bool IsCut { get; set; }
 
-    /// <summary>Copies of lost entries that follow their marker.</summary>
+    /// <summary>The number of entry copies still expected after their marker.</summary>
     internal ulong CopiesLeft { get; set; }
 
     /// <summary>The copies of entries that the scan has found; null if there are none.</summary>
     internal RecoveredCopies? Copies { get; set; }
 
-    /// <summary>Something of it was promised and cannot be read.</summary>
+    /// <summary>Some acknowledged state is, or may be, unreadable.</summary>
     internal bool IsDamaged => Doubt != StateLoss.None || Suffix.Holes.Count > 0;
 
-    /// <summary>Nothing of it stands in the log, nor in a snapshot.</summary>
+    /// <summary>Neither the log nor a snapshot holds anything of the group.</summary>
     internal bool IsUntouched => Descriptor is null && IsBlank;
 
     /// <summary>It was opened but never formed, so it holds no data and has promised nothing.</summary>
@@ -76,7 +77,7 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
     private bool IsBlank => First is null && Snapshot is null && Term == 0
         && Suffix.LastIndex == 0 && Trimmed.Index == 0 && LostBase == 0 && !IsRestarted && ProtocolState is null;
 
-    /// <summary>The log was replaced by a snapshot at this place; at 0 by nothing.</summary>
+    /// <summary>Replays the replacement of the log by a snapshot at an index. Index 0 resets the group.</summary>
     internal void Restart(ulong index, ulong term)
     {
         Copies = null;
@@ -92,9 +93,10 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
         Suffix.Reset(index, term);
     }
 
-    /// <summary>What came before is given up (<see cref="FreshStart"/>): the group's name, founders, term and vote
-    /// stay.</summary>
-    /// <param name="term">No entry or snapshot of the time before is of a newer one.</param>
+    /// <summary>
+    /// Resets the group (<see cref="FreshStart"/>), keeping its name, initial members, term and vote.
+    /// </summary>
+    /// <param name="term">No discarded entry or snapshot has a newer term.</param>
     internal void BeginAnew(ulong term)
     {
         IsRestarted = true;
@@ -115,10 +117,10 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
         VoidTerm = term;
     }
 
-    /// <summary>Snapshots up to this term are of the time before the group began anew; 0: it never did.</summary>
+    /// <summary>Snapshots up to this term predate the group's last reset; 0 if it was never reset.</summary>
     internal ulong VoidTerm { get; private set; }
 
-    /// <summary>Entries up to an index may be gone.</summary>
+    /// <summary>Replays a trim marker: entries up to the index may have been deleted.</summary>
     internal void NoteTrim(ulong index, ulong term)
     {
         Trimmed = index >= Trimmed.Index ? (index, term) : Trimmed;
@@ -128,8 +130,10 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
         }
     }
 
-    /// <summary>A line that is empty so far goes on at an index. What came before was trimmed; a mark further on, or
-    /// the snapshot, tells where the log begins; an older mark may have been carried forward before that.</summary>
+    /// <summary>
+    /// Lets a log that is empty so far start at an index, since earlier entries were trimmed. A later marker or the
+    /// snapshot gives the real base; an older marker may have been carried forward before it.
+    /// </summary>
     internal void BeginAt(ulong index)
     {
         if (Suffix.LastIndex == Suffix.BaseIndex && index > Suffix.LastIndex + 1 && !IsRestarted)
@@ -138,16 +142,16 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
         }
     }
 
-    /// <summary>The log does not say yet that it goes on behind the snapshot: the group's opening writes it.</summary>
+    /// <summary>The log must restart after the snapshot, and opening the group has to write that marker.</summary>
     internal bool IsBehindSnapshot { get; set; }
 
-    /// <summary>The log holds the place where a snapshot replaced it: what follows must follow without a gap.</summary>
+    /// <summary>A snapshot marker was replayed, so later entries must follow it without a gap.</summary>
     internal bool IsRestarted { get; private set; }
 
     /// <summary>What an <see cref="IProtocolRecovery"/> has collected for its factory.</summary>
     internal object? ProtocolState { get; set; }
 
-    /// <summary>The last promise counts, whatever came before it.</summary>
+    /// <summary>An intact hard state supersedes all earlier ones, including lost ones.</summary>
     internal void SetHardState(ulong term, uint vote, ulong commit)
     {
         Term = term;

@@ -5,7 +5,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Recovery;
 
-/// <summary>Decides where a recovered group's log begins: it must go on without a gap behind its snapshot.</summary>
+/// <summary>Decides where a recovered group's log begins: it must continue from its snapshot without a gap.</summary>
 internal static class SnapshotJoin
 {
     internal static void Join(RecoveredGroup group)
@@ -30,7 +30,7 @@ internal static class SnapshotJoin
 
         if (suffix.BaseIndex > manifest.Index)
         {
-            // The one that the log goes on from is damaged, and this is an older one: what stood between is missing.
+            // The log continues from a newer snapshot that is corrupt, and the entries in between are gone.
             group.Snapshot = null;
             LostState.Doubt(group);
             return;
@@ -57,14 +57,16 @@ internal static class SnapshotJoin
         group.Base = manifest.Certificate with { Index = suffix.BaseIndex };
         if (group.Term < manifest.Term)
         {
-            // The term was told in a write that the snapshot overtook; nobody was given a vote in it.
+            // The snapshot became durable before the hard state of its term, so no vote was sent in that term.
             group.Term = manifest.Term;
             group.Vote = 0;
         }
     }
 
-    /// <summary>T is as the log says. Where no mark is left, the term before the first entry is unknown, and the log
-    /// begins with that entry.</summary>
+    /// <summary>
+    /// Starts the log at its recorded trim index. If no marker is left, the term before the first entry is unknown, so
+    /// that entry becomes the base.
+    /// </summary>
     private static void SetBase(RecoveredGroup group, in SnapshotManifest manifest)
     {
         LogSuffix suffix = group.Suffix;
@@ -73,7 +75,7 @@ internal static class SnapshotJoin
         index = ulong.Min(ulong.Max(index, 1), manifest.Index);
         if (suffix.Holes.Touches(1, manifest.Index))
         {
-            // What cannot be read stands in the snapshot: the log begins behind it.
+            // The snapshot covers the corrupt entries, so the log begins after it.
             index = manifest.Index;
         }
 

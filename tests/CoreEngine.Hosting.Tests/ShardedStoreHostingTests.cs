@@ -1,8 +1,8 @@
 using System;
 using System.IO;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
-using CoreEngine.Package.Tests;
 using CoreEngine.Recipes;
 using CoreEngine.Recipes.Sharding;
 using CoreEngine.Recipes.Storage;

@@ -6,6 +6,7 @@ using System.IO;
 using System.Linq;
 using System.Text;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
@@ -143,7 +144,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     private static async Task<(int Code, string Output)> CheckAsync(Stage stage, string[] traces)
     {
         var output = new StringBuilder();
-        using ToolProcess check = ToolProcess.Start(
+        using ChildProcess check = ToolProcess.Start(
             ["check", "--trace", .. traces],
             Path.Combine(stage.Scratch.Path, "check.log"),
             line => output.AppendLine(line));

@@ -5,7 +5,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.IO;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 using Xunit;
@@ -30,7 +30,7 @@ public sealed class RemoteBenchTests
             "bench", "--peers", string.Join(',', cluster.Endpoints), "--bind", "br0", "--cores", "0",
             "--seconds", "0.3", "--repetitions", "1", "--payloads", "16", "--outstanding", "1", "64",
         ];
-        using ToolProcess bench = ToolProcess.Start(
+        using ChildProcess bench = ToolProcess.Start(
             arguments, stage.Scratch.Sub("bench.log"), said.Enqueue, network.ThroughHub());
         int code = await bench.WaitAsync().WaitAsync(NemesisCluster.Patience);
 

@@ -6,6 +6,7 @@ using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Bench;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Demo;
@@ -19,7 +20,7 @@ internal sealed class DemoClients : IDisposable
     private const int Pipeline = 64;
     private const int ProcessSpan = 1_000_000;
 
-    private readonly List<ToolProcess> _processes = [];
+    private readonly List<ChildProcess> _processes = [];
     private readonly List<string> _histories = [];
     private readonly Lock _lock = new();
     private readonly ClientTotals _totals = new();
@@ -62,7 +63,7 @@ internal sealed class DemoClients : IDisposable
     /// <summary>Throws when a process ended before it was asked to.</summary>
     internal void RequireAlive()
     {
-        if (_processes.FirstOrDefault(static process => process.HasExited) is ToolProcess process)
+        if (_processes.FirstOrDefault(static process => process.HasExited) is ChildProcess process)
         {
             throw new DemoException($"a client process ended early:\n{process.Tail()}");
         }
@@ -72,12 +73,12 @@ internal sealed class DemoClients : IDisposable
     internal async Task StopAsync()
     {
         RequireAlive();
-        foreach (ToolProcess process in _processes)
+        foreach (ChildProcess process in _processes)
         {
             process.CloseInput();
         }
 
-        foreach (ToolProcess process in _processes)
+        foreach (ChildProcess process in _processes)
         {
             int code = await process.WaitAsync();
             if (code != ExitCode.Ok)
@@ -94,7 +95,7 @@ internal sealed class DemoClients : IDisposable
 
     public void Dispose()
     {
-        foreach (ToolProcess process in _processes)
+        foreach (ChildProcess process in _processes)
         {
             process.Dispose();
         }

@@ -2,6 +2,7 @@ using System;
 using System.Globalization;
 using System.Net;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 
 namespace CoreEngine.Cli.Demo;
@@ -9,7 +10,7 @@ namespace CoreEngine.Cli.Demo;
 /// <summary>One replica of the demonstration: its place on disk, its ports, and its present process, if any.</summary>
 internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEndPoint client) : IDisposable
 {
-    private ToolProcess? _process;
+    private ChildProcess? _process;
     private volatile Serving? _serving;
 
     internal uint Replica { get; } = replica;
@@ -41,7 +42,7 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
         _process?.Dispose();
         string log = directory.File(string.Create(CultureInfo.InvariantCulture, $"replica-{Replica}.log"));
         string[] arguments = [Command, "--config", ConfigFile, "--stop-with-parent", .. Flags];
-        ToolProcess process = ToolProcess.Start(arguments, log, line =>
+        ChildProcess process = ToolProcess.Start(arguments, log, line =>
         {
             if (line.StartsWith(RunCommand.ReadyWord, StringComparison.Ordinal))
             {
@@ -100,5 +101,5 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
 
     public void Dispose() => _process?.Dispose();
 
-    private sealed record Serving(ToolProcess Process, Task Exited);
+    private sealed record Serving(ChildProcess Process, Task Exited);
 }

@@ -6,6 +6,7 @@ using System.Linq;
 using System.Net;
 using System.Text.Json;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Workload;
@@ -25,7 +26,7 @@ internal static class AdminCalls
     {
         var lines = new List<string>();
         string log = Path.GetTempFileName();
-        using ToolProcess process = ToolProcess.Start(arguments, log, lines.Add);
+        using ChildProcess process = ToolProcess.Start(arguments, log, lines.Add);
         int code = await process.WaitAsync();
         File.Delete(log);
         return (code, string.Join('\n', lines));

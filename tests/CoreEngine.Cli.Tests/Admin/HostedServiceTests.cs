@@ -8,7 +8,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Serialization;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Hosting;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -151,7 +151,7 @@ public sealed class HostedServiceTests : IDisposable
     {
         List<string> lines = [];
         string log = _files.File($"{Guid.NewGuid()}.log");
-        using ToolProcess process = ToolProcess.Start(arguments, log, lines.Add);
+        using ChildProcess process = ToolProcess.Start(arguments, log, lines.Add);
         int actual = await process.WaitAsync();
         string text = string.Join('\n', lines.Concat(File.Exists(log) ? await File.ReadAllLinesAsync(log) : []));
         Assert.True(code == actual, $"{string.Join(' ', arguments)} exits with {actual}: {text}");

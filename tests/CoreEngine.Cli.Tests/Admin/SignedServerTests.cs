@@ -6,6 +6,7 @@ using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Demo;

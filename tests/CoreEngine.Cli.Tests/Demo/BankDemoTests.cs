@@ -5,7 +5,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo.Bank;
 using CoreEngine.Simulation.Histories;
 using Xunit;
@@ -27,7 +27,7 @@ public sealed class BankDemoTests
             Path.Combine(AppContext.BaseDirectory, $"bank-{Environment.ProcessId}")).FullName;
         string history = Path.Combine(directory, "bank.jsonl");
         var lines = new List<string>();
-        using ToolProcess demo = ToolProcess.Start(
+        using ChildProcess demo = ToolProcess.Start(
             ["demo", "--bank", "--seconds", "5", "--history", history, "--keep", Path.Combine(directory, "demo")],
             Path.Combine(directory, "demo.log"),
             lines.Add);

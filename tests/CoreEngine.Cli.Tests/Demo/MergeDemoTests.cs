@@ -4,6 +4,7 @@ using System;
 using System.Collections.Generic;
 using System.IO;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Demo.Documents;
 using Xunit;
@@ -18,7 +19,7 @@ public sealed class MergeDemoTests
         string directory = Path.Combine(AppContext.BaseDirectory, $"merge-{Environment.ProcessId}");
         _ = Directory.CreateDirectory(directory);
         var lines = new List<string>();
-        using ToolProcess demo = ToolProcess.Start(
+        using ChildProcess demo = ToolProcess.Start(
             ["demo", "--crdt", "--keep", Path.Combine(directory, "demo")],
             Path.Combine(directory, "demo.log"),
             lines.Add);
@@ -36,7 +37,7 @@ public sealed class MergeDemoTests
         string directory = Directory.CreateDirectory(
             Path.Combine(AppContext.BaseDirectory, $"text-{Environment.ProcessId}")).FullName;
         var lines = new List<string>();
-        using ToolProcess demo = ToolProcess.Start(
+        using ChildProcess demo = ToolProcess.Start(
             ["demo", "--text", "--keep", Path.Combine(directory, "demo")],
             Path.Combine(directory, "demo.log"),
             lines.Add);

@@ -3,7 +3,7 @@ using System.Globalization;
 using System.IO;
 using System.Threading.Channels;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Locking;
 using Xunit;
 
@@ -16,7 +16,7 @@ internal sealed class LockProcess : IDisposable
 
     private readonly Channel<string> _lines = Channel.CreateUnbounded<string>();
     private readonly string _log = Path.GetTempFileName();
-    private readonly ToolProcess _process;
+    private readonly ChildProcess _process;
 
     /// <param name="options">The name and options, separated by spaces.</param>
     /// <param name="program">The program and its arguments.</param>

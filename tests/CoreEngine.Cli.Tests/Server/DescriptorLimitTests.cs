@@ -4,7 +4,7 @@ using System.IO;
 using System.Net;
 using System.Text;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using Xunit;
 

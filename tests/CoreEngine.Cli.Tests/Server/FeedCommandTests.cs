@@ -4,7 +4,7 @@ using System.Linq;
 using System.Text.Json.Nodes;
 using System.Threading.Channels;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using Xunit;
 using static CoreEngine.Cli.Tests.Admin.AdminCalls;
 using static CoreEngine.Cli.Tests.Server.StringCommandTests;
@@ -89,7 +89,7 @@ public sealed class FeedCommandTests
         using var files = new TemporaryDirectory();
         using RespWire wire = replica.Connect();
         var lines = Channel.CreateUnbounded<string>();
-        using ToolProcess tool = ToolProcess.Start(
+        using ChildProcess tool = ToolProcess.Start(
             ["feed", "--follow", "--connect", $"{replica.Endpoint}"],
             files.File("log"),
             line => lines.Writer.TryWrite(line));

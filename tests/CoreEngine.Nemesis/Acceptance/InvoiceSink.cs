@@ -5,7 +5,7 @@ using System.Globalization;
 using System.IO;
 using System.Net;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Acceptance;
 

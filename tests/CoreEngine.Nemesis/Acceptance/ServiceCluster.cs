@@ -4,7 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Net.Http;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
@@ -14,7 +14,7 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
 {
     private const int SignalTerminate = 15;
 
-    private readonly ConcurrentDictionary<uint, ToolProcess> _running = [];
+    private readonly ConcurrentDictionary<uint, ChildProcess> _running = [];
 
     internal abstract HttpClient Http { get; }
 

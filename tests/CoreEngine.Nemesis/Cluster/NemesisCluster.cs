@@ -7,6 +7,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Text;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Workload;

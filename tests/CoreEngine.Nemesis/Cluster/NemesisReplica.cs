@@ -5,8 +5,8 @@ using System.IO;
 using System.Net;
 using System.Runtime.InteropServices;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
-using CoreEngine.Cli.Demo;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Cluster;
@@ -16,7 +16,7 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    private ToolProcess? _process;
+    private ChildProcess? _process;
 
     internal uint Number { get; } = number;
 
@@ -65,7 +65,7 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _process?.Dispose();
         string[] trace = TraceFile is null ? [] : ["--protocol-trace", TraceFile];
-        ToolProcess process = ToolProcess.Start(
+        ChildProcess process = ToolProcess.Start(
             ["run", "--config", ConfigFile, "--stop-with-parent", .. trace, .. Flags],
             LogFile,
             line =>

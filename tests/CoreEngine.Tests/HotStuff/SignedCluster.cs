@@ -6,7 +6,7 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;

@@ -4,18 +4,18 @@ using System.Runtime.CompilerServices;
 using System.Threading.Tasks;
 using Xunit;
 
-namespace CoreEngine;
+namespace CoreEngine.TestSupport;
 
 /// <summary>Waits for a condition that has no event, and names it if it never holds.</summary>
-internal static class Polling
+public static class Polling
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(1);
 
-    internal static Task UntilAsync(
+    public static Task UntilAsync(
         Func<bool> condition, [CallerArgumentExpression(nameof(condition))] string text = "") =>
         UntilAsync(() => Task.FromResult(condition()), text);
 
-    internal static async Task UntilAsync(
+    public static async Task UntilAsync(
         Func<Task<bool>> condition, [CallerArgumentExpression(nameof(condition))] string text = "")
     {
         for (var watch = Stopwatch.StartNew(); !await condition(); await Task.Delay(10))

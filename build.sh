@@ -2,7 +2,7 @@
 # Builds, demonstrates, tests and measures CoreEngine.
 #   ./build.sh                  builds everything except the mutants, leaves the tool at out/coreengine
 #   ./build.sh demo [args]      builds the tool, then runs the demonstration
-#   ./build.sh test [args]      builds, then runs the tests; args go to "dotnet test" (such as --filter Raft_S1)
+#   ./build.sh test [args]      builds, then runs the tests; args go to "dotnet test" (such as --filter DisplayName~Raft_S1_)
 #   ./build.sh test --project NAME [args]
 #                               builds and runs one test project, such as Protocol, without the analyzers
 #   ./build.sh test-long        builds, then runs the tests of category Long, which "test" leaves out

@@ -18,13 +18,13 @@ public sealed class ScenarioTests(ITestOutputHelper output)
 
     public static TheoryData<string, string> Pairs { get; } = Table();
 
-    public static TheoryData<string> Names { get; } = [.. Catalogue.All.Select(static one => one.ToString())];
+    public static TheoryData<string> Names { get; } = [.. Catalogue.All.Select(static one => one.Name)];
 
     [Theory]
     [MemberData(nameof(Pairs))]
     public void AMutant_FailsItsScenario(string name, string mutant)
     {
-        Scenario scenario = Find(name);
+        Scenario scenario = Catalogue.Find(name);
         Mutation.Activate(Mutation.All.Single(one => one.Name == mutant));
         try
         {
@@ -45,7 +45,7 @@ public sealed class ScenarioTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void AScenario_HoldsWithoutMutant(string name) => Find(name).Run(1);
+    public void AScenario_HoldsWithoutMutant(string name) => Catalogue.Find(name).Run(1);
 
     [Fact]
     public void EveryMutantThatOnlyAScenarioJudges_IsNamedByOne()
@@ -55,8 +55,6 @@ public sealed class ScenarioTests(ITestOutputHelper output)
             Mutation.All.Where(static one => one.IsJudgedByScenario).Select(static one => one.Name).Except(named));
     }
 
-    private static Scenario Find(string name) => Catalogue.All.Single(one => one.ToString() == name);
-
     private static TheoryData<string, string> Table()
     {
         var pairs = new TheoryData<string, string>();
@@ -64,7 +62,7 @@ public sealed class ScenarioTests(ITestOutputHelper output)
         {
             foreach (string mutant in scenario.Mutants)
             {
-                pairs.Add(scenario.ToString(), mutant);
+                pairs.Add(scenario.Name, mutant);
             }
         }
 

@@ -294,7 +294,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     internal void BeginStop()
     {
         Closing.Begin(Loop!);
-        _stopBy = world.Now + (Loop!.Options.CloseTimeout.Ticks * 100);
+        _stopBy = world.Now + (Loop!.Shard.Options.CloseTimeout.Ticks * 100);
         _again = true;
     }
 
@@ -433,7 +433,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         _ring!.Abandon();
         _ring.Dispose();
         _log!.Dispose();
-        Loop!.Snapshots.Dispose();
+        Loop!.Shard.Snapshots.Dispose();
         Loop = null;
         _group = null;
         _runtime = null;

@@ -450,7 +450,8 @@ internal sealed class Simulator : IDisposable
                     CultureInfo.InvariantCulture,
                     $" {replica.Number} ({replica.Core.Role}, term {replica.Core.Term}, E {values.Appended}, "
                     + $"D {values.Durable}, C {values.Committed}, A {values.Applied}, "
-                    + $"{replica.Runtime.Slots.InUse} waiting, log {(replica.Loop!.IsLogFull ? "full" : "open")}, "
+                    + $"{replica.Runtime.Slots.InUse} waiting, "
+                    + $"log {(replica.Loop!.Shard.IsLogFull ? "full" : "open")}, "
                     + $"{replica.MembersAsSeen})");
             }
         }

@@ -95,12 +95,12 @@ internal sealed class EngineHost
 
     internal ReadOnlySpan<EngineShard> Shards => _shards;
 
-    internal ClusterId Cluster => Loop.Log.Identity.Cluster;
+    internal ClusterId Cluster => Loop.Shard.Log.Identity.Cluster;
 
     /// <summary>For display. Only the hosting layer knows it.</summary>
     internal string? ClusterName { get; set; }
 
-    internal ulong Incarnation => Loop.Log.Identity.Incarnation;
+    internal ulong Incarnation => Loop.Shard.Log.Identity.Incarnation;
 
     internal string ScrubText
     {
@@ -109,7 +109,7 @@ internal sealed class EngineHost
             (long bytes, long passes, long found, long repaired) = (0, 0, 0, 0);
             foreach (EngineShard shard in _shards)
             {
-                LoopCounters counters = shard.Loop.Counters;
+                LoopCounters counters = shard.Loop.Shard.Counters;
                 bytes += counters.ScrubbedBytes;
                 passes += counters.ScrubPasses;
                 found += counters.DamageFound;
@@ -126,7 +126,7 @@ internal sealed class EngineHost
 
     internal string Backends =>
         string.Join("; ", _shards.Select(static shard => shard.Description)) + "; "
-        + $"{Loop.Transport.Description}; snapshots by LZ4";
+        + $"{Loop.Shard.Transport.Description}; snapshots by LZ4";
 
     /// <summary>Any thread. Why the first of the shards stopped that has; null while all run.</summary>
     internal EngineFault? Fault
@@ -458,7 +458,7 @@ internal sealed class EngineHost
         _credentials?.Dispose();
         _listener?.Dispose();
         _lock?.Dispose();
-        await Task.WhenAll(_shards.Select(static shard => shard.Loop.Calls.Drained)).ConfigureAwait(false);
+        await Task.WhenAll(_shards.Select(static shard => shard.Loop.Shard.Calls.Drained)).ConfigureAwait(false);
         _log.Dispose();
     }
 

@@ -47,7 +47,7 @@ internal sealed class EngineShard
         OpenReader = storage.OpenReader;
         _openings = new GroupOpenings(Loop, storage.Recovery, Admit);
         Loop.Services.Add(new GroupCatalog(Loop, storage.Recovery, Remove));
-        Loop.Services.Add(new GroupReplay(Loop, storage.Recovery, storage.OpenReader));
+        Loop.Services.Add(new GroupReplay(Loop.Shard, Loop.Requests, storage.Recovery, storage.OpenReader));
         Loop.Services.Add(Loop.PeerMonitor = new PeerMonitor(Loop.Shard));
         if (Number == 0)
         {
@@ -73,16 +73,16 @@ internal sealed class EngineShard
     internal Func<IIoRing> OpenReader { get; }
 
     /// <summary>How it reaches its disk, and where its thread stays. For people.</summary>
-    internal string Description => Loop.Options.ShardCores is { } cores
-        ? $"{Loop.Ring.Description}, shard {Number} on core {cores[Number]}"
-        : Loop.Ring.Description;
+    internal string Description => Loop.Shard.Options.ShardCores is { } cores
+        ? $"{Loop.Shard.Ring.Description}, shard {Number} on core {cores[Number]}"
+        : Loop.Shard.Ring.Description;
 
     /// <summary>Ends when the shard has taken itself down.</summary>
     internal Task Stopped => _stopped.Task;
 
     /// <summary>The caller is on this shard's thread, or on a worker inside one of its machines.</summary>
     internal bool IsInside =>
-        (Thread.CurrentThread == _thread && Loop.Completions.InlineSince == 0) || Applier.IsInside(Loop.Shard);
+        (Thread.CurrentThread == _thread && Loop.Shard.Completions.InlineSince == 0) || Applier.IsInside(Loop.Shard);
 
     /// <summary>Any thread: the application's open groups.</summary>
     internal IEnumerable<Group> Groups => _openings.Handles.Values;
@@ -172,21 +172,21 @@ internal sealed class EngineShard
     {
         try
         {
-            ShardCore.Enter(Loop.Options, Number);
-            using Timer watchdog = BlockedShard.Watch(Loop);
+            ShardCore.Enter(Loop.Shard.Options, Number);
+            using Timer watchdog = BlockedShard.Watch(Loop.Shard);
             TurnUntilStopped();
             if (Loop.Fault is { } fault)
             {
                 string message = $"shard {Number} stopped: {fault.Reason}";
-                Loop.Options.Report(new LogLine(LogEvent.ShardFaulted, message, Error: fault.Cause));
+                Loop.Shard.Options.Report(new LogLine(LogEvent.ShardFaulted, message, Error: fault.Cause));
             }
         }
         catch (Exception error)
         {
             // The outermost frame: whatever broke stops this shard, never the host's process.
             Guard(() => Loop.Stop(new EngineFault(
-                $"shard {Number} of replica {Loop.Replica} failed: {error.Message}", error)));
-            Loop.Options.Report(new LogLine(LogEvent.ShardFaulted, $"fault: {error}", Error: error));
+                $"shard {Number} of replica {Loop.Shard.Replica} failed: {error.Message}", error)));
+            Loop.Shard.Options.Report(new LogLine(LogEvent.ShardFaulted, $"fault: {error}", Error: error));
         }
 
         TearDown();
@@ -195,7 +195,7 @@ internal sealed class EngineShard
 
     private void TurnUntilStopped()
     {
-        var spin = new IdleSpin(Loop.Options.SpinFor.Ticks * 100);
+        var spin = new IdleSpin(Loop.Shard.Options.SpinFor.Ticks * 100);
         long giveUpAt = long.MaxValue;
         while (Loop.Fault is null)
         {
@@ -205,7 +205,7 @@ internal sealed class EngineShard
             any |= !_stopping && _openings.Step();
             if (_stopping)
             {
-                giveUpAt = long.Min(giveUpAt, now + (Loop.Options.CloseTimeout.Ticks * 100));
+                giveUpAt = long.Min(giveUpAt, now + (Loop.Shard.Options.CloseTimeout.Ticks * 100));
                 if (Closing.IsDrained(Loop) || now >= giveUpAt)
                 {
                     Closing.Seal(Loop);
@@ -240,19 +240,19 @@ internal sealed class EngineShard
         _meter.Release();
 
         // A worker that is still in application code has its own copy of the batch and needs nothing released below.
-        Loop.Calls.Inline = null;
-        Loop.Calls.Close();
+        Loop.Shard.Calls.Inline = null;
+        Loop.Shard.Calls.Close();
         Loop.IsStopped = true;
         Guard(Loop.DrainAll);
-        Guard(Loop.Transport.Dispose);
+        Guard(Loop.Shard.Transport.Dispose);
 
         // The ring first: until its threads have ended, the log's buffers may still be read or written. If it cannot
         // be drained, they are not freed.
         Guard(() =>
         {
-            Loop.Ring.Dispose();
-            Loop.Log.Dispose();
-            Loop.Snapshots.Dispose();
+            Loop.Shard.Ring.Dispose();
+            Loop.Shard.Log.Dispose();
+            Loop.Shard.Snapshots.Dispose();
         });
     }
 
@@ -265,9 +265,9 @@ internal sealed class EngineShard
         }
         catch (Exception error)
         {
-            Loop.Options.Report(
+            Loop.Shard.Options.Report(
                 LogEvent.ShutdownIncomplete,
-                $"shard {Number} of replica {Loop.Replica} did not shut down cleanly: {error}");
+                $"shard {Number} of replica {Loop.Shard.Replica} did not shut down cleanly: {error}");
         }
     }
 }

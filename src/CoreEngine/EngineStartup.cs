@@ -30,8 +30,8 @@ internal static class EngineStartup
             var attached = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             shard.Loop.Post(() =>
             {
-                (shard.Loop.Ring as UringIoRing)?.AttachThread();
-                shard.Loop.Ring.Submit();
+                (shard.Loop.Shard.Ring as UringIoRing)?.AttachThread();
+                shard.Loop.Shard.Ring.Submit();
                 attached.SetResult();
             });
             _ = await Task.WhenAny(attached.Task, shard.Stopped).ConfigureAwait(false);

@@ -96,7 +96,7 @@ public sealed partial class Group
 
     /// <summary>Reports what prevents progress, if anything. It works even if the shard's thread is blocked.</summary>
     public ProgressReport ExplainProgress() =>
-        _runtime.WithConflicts(StallExplainer.Explain(_runtime, MonotonicClock.Now()));
+        _runtime.WithConflicts(StallExplainer.Explain(_runtime.Context, MonotonicClock.Now()));
 
     /// <summary>Proposes a command and waits for its outcome, discarding the reply.</summary>
     /// <inheritdoc cref="ProposeAsync(ReadOnlySpan{byte}, Memory{byte}, CancellationToken)"/>

@@ -19,7 +19,7 @@ internal static class ShardBuilder
     {
         var loop = new EngineLoop(setup, setup.Recovery.Unknown, setup.Recovery.Doubts);
         loop.Services.Add(new NodeLiveness(loop));
-        if (loop.Options.Advertise is { } advertised)
+        if (loop.Shard.Options.Advertise is { } advertised)
         {
             loop.Services.Add(new AddressAdvertiser(loop, $"{advertised}"));
         }

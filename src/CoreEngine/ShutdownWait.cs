@@ -37,11 +37,11 @@ internal static class ShutdownWait
 
             if (++latePolls > InterruptPolls)
             {
-                Array.ForEach(shards, static shard => shard.Loop.Calls.Interrupt());
+                Array.ForEach(shards, static shard => shard.Loop.Shard.Calls.Interrupt());
             }
 
             string? call = shards
-                .Select(static shard => BlockedShard.Describe(shard.Loop) ?? shard.Loop.Calls.Describe())
+                .Select(static shard => BlockedShard.Describe(shard.Loop.Shard) ?? shard.Loop.Shard.Calls.Describe())
                 .FirstOrDefault(static text => text is not null);
             blockedPolls = call is null ? 0 : blockedPolls + 1;
             if (blockedPolls > ApplicationPollsMax)

@@ -51,7 +51,7 @@ internal static class DigestScenarios
         using Script script = Started(new WorldOptions { Seed = seed, Replicas = 2 }, (2u, 1UL));
         Propose(script, 1, 40, isLeaderLost: false);
         script.Until(
-            () => script[1].Loop!.Counters.DigestTies > 0 && script[2].Loop!.Counters.DigestTies > 0,
+            () => script[1].Loop!.Shard.Counters.DigestTies > 0 && script[2].Loop!.Shard.Counters.DigestTies > 0,
             "both report the tie");
         _ = script.Commit(1);
         foreach (SimulatedReplica replica in script.World.Replicas)
@@ -100,7 +100,7 @@ internal static class DigestScenarios
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
             script.Holds(
-                replica.Runtime.Fault is null && replica.Loop!.Counters.DigestDivergences == 0,
+                replica.Runtime.Fault is null && replica.Loop!.Shard.Counters.DigestDivergences == 0,
                 $"replica {replica.Number} raised a false alarm: {replica.Runtime.Fault?.Reason}");
         }
     }
@@ -166,7 +166,8 @@ internal static class DigestScenarios
             script.Holds(
                 replica.Runtime.Fault is null, $"replica {replica.Number} stopped: {replica.Runtime.Fault?.Reason}");
             script.Until(
-                () => replica.Loop!.Counters.DigestDivergences > 0, $"replica {replica.Number} counts the divergence");
+                () => replica.Loop!.Shard.Counters.DigestDivergences > 0,
+                $"replica {replica.Number} counts the divergence");
             _ = script.Commit(replica.Number);
         }
     }

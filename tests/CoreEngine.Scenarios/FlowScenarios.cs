@@ -187,7 +187,7 @@ internal static class FlowScenarios
         script.World.RunFor(500 * Script.Millisecond);
         SimulatedReplica leader = script[1];
         int[] before = Committed(leader);
-        long turns = leader.Loop!.Counters.Turns;
+        long turns = leader.Loop!.Shard.Counters.Turns;
         long end = script.World.Now + (2 * Script.Second);
         while (script.World.Now < end)
         {
@@ -200,7 +200,7 @@ internal static class FlowScenarios
             after[i] -= before[i];
         }
 
-        return (after, leader.Loop!.Counters.Turns - turns);
+        return (after, leader.Loop!.Shard.Counters.Turns - turns);
     }
 
     private static int[] Committed(SimulatedReplica replica)

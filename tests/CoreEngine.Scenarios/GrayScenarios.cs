@@ -63,12 +63,12 @@ internal static class GrayScenarios
         RaftOptions options = full.Core.Options;
         full.Disk.BytesFree = 0;
         Receipt receipt = default;
-        for (int i = 0; i < 2000 && !full.Loop!.IsLogFull; i++)
+        for (int i = 0; i < 2000 && !full.Loop!.Shard.IsLogFull; i++)
         {
             receipt = script.Propose(1);
         }
 
-        script.Holds(full.Loop!.IsLogFull && full.IsLeader, $"the disk did not become full under its leader");
+        script.Holds(full.Loop!.Shard.IsLogFull && full.IsLeader, $"the disk did not become full under its leader");
         receipt = script.Propose(1);
         script.Holds(
             receipt.Refusal.Code == RefusalCode.LogFull, $"a proposal at the full leader ended as {receipt}");

@@ -149,7 +149,7 @@ internal static class LostStateScenarios
 
     private static void GiveUpASegment(Script script, SimulatedReplica holder, uint leader)
     {
-        for (int round = 0; holder.Loop!.Log.SegmentsDropped == 0; round++)
+        for (int round = 0; holder.Loop!.Shard.Log.SegmentsDropped == 0; round++)
         {
             script.Holds(round < 30, $"no segment is ever given up");
             script.Append(leader, Many);

@@ -86,11 +86,11 @@ internal static class ScrubScenarios
     /// <summary>The pass under way may be beyond the place; the next one is not.</summary>
     private static void UntilLookedAt(Script script, SimulatedReplica replica)
     {
-        long passes = replica.Loop!.Counters.ScrubPasses;
-        script.Until(() => replica.Loop!.Counters.ScrubPasses >= passes + 2, "everything was looked at");
+        long passes = replica.Loop!.Shard.Counters.ScrubPasses;
+        script.Until(() => replica.Loop!.Shard.Counters.ScrubPasses >= passes + 2, "everything was looked at");
         script.Until(
             () => replica.Loop!.Service<Scrubber>().Open == 0 && !replica.IsDamaged
-                && replica.Loop.Counters.DamageRepaired == replica.Loop.Counters.DamageFound,
+                && replica.Loop.Shard.Counters.DamageRepaired == replica.Loop.Shard.Counters.DamageFound,
             $"what was lost at replica {replica.Number} is made good");
     }
 

@@ -42,7 +42,7 @@ internal static class SnapshotScenarios
             script.Holds(
                 replica.Runtime.Snapshots.Restored == 1, $"replica {replica.Number} did not restore its snapshot");
             script.Holds(
-                replica.Loop!.Counters.Applied < Many, $"replica {replica.Number} applied its whole log again");
+                replica.Loop!.Shard.Counters.Applied < Many, $"replica {replica.Number} applied its whole log again");
             script.Holds(
                 replica.Runtime.Frontiers.Trimmed >= trimmed,
                 $"replica {replica.Number} begins at {replica.Runtime.Frontiers.Trimmed}, it was trimmed to {trimmed}");
@@ -97,9 +97,10 @@ internal static class SnapshotScenarios
         }
 
         script.Until(
-            () => All(script, static replica => replica.Loop!.Log.SegmentsDropped > 0), "every log gives up a segment");
+            () => All(script, static replica => replica.Loop!.Shard.Log.SegmentsDropped > 0),
+            "every log gives up a segment");
         script.Until(
-            () => All(script, static replica => replica.Loop!.Log.Segments.Count <= 3), "every log stays short");
+            () => All(script, static replica => replica.Loop!.Shard.Log.Segments.Count <= 3), "every log stays short");
         script.World.PowerCutAll();
         script.World.StartAll();
         foreach (SimulatedReplica replica in script.World.Replicas)

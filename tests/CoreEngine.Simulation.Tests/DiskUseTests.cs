@@ -27,7 +27,7 @@ public sealed class DiskUseTests
         for (int round = 0; round < 8; round++)
         {
             SimulatedReplica victim = world[(uint)random.Between(1, 4)];
-            WriteUntil(script, () => victim.Loop!.Log.Relocation.IsRunning);
+            WriteUntil(script, () => victim.Loop!.Shard.Log.Relocation.IsRunning);
             long end = world.Now + random.Between(0, 1L << (int)random.Between(18, 28));
             WriteUntil(script, () => world.Now >= end);
             if (random.Chance(1, 3))
@@ -43,7 +43,8 @@ public sealed class DiskUseTests
         }
 
         ExpectEverythingAfterRestart(script);
-        Assert.All(world.Replicas.ToArray(), replica => Assert.True(replica.Loop!.Log.Segments.Oldest.Sequence > 1));
+        Assert.All(
+            world.Replicas.ToArray(), replica => Assert.True(replica.Loop!.Shard.Log.Segments.Oldest.Sequence > 1));
     }
 
     [Fact]
@@ -51,7 +52,7 @@ public sealed class DiskUseTests
     {
         using var script = Start(seed: 1, snapshots: false);
         SimulatedReplica victim = script[2];
-        SegmentedLog log = victim.Loop!.Log;
+        SegmentedLog log = victim.Loop!.Shard.Log;
         WriteUntil(script, () => log.SegmentsDropped > 0);
         Assert.True(log.Index.TryFind(1, 5, out LogPiece piece) && piece.CopiesFrom > 0);
         Assert.True(log.Segments.TryFind(piece.BatchLsn, out SegmentEntry segment));
@@ -64,7 +65,7 @@ public sealed class DiskUseTests
         Assert.True(victim.Runtime.Suffix.Holes.Touches(5, 5));
         script.Until(() => !victim.IsDamaged, "the entries are fetched");
         ExpectEverythingAfterRestart(script);
-        WriteUntil(script, () => victim.Loop!.Log.Segments.Oldest.Sequence > segment.Sequence);
+        WriteUntil(script, () => victim.Loop!.Shard.Log.Segments.Oldest.Sequence > segment.Sequence);
         ExpectEverythingAfterRestart(script);
     }
 
@@ -80,7 +81,7 @@ public sealed class DiskUseTests
         script.Cut(1, 3);
         script.EntriesToAll();
         ulong uncommitted = old.Core.LastIndex;
-        for (ulong value = 1; old.Loop!.Log.SegmentsDropped == 0; value++)
+        for (ulong value = 1; old.Loop!.Shard.Log.SegmentsDropped == 0; value++)
         {
             Assert.InRange(value, 1UL, 5000UL);
             Task<Receipt> write = old.ProposeTo(OtherGroups.Local, value);
@@ -104,13 +105,13 @@ public sealed class DiskUseTests
         using var script = Script.Started(new WorldOptions { Seed = 1, Snapshots = new SnapshotOptions() });
         SimulatedReplica full = script[2];
         full.Disk.BytesFree = 0;
-        WriteUntil(script, () => script[1].Loop!.Log.Segments.Newest.Sequence > 4);
-        Assert.False(full.Loop!.Log.IsExhausted);
-        Assert.True(full.Loop.Log.IsOnReserve);
+        WriteUntil(script, () => script[1].Loop!.Shard.Log.Segments.Newest.Sequence > 4);
+        Assert.False(full.Loop!.Shard.Log.IsExhausted);
+        Assert.True(full.Loop.Shard.Log.IsOnReserve);
 
         // Space for one segment is enough to go on indefinitely.
         (full.Disk.BytesFree, full.Disk.RecyclesWhenFull) = (script.World.Options.SegmentBytes, true);
-        WriteUntil(script, () => full.Loop.Log.Segments.Newest.Sequence > 6);
+        WriteUntil(script, () => full.Loop.Shard.Log.Segments.Newest.Sequence > 6);
         script.UntilEqual();
     }
 

@@ -120,7 +120,7 @@ public sealed class StallExplainerTests
         using (Script script = Started())
         {
             script[1].Disk.BytesFree = 0;
-            for (int i = 0; i < 2000 && !script[1].Loop!.IsLogFull; i++)
+            for (int i = 0; i < 2000 && !script[1].Loop!.Shard.IsLogFull; i++)
             {
                 _ = script.Propose(1);
             }

@@ -37,7 +37,7 @@ public sealed class ThousandsOfGroupsTests
     public void ATurn_SendsNoMoreHeartbeatsThanItCanReceiveRepliesTo()
     {
         using Script script = Started(NeverMs);
-        LoopCounters counters = script[1].Loop!.Counters;
+        LoopCounters counters = script[1].Loop!.Shard.Counters;
         script[1].PausedUntil = script[2].PausedUntil = script[3].PausedUntil = script.World.Now + Script.Second;
         script.World.RunFor(600 * Millisecond);
         long sent = counters.FramesSent;

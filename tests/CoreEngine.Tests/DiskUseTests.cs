@@ -64,7 +64,7 @@ public sealed class DiskUseTests : IDisposable
             }
 
             // Four segments of slack, twice the live state (below 1 MiB), the oldest and the newest segment.
-            await UntilAsync(() => engine.Host.Loop.Log.HeldBytes <= 8 * MiB);
+            await UntilAsync(() => engine.Host.Loop.Shard.Log.HeldBytes <= 8 * MiB);
             await UntilAsync(() => quiet.Runtime.Snapshots.Taken > 0);
             Assert.Equal(0UL, snapshotless.Frontiers.Trimmed);
             await VerifyAsync(await OpenAsync(engine, new() { Group = 2 }));
@@ -86,7 +86,7 @@ public sealed class DiskUseTests : IDisposable
             await WriteAsync(groups[i % groups.Length], 1);
         }
 
-        Assert.InRange(engine.Host.Loop.Log.Relocation.BytesCopied, 0, 8 * MiB);
+        Assert.InRange(engine.Host.Loop.Shard.Log.Relocation.BytesCopied, 0, 8 * MiB);
     }
 
     [Fact]
@@ -104,8 +104,8 @@ public sealed class DiskUseTests : IDisposable
         await WriteAsync(groups[0], 5, 100);
         await WriteAsync(groups[1], 5, 100);
         await WriteAsync(cluster.Group(1), 80);
-        await UntilAsync(() => cluster.Engine(1).Host.Loop.Log.SegmentsDropped > 2);
-        await UntilAsync(() => cluster.Engine(2).Host.Loop.Log.SegmentsDropped > 2);
+        await UntilAsync(() => cluster.Engine(1).Host.Loop.Shard.Log.SegmentsDropped > 2);
+        await UntilAsync(() => cluster.Engine(2).Host.Loop.Shard.Log.SegmentsDropped > 2);
 
         await cluster.StartAsync(3);
         await VerifyAsync(await OpenAsync(cluster.Engine(3), quiet[0]));
@@ -194,7 +194,7 @@ public sealed class DiskUseTests : IDisposable
         await using Engine engine = await OpenAsync();
         Group group = await OpenAsync(engine, NoSnapshots);
         await WriteAsync(group, 1);
-        await UntilAsync(() => engine.Host.Loop.Log.SpareSegmentCount == 2);
+        await UntilAsync(() => engine.Host.Loop.Shard.Log.SpareSegmentCount == 2);
         volume.Fill(except: LogFormat.PageBytes);
 
         Assert.Equal(RefusalCode.SnapshotFailed, (await group.SnapshotAsync()).Refusal.Code);

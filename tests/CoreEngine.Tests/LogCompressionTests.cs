@@ -65,7 +65,7 @@ public sealed class LogCompressionTests
     }
 
     private static ulong Compressed(Cluster cluster, uint replica) =>
-        cluster.Engine(replica).Host.Loop.Log.Compression.Segments;
+        cluster.Engine(replica).Host.Loop.Shard.Log.Compression.Segments;
 
     /// <summary>The machine has taken in every command there ever was, in the one order.</summary>
     private static async Task CheckAsync(Cluster cluster, uint replica, Receipt last)

@@ -53,7 +53,7 @@ public sealed class SnapshotTests
             Assert.True(taken.IsTaken, taken.ToString());
         }
 
-        ColdPool<AlignedSlab> slabs = cluster.Engine(1).Host.Loop.Snapshots.StreamSlabs;
+        ColdPool<AlignedSlab> slabs = cluster.Engine(1).Host.Loop.Shard.Snapshots.StreamSlabs;
         Assert.Equal(2 * Snapshots, slabs.Rented);
         Assert.Equal(2, slabs.Made);
         await cluster.StopAsync(1);

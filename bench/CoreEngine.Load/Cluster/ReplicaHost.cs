@@ -70,7 +70,7 @@ internal sealed class ReplicaHost
             Group[] groups = await Task.WhenAll(machines.Select(
                 (machine, i) => OpenAsync(engine, machine, i, settings)));
             double groupsMs = Stopwatch.GetElapsedTime(started).TotalMilliseconds;
-            SegmentedLog log = engine.Host.Loop.Log;
+            SegmentedLog log = engine.Host.Loop.Shard.Log;
             long logBytes = (long)(log.DurableEnd - log.Segments.Oldest.Base);
             var opening = new ReplicaOpening(engineMs, groupsMs, before, resident, logBytes);
             var host = new ReplicaHost(engine, groups, opening, settings, output);
@@ -91,7 +91,7 @@ internal sealed class ReplicaHost
         const int Lanes = 2;
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         long deadline = Environment.TickCount64 + (long)LeadPatience.TotalMilliseconds;
-        ITransport transport = engine.Host.Loop.Transport;
+        ITransport transport = engine.Host.Loop.Shard.Transport;
         bool isAlone = settings.Shape.Groups == 1;
         while (!isAlone && OpenedBy(transport) < Lanes * engine.Host.Options.Peers.Count)
         {
@@ -246,7 +246,7 @@ internal sealed class ReplicaHost
 
     private ReplicaIdle Idle(double seconds, bool collects)
     {
-        LoopCounters counters = _engine.Host.Loop.Counters;
+        LoopCounters counters = _engine.Host.Loop.Shard.Counters;
         long frames = Volatile.Read(ref counters.FramesSent);
         long beats = Volatile.Read(ref counters.BeatsSent);
         Counters before = Counters.AtStart();
@@ -446,7 +446,7 @@ internal sealed class ReplicaHost
         ulong sum = 0;
         foreach (EngineShard shard in engine.Host.Shards)
         {
-            sum += shard.Loop.Log.BatchesDurable;
+            sum += shard.Loop.Shard.Log.BatchesDurable;
         }
 
         return (long)sum;
@@ -470,8 +470,8 @@ internal sealed class ReplicaHost
             _settings.Shape.IsInMemory ? MemoryRing.Durability : _group.Durability,
             _engine.Backends,
             (_group.Fault ?? _engine.Fault)?.Reason,
-            _engine.Host.Loop.Log.SegmentsZeroed,
-            _engine.Host.Loop.Log.SegmentsRecycled,
+            _engine.Host.Loop.Shard.Log.SegmentsZeroed,
+            _engine.Host.Loop.Shard.Log.SegmentsRecycled,
             JitInfo.GetCompilationTime().TotalMilliseconds);
     }
 

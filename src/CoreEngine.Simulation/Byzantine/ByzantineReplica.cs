@@ -154,8 +154,8 @@ internal sealed class ByzantineReplica : IDisposable
         {
             IsRunning = false;
             Endpoint.Dispose();
-            Loop.Log.Dispose();
-            Loop.Snapshots.Dispose();
+            Loop.Shard.Log.Dispose();
+            Loop.Shard.Snapshots.Dispose();
         }
     }
 

@@ -143,11 +143,11 @@ internal sealed class DocumentPart
         }
         catch (EngineOpenException damage) when (damage.IsDamage)
         {
-            DiskMishaps mishaps = world[loop.Replica].Disk.Mishaps;
+            DiskMishaps mishaps = world[loop.Shard.Replica].Disk.Mishaps;
             world.Check(
                 Monitor.Recovery,
                 mishaps.WasHarmed || mishaps.HasFailedReads,
-                $"replica {loop.Replica} discards a document on an intact disk: {damage.Message}");
+                $"replica {loop.Shard.Replica} discards a document on an intact disk: {damage.Message}");
             return GroupOpening.Create(
                 loop, recovered, request with { Options = local with { BeginsAnew = true } }, membership);
         }

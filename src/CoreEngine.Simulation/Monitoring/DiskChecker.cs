@@ -19,7 +19,7 @@ internal sealed class DiskChecker(World world)
     /// <summary>Measures after each new segment.</summary>
     internal void Observe(SimulatedReplica replica)
     {
-        SegmentedLog log = replica.Loop!.Log;
+        SegmentedLog log = replica.Loop!.Shard.Log;
         ref (int Life, ulong Segment, int TimesOver) seen = ref _seen[replica.Number];
         if (seen.Segment == log.Segments.Newest.Sequence)
         {
@@ -31,7 +31,7 @@ internal sealed class DiskChecker(World world)
         long recycled = int.Max(0, log.SpareSegmentCount - 2) * log.SegmentBytes;
         long used = disk.Names.Sum(name => disk.Find(name)!.Length) - recycled;
         long live = log.Index.Lines.Sum(line =>
-            line.BytesAfter(line.Trimmed) + (replica.Loop.Snapshots.Newest(line.Group)?.Manifest.FileBytes ?? 0));
+            line.BytesAfter(line.Trimmed) + (replica.Loop.Shard.Snapshots.Newest(line.Group)?.Manifest.FileBytes ?? 0));
         long bound = (FixedSegments * log.SegmentBytes) + (4 * live);
 
         // Corrupt entries cannot be copied before they are repaired.

@@ -62,7 +62,7 @@ internal sealed class RepairChecker(World world)
 
         was = isDamaged;
         CheckFound(replica);
-        long scrubbed = replica.Loop!.Counters.DamageRepaired;
+        long scrubbed = replica.Loop!.Shard.Counters.DamageRepaired;
         if (scrubbed != _scrubbed[replica.Number])
         {
             _scrubbed[replica.Number] = scrubbed;
@@ -74,7 +74,7 @@ internal sealed class RepairChecker(World world)
     /// <summary>Who looks for rot finds it where there is some, and nowhere else.</summary>
     private void CheckFound(SimulatedReplica replica)
     {
-        long found = replica.Loop!.Counters.DamageFound;
+        long found = replica.Loop!.Shard.Counters.DamageFound;
         if (found != _found[replica.Number])
         {
             _found[replica.Number] = found;

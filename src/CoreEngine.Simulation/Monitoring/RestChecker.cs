@@ -130,7 +130,7 @@ internal sealed class RestChecker(World world)
             $"replica {replica.Number} leads term {core.Term} while quiescent, and {lagging} followers lag");
     }
 
-    private ulong LifeOf(uint replica) => (1UL << 32) | world[replica].Loop!.Life;
+    private ulong LifeOf(uint replica) => (1UL << 32) | world[replica].Loop!.Shard.Life;
 
     private ref long BeatOf(uint at, uint from) => ref _beats[(at * (uint)(world.Options.Replicas + 1)) + from];
 }

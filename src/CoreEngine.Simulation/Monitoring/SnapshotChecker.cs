@@ -25,7 +25,7 @@ internal sealed class SnapshotChecker(World world)
         bool isNew = life != replica.Life;
         (taken, restored, installed, dropped) = isNew ? (0, 0, 0, 0) : (taken, restored, installed, dropped);
         var now = (replica.Life, group.Frontiers.Trimmed, group.Snapshots.Taken, group.Snapshots.Restored,
-            group.Snapshots.Installed, replica.Loop!.Log.SegmentsDropped);
+            group.Snapshots.Installed, replica.Loop!.Shard.Log.SegmentsDropped);
         _seen[replica.Number] = now;
         if (now.Trimmed != 0 && (isNew || now.Trimmed != trimmed))
         {
@@ -40,7 +40,7 @@ internal sealed class SnapshotChecker(World world)
         RareStates rare = world.Monitors.Rare;
         rare.Sometimes(RareState.SnapshotTaken, now.Taken > taken);
         rare.Sometimes(RareState.SegmentGivenUp, now.SegmentsDropped > dropped);
-        SegmentedLog log = replica.Loop!.Log;
+        SegmentedLog log = replica.Loop!.Shard.Log;
         bool isCompressed = !isNew && log.Compression.Segments > _compressed[replica.Number];
         _compressed[replica.Number] = log.Compression.Segments;
         rare.Sometimes(RareState.SegmentCompressed, isCompressed);

@@ -26,7 +26,7 @@ internal sealed class GroupBackup(EngineShard shard, GroupRuntime group)
     internal async ValueTask PrepareAsync(bool allowStale, CancellationToken cancellationToken)
     {
         var handle = new Group(group);
-        bool isWitness = group.Configuration.Find(shard.Loop.Replica) is { Kind: MemberKind.Witness };
+        bool isWitness = group.Configuration.Find(shard.Loop.Shard.Replica) is { Kind: MemberKind.Witness };
         EngineBackup.ThrowIfRefused(group, isWitness ? new Refusal(RefusalCode.WitnessServesNothing) : default);
         if (!allowStale || Kind == ItemKind.HotStuff)
         {
@@ -97,7 +97,8 @@ internal sealed class GroupBackup(EngineShard shard, GroupRuntime group)
         int file = -1;
         for (int attempt = 0; file < 0; attempt++)
         {
-            SnapshotFile? newest = await EngineBackup.OnShardAsync(loop, () => loop.Snapshots.Newest(group.Number))
+            SnapshotFile? newest = await EngineBackup.OnShardAsync(
+                loop, () => loop.Shard.Snapshots.Newest(group.Number))
                 .WaitAsync(cancellationToken).ConfigureAwait(false);
             Require(newest is not null && attempt < OpenAttemptsMax);
             file = io.Run(new IoOp(IoKind.Open, IoFlags.ReadOnly, 0, 0, 0, 0, newest!.Name));

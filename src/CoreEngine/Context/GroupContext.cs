@@ -48,8 +48,7 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>The core moves E, D and C; the applier moves A.</summary>
     internal Frontiers Frontiers { get; } = setup.Frontiers;
 
-    /// <summary>What the core asked for in this turn. Lent by the shard while the group takes part in it: see
-    /// <c>EngineLoop.Activate</c>.</summary>
+    /// <summary>What the core asked for in this turn. The shard lends it while the group is active.</summary>
     internal Outputs Outputs
     {
         get

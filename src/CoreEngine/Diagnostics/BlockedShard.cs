@@ -3,7 +3,6 @@ using System.Threading;
 using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
-using CoreEngine.Loop;
 
 namespace CoreEngine.Diagnostics;
 
@@ -17,26 +16,27 @@ internal static class BlockedShard
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
 
     /// <summary>Names the application code on the shard's thread; null if there is none.</summary>
-    internal static string? Describe(EngineLoop loop) =>
-        loop.Calls.Inline is { } group ? Describe(group) : loop.Completions.InlineSince != 0 ? ContinuationText : null;
+    internal static string? Describe(ShardContext shard) =>
+        shard.Calls.Inline is { } group ? Describe(group)
+        : shard.Completions.InlineSince != 0 ? ContinuationText : null;
 
     internal static string Describe(GroupContext group) =>
         $"Apply, Capture or a query of group '{group.Name}' is blocking the shard's own thread, so no call on this "
         + "shard completes or times out; a state machine that can block must return false from InlineSafe";
 
     /// <summary>Logs each call that blocks for a second or more, once.</summary>
-    internal static Timer Watch(EngineLoop loop)
+    internal static Timer Watch(ShardContext shard)
     {
         long reported = 0;
         return new Timer(Check, null, Period, Period);
 
         void Check(object? state)
         {
-            long since = loop.Calls.Inline?.InlineSince ?? loop.Completions.InlineSince;
+            long since = shard.Calls.Inline?.InlineSince ?? shard.Completions.InlineSince;
             if (since != 0 && MonotonicClock.Now() - since >= ShardContext.Nanoseconds(Period)
-                && Interlocked.Exchange(ref reported, since) != since && Describe(loop) is { } text)
+                && Interlocked.Exchange(ref reported, since) != since && Describe(shard) is { } text)
             {
-                loop.Options.Report(LogEvent.ApplicationBlocked, text);
+                shard.Options.Report(LogEvent.ApplicationBlocked, text);
             }
         }
     }

@@ -40,13 +40,13 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
     internal EngineMeter(EngineLoop loop, int shard, ShardStorage storage)
     {
         _loop = loop;
-        string replica = loop.Replica.ToString(CultureInfo.InvariantCulture);
+        string replica = loop.Shard.Replica.ToString(CultureInfo.InvariantCulture);
         KeyValuePair<string, object?>[] tags = [new("replica", replica), new("shard", shard)];
         _tags = [new("replica.id", replica), new("shard.id", shard)];
         _meter = new Meter(Engine.MeterName, null, tags);
-        var publisher = new SamplePublisher(loop.Options, _meter, _tags);
+        var publisher = new SamplePublisher(loop.Shard.Options, _meter, _tags);
         _samples = new SampleQueue(publisher.Publish);
-        loop.Shard.Monitor = _monitor = new CallMonitor(publisher, _samples, loop.Options.TraceSampleRatio);
+        loop.Shard.Monitor = _monitor = new CallMonitor(publisher, _samples, loop.Shard.Options.TraceSampleRatio);
         loop.Latencies = new LatencyTaps(
             ns => _monitor.Record(Operation.Flush, ns), ns => _monitor.Record(Operation.Commit, ns));
         AddCalls();
@@ -66,7 +66,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
     /// <summary>The other members of the shard's groups.</summary>
     internal IEnumerable<ReplicaStatus> Peers => _groups.Where(static group => !group.Options.IsLocal)
         .SelectMany(static group => group.Configuration.Members.ToArray(), static (_, member) => member.Replica)
-        .Except([_loop.Replica]).Select(_loop.PeerMonitor!.StatusOf);
+        .Except([_loop.Shard.Replica]).Select(_loop.PeerMonitor!.StatusOf);
 
     /// <summary>The shard's thread: a group takes part.</summary>
     internal void Add(GroupRuntime group) => _groups = [.. _groups, group];
@@ -80,8 +80,8 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
     {
         if (Interlocked.Decrement(ref _owners) == 0)
         {
-            _loop.Calls.Begin(this, "a metrics listener", null);
-            _loop.Workers.Run(this);
+            _loop.Shard.Calls.Begin(this, "a metrics listener", null);
+            _loop.Shard.Workers.Run(this);
         }
     }
 
@@ -95,10 +95,11 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         }
         catch (Exception error)
         {
-            _loop.Options.Report(LogEvent.CallbackFailed, $"a metrics listener threw at shutdown: {error.Message}");
+            _loop.Shard.Options.Report(
+                LogEvent.CallbackFailed, $"a metrics listener threw at shutdown: {error.Message}");
         }
 
-        _loop.Calls.End(this);
+        _loop.Shard.Calls.End(this);
     }
 
     private void AddCalls()
@@ -111,9 +112,9 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
 
     private void AddGroups()
     {
-        Count("coreengine.elections", "Campaigns of this replica.", () => _loop.Counters.Elections);
-        Count("coreengine.view_changes", "Terms that this replica entered.", () => _loop.Counters.ViewChanges);
-        Count("coreengine.read.rounds", "ReadIndex rounds of this replica.", () => _loop.Counters.ReadRounds);
+        Count("coreengine.elections", "Campaigns of this replica.", () => _loop.Shard.Counters.Elections);
+        Count("coreengine.view_changes", "Terms that this replica entered.", () => _loop.Shard.Counters.ViewChanges);
+        Count("coreengine.read.rounds", "ReadIndex rounds of this replica.", () => _loop.Shard.Counters.ReadRounds);
         Gauge(
             "coreengine.lag.replication",
             "{entry}",
@@ -162,14 +163,14 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
 
     private void AddShard()
     {
-        LoopCounters counters = _loop.Counters;
+        LoopCounters counters = _loop.Shard.Counters;
         Count("coreengine.proposals", "Proposals taken into the log here.", () => counters.Proposals);
         Count("coreengine.applied", "Entries applied to state machines.", () => counters.Applied);
         Count("coreengine.conflicts", "Proposals overwritten by another leader's entries.", () => counters.Superseded);
         Count("coreengine.frames.sent", "Frames sent to other replicas.", () => counters.FramesSent);
         Count("coreengine.frames.dropped", "Frames that a full link did not take.", () => counters.FramesDropped);
         Count("coreengine.handshakes.refused", "Connections refused before they carried a frame; the log says why.",
-            () => _loop.Transport.HandshakesRefused);
+            () => _loop.Shard.Transport.HandshakesRefused);
         Count("coreengine.messages.stale", "Messages of an older term or round.", () => counters.MessagesStale);
         Count("coreengine.messages.malformed", "Malformed messages.", () => counters.MessagesMalformed);
         Count("coreengine.snapshot.bytes.captured", "Bytes of the snapshots taken here, before compression.",
@@ -195,13 +196,14 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         Gauge("coreengine.queue.bytes", "By", "Bytes of queued proposals.",
             () => MaxOf(static group => group.Queue.Bytes));
         Count("coreengine.log.segments.compressed", "Files of old segments that were replaced by compressed ones.",
-            () => (long)_loop.Log.Compression.Segments);
+            () => (long)_loop.Shard.Log.Compression.Segments);
         Count("coreengine.log.bytes.saved", "Disk space saved by segment compression.",
-            () => _loop.Log.Compression.BytesSaved);
-        Count("coreengine.log.writes", "Durable writes that have completed.", () => (long)_loop.Log.BatchesDurable);
-        Gauge("coreengine.log.in_flight", "{write}", "Writes in flight.", () => _loop.Log.InFlight);
+            () => _loop.Shard.Log.Compression.BytesSaved);
+        Count(
+            "coreengine.log.writes", "Durable writes that have completed.", () => (long)_loop.Shard.Log.BatchesDurable);
+        Gauge("coreengine.log.in_flight", "{write}", "Writes in flight.", () => _loop.Shard.Log.InFlight);
         Gauge("coreengine.log.full", "1", "1 if the disk has no space for another segment.",
-            () => _loop.IsLogFull ? 1 : 0);
+            () => _loop.Shard.IsLogFull ? 1 : 0);
     }
 
     private Measurement<long>[] Fallbacks(ShardStorage storage) =>
@@ -240,7 +242,8 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         }
     }
 
-    private static bool IsStalled(GroupRuntime group) => StallExplainer.Explain(group, MonotonicClock.Now()).Failing
+    private static bool IsStalled(GroupRuntime group) =>
+        StallExplainer.Explain(group.Context, MonotonicClock.Now()).Failing
         is not (ProgressCondition.None or ProgressCondition.Stopped);
 
     private static bool IsLeader(CoreStatus status) => status.Role == Role.Leader;

@@ -2,7 +2,6 @@ using System;
 using System.Linq;
 using CoreEngine.Context;
 using CoreEngine.IO;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 
@@ -35,7 +34,7 @@ internal readonly record struct StallPatience(long HearNs, long LeadNs, long App
 internal static class StallExplainer
 {
     /// <summary>The report for a group at a time of its own monotonic clock.</summary>
-    internal static ProgressReport Explain(GroupRuntime group, long nowNs)
+    internal static ProgressReport Explain(GroupContext group, long nowNs)
     {
         EngineFault? fault = group.Fault;
         (FrontierValues at, CoreStatus status, ProgressSample notes) = group.View.ReadAll();
@@ -45,7 +44,7 @@ internal static class StallExplainer
         }
 
         StallPatience patience = StallPatience.Of(group.EngineOptions);
-        ShardContext shard = group.Context.Shard;
+        ShardContext shard = group.Shard;
         GroupContext? inline = shard.Calls.Inline;
         long blockedSince = inline?.InlineSince ?? shard.Completions.InlineSince;
         (ProgressCondition failing, long since) = Find(status, notes, blockedSince, patience, nowNs);
@@ -55,17 +54,17 @@ internal static class StallExplainer
             return Report(failing, nowNs - since, text);
         }
 
-        if (group.Context.Problems.TryGetValue(LogEvent.ReplicaPaused, out string? pause))
+        if (group.Problems.TryGetValue(LogEvent.ReplicaPaused, out string? pause))
         {
             return Report(ProgressCondition.Apply, failing == ProgressCondition.Apply ? nowNs - since : 0, pause);
         }
 
         ulong missing = notes.Core.MissingInitialMembers;
-        string? conflict = group.Configuration.Epoch == 0 ? group.Context.BootstrapConflict : null;
+        string? conflict = group.Configuration.Epoch == 0 ? group.BootstrapConflict : null;
         bool isBootstrapping = missing != 0 || conflict is not null;
         if (isBootstrapping && failing is ProgressCondition.Quorum or ProgressCondition.Authority)
         {
-            string?[] causes = [conflict, missing != 0 ? BootstrapWait.Describe(group.Context, missing) : null];
+            string?[] causes = [conflict, missing != 0 ? BootstrapWait.Describe(group, missing) : null];
             return Report(failing, nowNs - since, string.Join("; ", causes.OfType<string>()));
         }
 

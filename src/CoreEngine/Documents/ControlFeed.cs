@@ -15,7 +15,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     private const long SavePauseNs = 250_000_000;
     private const long SavePausePerDocumentNs = 100_000;
 
-    private readonly ControlMembers _members = new(loop, control);
+    private readonly ControlMembers _members = new(loop.Shard, control);
     private readonly ControlMachine _machine = (ControlMachine)control.Machine;
     private readonly List<ControlLink> _otherShards = [];
     private ControlState? _state;
@@ -33,7 +33,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     /// <summary>A snapshot holds all members, actors and registrations that were applied.</summary>
     internal bool IsSaved => _index == _machine.State.Index && _unsaved <= SavedIndex;
 
-    private ulong SavedIndex => loop.Snapshots.Newest(control.Number)?.Manifest.Index ?? 0;
+    private ulong SavedIndex => loop.Shard.Snapshots.Newest(control.Number)?.Manifest.Index ?? 0;
 
     /// <summary>Monotonic nanoseconds.</summary>
     internal long DeadlineNs => long.Min(_members.DeadlineNs, _unsaved == 0 ? long.MaxValue : _saveAtNs);
@@ -58,7 +58,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
             Follow(state);
         }
 
-        if (_unsaved != 0 && loop.Now >= _saveAtNs)
+        if (_unsaved != 0 && loop.Shard.Now >= _saveAtNs)
         {
             Save(state);
         }
@@ -75,7 +75,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
 
         if (fences != _fences || counts != _counts)
         {
-            _saveAtNs = _unsaved == 0 ? loop.Now + PauseFor(state) : _saveAtNs;
+            _saveAtNs = _unsaved == 0 ? loop.Shard.Now + PauseFor(state) : _saveAtNs;
             _unsaved = state.Index;
         }
 
@@ -88,7 +88,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
         _machine.Changed.Clear();
         turns.WakeAwaitingControl();
         _otherShards.ForEach(static shard => shard.Signal());
-        if (PartitionsRegistered is { } registered && DocumentPartitions.AnyIn(state, loop.Options.Shards))
+        if (PartitionsRegistered is { } registered && DocumentPartitions.AnyIn(state, loop.Shard.Options.Shards))
         {
             PartitionsRegistered = null;
             registered();
@@ -106,7 +106,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
         control.Snapshots.Ask(null);
 
         // The next look only confirms the snapshot, unless it failed or there is more to save.
-        _saveAtNs = loop.Now + (4 * PauseFor(state));
+        _saveAtNs = loop.Shard.Now + (4 * PauseFor(state));
     }
 
     private static long PauseFor(ControlState state) => SavePauseNs + (state.Documents * SavePausePerDocumentNs);

@@ -30,9 +30,9 @@ internal sealed class ControlLink
     internal ControlLink(EngineLoop loop, GroupRuntime control, bool isHere)
     {
         (_loop, _control, _isHere, _follow) = (loop, control, isHere, Follow);
-        long heartbeatNs = ShardContext.Nanoseconds(loop.Options.Heartbeat);
-        _dialAtNs = loop.FreshNow() + (DialHeartbeats * heartbeatNs);
-        _connectByNs = loop.FreshNow() + (ConnectHeartbeats * heartbeatNs);
+        long heartbeatNs = ShardContext.Nanoseconds(loop.Shard.Options.Heartbeat);
+        _dialAtNs = loop.Shard.FreshNow() + (DialHeartbeats * heartbeatNs);
+        _connectByNs = loop.Shard.FreshNow() + (ConnectHeartbeats * heartbeatNs);
         if (!isHere)
         {
             Follow();
@@ -49,11 +49,11 @@ internal sealed class ControlLink
         _isAnswerWanted = true;
         if (!IsMajorityLinked())
         {
-            return _loop.Now < _connectByNs;
+            return _loop.Shard.Now < _connectByNs;
         }
 
         return _control.View.Read().Status.Leader != 0
-            || _loop.Now < _loop.Shard.LinksChangedNs + _loop.LeaderlessPatienceNs;
+            || _loop.Shard.Now < _loop.Shard.LinksChangedNs + _loop.Shard.LeaderlessPatienceNs;
     }
 
     /// <summary>Any thread: the control group has applied commands in another shard.</summary>
@@ -67,7 +67,7 @@ internal sealed class ControlLink
 
     internal void Turn()
     {
-        if (_loop.Now >= DeadlineNs)
+        if (_loop.Shard.Now >= DeadlineNs)
         {
             _dialAtNs = long.MaxValue;
             DialMembers();
@@ -92,7 +92,7 @@ internal sealed class ControlLink
         foreach (ConfigurationMember member in _control.Configuration.Members)
         {
             voters += member.IsVoter ? 1 : 0;
-            linked += member.IsVoter && (member.Replica == _loop.Replica || _loop.Peers.IsLinked(member.Replica))
+            linked += member.IsVoter && (member.Replica == _loop.Shard.Replica || _loop.Peers.IsLinked(member.Replica))
                 ? 1
                 : 0;
         }
@@ -106,9 +106,9 @@ internal sealed class ControlLink
     {
         foreach (ConfigurationMember member in IsMajorityLinked() ? default : _control.Configuration.Members)
         {
-            if (member.Replica < _loop.Replica && !_loop.Peers.IsLinked(member.Replica))
+            if (member.Replica < _loop.Shard.Replica && !_loop.Peers.IsLinked(member.Replica))
             {
-                _loop.Transport.CallPeer(member.Replica);
+                _loop.Shard.Transport.CallPeer(member.Replica);
             }
         }
     }

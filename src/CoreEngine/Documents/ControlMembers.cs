@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Crdt.Control;
@@ -9,9 +10,9 @@ namespace CoreEngine.Documents;
 /// <summary>Tells the control group who its members are, since its machine does not see configurations: whoever leads
 /// does so after each change of them.</summary>
 /// <remarks>Shard's thread only.</remarks>
-internal sealed class ControlMembers(EngineLoop loop, GroupRuntime control)
+internal sealed class ControlMembers(ShardContext shard, GroupRuntime control)
 {
-    private readonly ControlQuestion _question = new(loop, control);
+    private readonly ControlQuestion _question = new(shard, control);
 
     /// <summary>When it wants to turn next. Monotonic nanoseconds.</summary>
     internal long DeadlineNs => _question.DeadlineNs;

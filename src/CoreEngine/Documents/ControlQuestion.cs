@@ -1,4 +1,5 @@
 using System.Collections.Generic;
+using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Control;
@@ -11,7 +12,7 @@ namespace CoreEngine.Documents;
 /// A proposal that is handed to a leader and lost is decided by its timeout only, after many seconds: the question is
 /// put again before that, and late answers are passed over. Shard's thread only; nothing blocks.
 /// </remarks>
-internal sealed class ControlQuestion(EngineLoop loop, GroupRuntime control)
+internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
 {
     /// <summary>Proposals of one question that may be undecided at a time.</summary>
     private const int UndecidedMax = 8;
@@ -51,7 +52,7 @@ internal sealed class ControlQuestion(EngineLoop loop, GroupRuntime control)
 
         if (_asked is not { } asked)
         {
-            if (loop.Now >= _againNs)
+            if (shard.Now >= _againNs)
             {
                 Propose();
             }
@@ -61,7 +62,7 @@ internal sealed class ControlQuestion(EngineLoop loop, GroupRuntime control)
 
         if (!control.Slots.TryTake(asked, _reply, out Receipt receipt))
         {
-            if (loop.Now >= _lateNs && _late.Count < UndecidedMax)
+            if (shard.Now >= _lateNs && _late.Count < UndecidedMax)
             {
                 _late.Add(asked);
                 Propose();
@@ -99,9 +100,9 @@ internal sealed class ControlQuestion(EngineLoop loop, GroupRuntime control)
     private void Propose()
     {
         _asked = control.Inbox.TryEnqueue(_command, out ProposalTicket ticket, out _) ? ticket : null;
-        _lateNs = loop.Now + (2 * loop.Options.ElectionMax.Ticks * 100);
+        _lateNs = shard.Now + (2 * shard.Options.ElectionMax.Ticks * 100);
         _againNs = Soon();
     }
 
-    private long Soon() => loop.Now + (loop.Options.Heartbeat.Ticks * 100);
+    private long Soon() => shard.Now + (shard.Options.Heartbeat.Ticks * 100);
 }

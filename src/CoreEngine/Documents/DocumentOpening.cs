@@ -27,7 +27,7 @@ internal sealed class DocumentOpening(
     internal bool OwnsLog => _started is { IsCompleted: false } || _log is not null;
 
     /// <summary>Local data is being loaded, which depends on no other replica and has no timeout.</summary>
-    internal bool IsRecovering => _started is not null && _document is null && !Shard.Loop.IsLogFull;
+    internal bool IsRecovering => _started is not null && _document is null && !Shard.Loop.Shard.IsLogFull;
 
     /// <summary>Advances while data arrives from other replicas, unless more data would not help.</summary>
     internal ulong Progress => _document is { Keeper.AwaitsAllMembers: false } ? _log!.Frontiers.Applied : 0;
@@ -91,22 +91,22 @@ internal sealed class DocumentOpening(
         var document = new DocumentReplication(loop, log, control, settings)
         {
             Rights = new RightsLease(
-                loop, new Group(control), (DocumentMachine)log.Machine, options.RightsLease, clock),
+                loop.Shard, new Group(control), (DocumentMachine)log.Machine, options.RightsLease, clock),
         };
         document.Keeper = new DocumentKeeper(new KeeperPort(loop, control, document), new KeeperOptions(
             document.Number,
             document.Name,
-            loop.Replica,
+            loop.Shard.Replica,
             incarnation,
             log.Context.BootId,
             options.ReportEvery.Ticks * 100,
-            loop.Options.Heartbeat.Ticks * 100,
-            loop.Options.ElectionMax.Ticks * 100)
+            loop.Shard.Options.Heartbeat.Ticks * 100,
+            loop.Shard.Options.ElectionMax.Ticks * 100)
         {
             IsReserved = document.Machine.Directory is not null,
             WasDiscarded = log.Options.BeginsAnew,
         });
-        foreach (Peer peer in loop.Options.Peers)
+        foreach (Peer peer in loop.Shard.Options.Peers)
         {
             document.Add(peer.Replica);
         }
@@ -131,7 +131,7 @@ internal sealed class DocumentOpening(
             {
                 log = _log = await OpenLogAsync().ConfigureAwait(false);
             }
-            catch (EngineOpenException) when (loop.Log.IsExhausted && control.Group.Fault is null)
+            catch (EngineOpenException) when (loop.Shard.Log.IsExhausted && control.Group.Fault is null)
             {
                 // The caller's timeout reports the full disk.
                 await Task.Delay(host.Options.Heartbeat).ConfigureAwait(false);

@@ -52,9 +52,9 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
 
         try
         {
-            long deadlineNs = document.Loop.FreshNow() + document.Loop.ProposalTimeoutNs;
+            long deadlineNs = document.Loop.Shard.FreshNow() + document.Loop.Shard.ProposalTimeoutNs;
             await before.WaitAsync(cancellationToken).ConfigureAwait(false);
-            if (_unavailable.Code != RefusalCode.None && document.Loop.FreshNow() >= deadlineNs)
+            if (_unavailable.Code != RefusalCode.None && document.Loop.Shard.FreshNow() >= deadlineNs)
             {
                 // Otherwise each queued change would add its own timeout to the wait of all later ones.
                 return Refused(_unavailable);
@@ -157,7 +157,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         DocumentToken own = document.TokenOf(attempt.Own);
         int held = await document.HeldByAsync(own, majority, cancellationToken).ConfigureAwait(false);
         return held < majority
-            ? new Refusal(RefusalCode.NoQuorum, (ulong)(document.Loop.ProposalTimeoutNs / 1_000_000))
+            ? new Refusal(RefusalCode.NoQuorum, (ulong)(document.Loop.Shard.ProposalTimeoutNs / 1_000_000))
             : default;
     }
 
@@ -224,7 +224,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             document.Machine.Gate.EnterWrite();
             OperationRefusal refusal = state.WorkOut(
                 operations,
-                clock.Next(document.Loop.WallNs),
+                clock.Next(document.Loop.Shard.WallNs),
                 results,
                 out OrderedChange? change,
                 document.Rights.Locked,

@@ -10,7 +10,6 @@ using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Control;
 using CoreEngine.Protocol.Crdt.Sync;
 using CoreEngine.Protocol.Time;
-using CoreEngine.Raft;
 
 namespace CoreEngine.Documents;
 
@@ -53,10 +52,10 @@ internal sealed class DocumentReplication : ISyncPort
         _log = log;
         _machine = (DocumentMachine)log.Machine;
         _machine.Moved = OnMoved;
-        _sync = new AntiEntropy(loop.Replica, _machine.State, this, options);
+        _sync = new AntiEntropy(loop.Shard.Replica, _machine.State, this, options);
         _waits = new DocumentWaits(this, _machine, _sync);
         Watches = new DocumentWatches(_machine.State);
-        Identity = new DocumentIdentity(loop.Log.Identity.Cluster, log.Number, log.Name);
+        Identity = new DocumentIdentity(loop.Shard.Log.Identity.Cluster, log.Number, log.Name);
         _machine.Directory?.Deleted = Watches.EndStale;
         _isShared = _machine.Directory is null || _machine.State.Seen > 0;
     }
@@ -127,10 +126,10 @@ internal sealed class DocumentReplication : ISyncPort
     /// where it no longer orders concurrent writes by time; otherwise 0.</summary>
     internal ulong WallStamp()
     {
-        ulong limit = default(HybridClock).Next(_loop.WallNs + HybridClock.DriftNsDefault);
+        ulong limit = default(HybridClock).Next(_loop.Shard.WallNs + HybridClock.DriftNsDefault);
         return _machine.LatestStamp <= limit
             ? 0
-            : default(HybridClock).Next(_loop.FreshNow() + _turns.WallOffsetNs);
+            : default(HybridClock).Next(_loop.Shard.FreshNow() + _turns.WallOffsetNs);
     }
 
     internal DocumentToken TokenOf(Dot dot) => new(Number, dot) { History = History };
@@ -165,8 +164,8 @@ internal sealed class DocumentReplication : ISyncPort
             _sync.StateMoved();
         }
 
-        _sync.Tick(_loop.Now, _loop.WallNs);
-        _waits.Look(_loop.Now);
+        _sync.Tick(_loop.Shard.Now, _loop.Shard.WallNs);
+        _waits.Look(_loop.Shard.Now);
         lock (ControlMachine.Gate)
         {
             Keeper?.Turn();
@@ -189,7 +188,7 @@ internal sealed class DocumentReplication : ISyncPort
     private bool TryDrainBacklog()
     {
         bool isDrained = !_machine.IsOnWorker && _backlog?.TryDrain() != false;
-        DeadlineNs = isDrained ? DeadlineNs : IsBusy ? long.MaxValue : _loop.Now + BacklogRetryNs;
+        DeadlineNs = isDrained ? DeadlineNs : IsBusy ? long.MaxValue : _loop.Shard.Now + BacklogRetryNs;
         return isDrained;
     }
 
@@ -243,7 +242,7 @@ internal sealed class DocumentReplication : ISyncPort
 
         foreach (ControlMember member in members)
         {
-            if (member.Replica != _loop.Replica && !_sync.IsMember(member.Replica))
+            if (member.Replica != _loop.Shard.Replica && !_sync.IsMember(member.Replica))
             {
                 Add(member.Replica);
             }
@@ -310,7 +309,7 @@ internal sealed class DocumentReplication : ISyncPort
         }
         else
         {
-            _sync.Receive(header.From, (SyncMessage)header.Sequence, body, _loop.Now, _loop.WallNs);
+            _sync.Receive(header.From, (SyncMessage)header.Sequence, body, _loop.Shard.Now, _loop.Shard.WallNs);
         }
     }
 
@@ -390,10 +389,10 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>Sends a message to another replica of the document.</summary>
     internal bool TrySend(uint peer, ulong type, ReadOnlySpan<byte> body, Lane lane)
     {
-        var frame = new FrameHeader((byte)MessageType.Document, 0, Number, _loop.Replica, peer, 0, type, 0);
-        bool isSent = _loop.Transport.TrySend(peer, lane, frame, default, body);
-        _loop.FlushNeeded |= isSent;
-        _loop.Counters.FramesSent += isSent ? 1 : 0;
+        var frame = new FrameHeader((byte)MessageType.Document, 0, Number, _loop.Shard.Replica, peer, 0, type, 0);
+        bool isSent = _loop.Shard.Transport.TrySend(peer, lane, frame, default, body);
+        _loop.Shard.FlushNeeded |= isSent;
+        _loop.Shard.Counters.FramesSent += isSent ? 1 : 0;
         return isSent;
     }
 
@@ -409,7 +408,7 @@ internal sealed class DocumentReplication : ISyncPort
             return Backlog.EmitCommand(command.ToArray());
         }
 
-        if (_loop.IsLogFull || _log.Fault is not null)
+        if (_loop.Shard.IsLogFull || _log.Fault is not null)
         {
             return false;
         }
@@ -423,14 +422,14 @@ internal sealed class DocumentReplication : ISyncPort
         Span<byte> batch = _batch.AsSpan(0, size);
         ProposalReader.Write(batch, default, command);
         _loop.Activate(_log);
-        return RaftDriver.Of(_log).Core.Propose(new ProposalReader(batch), _log.Outputs).Accepted == 1;
+        return _log.Driver.TryPropose(batch);
     }
 
     void ISyncPort.Refused(RejectReason reason, int actor, uint peer)
     {
-        if (reason != _warned.Reason || _loop.Now >= _warned.UntilNs)
+        if (reason != _warned.Reason || _loop.Shard.Now >= _warned.UntilNs)
         {
-            _warned = (reason, _loop.Now + WarningPeriodNs);
+            _warned = (reason, _loop.Shard.Now + WarningPeriodNs);
             string cause = reason switch
             {
                 RejectReason.FutureStamp => "They are more than DocumentOptions.ClockDrift ahead of this replica's "
@@ -438,7 +437,7 @@ internal sealed class DocumentReplication : ISyncPort
                 RejectReason.Forked => "Two data directories wrote with this actor ID, which will be retired.",
                 _ => "The actor ID was retired; its replica will reapply them under a new one.",
             };
-            _loop.Options.Report(
+            _loop.Shard.Options.Report(
                 LogEvent.DocumentRecovery,
                 $"{Identity}: events of actor {actor} from replica {peer} are refused: {reason}. {cause}");
         }
@@ -469,7 +468,7 @@ internal sealed class DocumentReplication : ISyncPort
         }
     }
 
-    void ISyncPort.Differs(uint peer) => _loop.Options.Report(
+    void ISyncPort.Differs(uint peer) => _loop.Shard.Options.Report(
         LogEvent.StateDiverged,
         $"{Identity}: replica {peer} has the same events but a different state. Repairing the difference.");
 
@@ -477,7 +476,7 @@ internal sealed class DocumentReplication : ISyncPort
     internal void OnMoved()
     {
         _hasMoved = true;
-        _loop.TurnAgain = true;
+        _loop.Shard.TurnAgain = true;
         Wake();
     }
 }

@@ -27,7 +27,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     internal long WallOffsetNs => Volatile.Read(ref _wallOffsetNs);
 
     /// <summary>When some document wants to turn. Monotonic nanoseconds.</summary>
-    public long NextDeadline => _ready.Count > 0 ? loop.Now : long.Min(
+    public long NextDeadline => _ready.Count > 0 ? loop.Shard.Now : long.Min(
         _timers.TryPeek(out _, out long timerNs) ? timerNs : long.MaxValue,
         long.Min(Feed?.DeadlineNs ?? long.MaxValue, Link?.DeadlineNs ?? long.MaxValue));
 
@@ -106,7 +106,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
             return false;
         }
 
-        Volatile.Write(ref _wallOffsetNs, loop.WallNs - loop.Now);
+        Volatile.Write(ref _wallOffsetNs, loop.Shard.WallNs - loop.Shard.Now);
         Feed?.Turn();
         Link.Turn();
         WakeDue();
@@ -163,7 +163,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
         }
         else
         {
-            loop.Counters.FramesForUnknownGroup++;
+            loop.Shard.Counters.FramesForUnknownGroup++;
         }
 
         return ReceiveResult.Accepted;
@@ -171,7 +171,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 
     private void WakeDue()
     {
-        while (_timers.TryPeek(out DocumentReplication? document, out long timerNs) && timerNs <= loop.Now)
+        while (_timers.TryPeek(out DocumentReplication? document, out long timerNs) && timerNs <= loop.Shard.Now)
         {
             _ = _timers.Dequeue();
             if (timerNs != document.Schedule.TimerNs)
@@ -180,7 +180,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
             }
 
             document.Schedule.TimerNs = null;
-            if (document.DeadlineNs <= loop.Now)
+            if (document.DeadlineNs <= loop.Shard.Now)
             {
                 Wake(document);
             }

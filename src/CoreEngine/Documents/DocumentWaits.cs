@@ -32,7 +32,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     private readonly ByteBuffer _body = new(64);
 
     /// <summary>The last request. Its start is random, so that replies to an earlier process do not match.</summary>
-    private ulong _round = (ulong)document.Loop.Life << 31;
+    private ulong _round = (ulong)document.Loop.Shard.Life << 31;
     private long _requestAtNs;
     private int _count;
 
@@ -201,7 +201,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
 
     private void Begin(Wait wait)
     {
-        wait.DeadlineNs = document.Loop.Now + document.Loop.ProposalTimeoutNs;
+        wait.DeadlineNs = document.Loop.Shard.Now + document.Loop.Shard.ProposalTimeoutNs;
         wait.Round = _round + 1;
         wait.Generation = GenerationOf(wait.Token.Dot);
         _waits.Add(wait);
@@ -213,7 +213,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         wait.Refusal = refusal;
         if (wait.Owner is { } pooled)
         {
-            document.Loop.Workers.Run(pooled);
+            document.Loop.Shard.Workers.Run(pooled);
         }
         else
         {
@@ -224,7 +224,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     /// <summary>One request serves all waits. It is repeated, because a peer may be restarting.</summary>
     private void RequestVectors(long nowNs)
     {
-        _requestAtNs = nowNs + (document.Loop.Options.Heartbeat.Ticks * 100);
+        _requestAtNs = nowNs + (document.Loop.Shard.Options.Heartbeat.Ticks * 100);
         Span<byte> round = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(round, ++_round);
         for (int i = 0; i < sync.Peers.Count; i++)

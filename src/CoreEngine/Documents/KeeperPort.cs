@@ -10,9 +10,9 @@ namespace CoreEngine.Documents;
 /// <param name="control">The control group's replica here.</param>
 internal sealed class KeeperPort(EngineLoop loop, GroupRuntime control, DocumentReplication document) : IKeeperPort
 {
-    private readonly ControlQuestion _question = new(loop, control);
+    private readonly ControlQuestion _question = new(loop.Shard, control);
 
-    public long Now => loop.Now;
+    public long Now => loop.Shard.Now;
 
     public DocumentState State => document.Machine.State;
 
@@ -34,7 +34,7 @@ internal sealed class KeeperPort(EngineLoop loop, GroupRuntime control, Document
 
     public bool TryPropose(ReadOnlySpan<byte> command) => document.TryPropose(command);
 
-    public void Say(string text) => loop.Options.Report(LogEvent.DocumentRecovery, text);
+    public void Say(string text) => loop.Shard.Options.Report(LogEvent.DocumentRecovery, text);
 
     public void Stop(string reason)
     {

@@ -15,7 +15,7 @@ internal static class NamedDocuments
     internal static async ValueTask<Document> OpenAsync(
         Document partition, string name, byte[] key, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        TimeSpan pause = partition.Replication.Loop.Options.Heartbeat;
+        TimeSpan pause = partition.Replication.Loop.Shard.Options.Heartbeat;
         TimeSpan waited = TimeSpan.Zero;
         while (true)
         {

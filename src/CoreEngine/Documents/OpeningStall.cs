@@ -10,22 +10,22 @@ internal static class OpeningStall
     /// <param name="document">Null until the document's log is recovered.</param>
     internal static string Explain(EngineLoop loop, Group control, DocumentReplication? document)
     {
-        if (loop.IsLogFull)
+        if (loop.Shard.IsLogFull)
         {
             return "The disk is full: free some space.";
         }
 
         ControlState state = ((ControlMachine)control.Runtime.Machine).State;
         uint[] members = [.. state.Members.ToArray().Select(static member => member.Replica)];
-        if (!members.Contains(loop.Replica) && (members.Length > 0 || loop.Options.Join))
+        if (!members.Contains(loop.Shard.Replica) && (members.Length > 0 || loop.Shard.Options.Join))
         {
-            return $"Replica {loop.Replica} is not a member: add it with 'coreengine admin add' "
+            return $"Replica {loop.Shard.Replica} is not a member: add it with 'coreengine admin add' "
                 + "(Engine.ChangeReplicasAsync) at another replica.";
         }
 
         uint[] peers = members.Length > 0
-            ? [.. members.Where(member => member != loop.Replica)]
-            : [.. loop.Options.Peers.Select(static peer => peer.Replica)];
+            ? [.. members.Where(member => member != loop.Shard.Replica)]
+            : [.. loop.Shard.Options.Peers.Select(static peer => peer.Replica)];
         uint[] down = [.. peers.Where(peer => !loop.Peers.IsLinked(peer))];
         string need = control.Runtime.Configuration.Epoch == 0
             ? "The cluster's first document needs every initial member to be running and to open a document."

@@ -2,8 +2,8 @@ using System;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO.Ring;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Types;
@@ -27,7 +27,7 @@ internal sealed class RightsLease
     /// <summary>The pause after a question that was answered by no.</summary>
     private const long AgainNs = 1_000_000_000;
 
-    private readonly EngineLoop _loop;
+    private readonly ShardContext _shard;
     private readonly Group _control;
     private readonly DocumentMachine _machine;
     private readonly long _leaseNs;
@@ -45,16 +45,16 @@ internal sealed class RightsLease
     /// <summary>How often this replica has heard that its own number ended.</summary>
     private int _ownEnds;
 
-    /// <param name="loop">The shard.</param>
+    /// <param name="shard">The shard.</param>
     /// <param name="control">The control group.</param>
     /// <param name="machine">The document's.</param>
     /// <param name="lease">How long.</param>
     /// <param name="clock">How far clocks are trusted.</param>
     internal RightsLease(
-        EngineLoop loop, Group control, DocumentMachine machine, TimeSpan lease, ClockBound clock)
+        ShardContext shard, Group control, DocumentMachine machine, TimeSpan lease, ClockBound clock)
     {
         Invariant.Holds(lease > TimeSpan.Zero);
-        _loop = loop;
+        _shard = shard;
         _control = control;
         _machine = machine;
         _leaseNs = lease.Ticks * 100;
@@ -73,7 +73,7 @@ internal sealed class RightsLease
             var locked = new List<int>();
             foreach ((int actor, long endedNs) in _endedNs)
             {
-                if (_loop.Now < _clock.SurelyOver(endedNs, _leaseNs))
+                if (_shard.Now < _clock.SurelyOver(endedNs, _leaseNs))
                 {
                     locked.Add(actor);
                 }
@@ -87,13 +87,13 @@ internal sealed class RightsLease
     internal void Turn()
     {
         NoteEnds();
-        if (_loop.Now >= DeadlineNs)
+        if (_shard.Now >= DeadlineNs)
         {
             // At the same instants for all documents of the shard: one round answers them all.
             long period = _leaseNs / Parts;
-            bool isFresh = Volatile.Read(ref _heldUntilNs) > _loop.Now + (2 * period);
+            bool isFresh = Volatile.Read(ref _heldUntilNs) > _shard.Now + (2 * period);
             period = isFresh ? period : long.Min(period, AgainNs);
-            DeadlineNs = ((_loop.Now / period) + 1) * period;
+            DeadlineNs = ((_shard.Now / period) + 1) * period;
             _ = RenewAsync();
         }
     }
@@ -101,11 +101,11 @@ internal sealed class RightsLease
     /// <summary>Any thread: the operations take nothing from a bounded counter, or this replica may. Where the clock
     /// stands still while the machine is suspended a majority is asked each time.</summary>
     internal bool Allows(ReadOnlySpan<byte> operations) =>
-        (MonotonicClock.CountsSuspension && IsHeld(_loop.FreshNow())) || !Takes(operations);
+        (MonotonicClock.CountsSuspension && IsHeld(_shard.FreshNow())) || !Takes(operations);
 
     /// <summary>Any thread: the same, after they were allowed and have become durable.</summary>
     internal bool AllowedUntilNow(ReadOnlySpan<byte> operations) =>
-        IsHeld(_loop.FreshNow()) || !Takes(operations);
+        IsHeld(_shard.FreshNow()) || !Takes(operations);
 
     /// <summary>Any thread: this replica may take at a time of its monotonic clock.</summary>
     internal bool IsHeld(long nowNs) => nowNs < Volatile.Read(ref _heldUntilNs);
@@ -115,7 +115,7 @@ internal sealed class RightsLease
     /// <returns>True when it does: the lease counts from before the question.</returns>
     internal async Task<bool> RenewAsync()
     {
-        long askedNs = _loop.FreshNow();
+        long askedNs = _shard.FreshNow();
         int ends = Volatile.Read(ref _ownEnds);
         QueryResult<bool> isWriting = await _control.QueryAsync(
             static (ControlMachine control, DocumentMachine document) =>
@@ -139,7 +139,7 @@ internal sealed class RightsLease
             Volatile.Write(ref _heldUntilNs, long.Max(untilNs, _heldUntilNs));
         }
 
-        return _loop.FreshNow() < untilNs;
+        return _shard.FreshNow() < untilNs;
     }
 
     private void NoteEnds()
@@ -151,7 +151,7 @@ internal sealed class RightsLease
         }
 
         // Not the time of the turn: the end may have come about after that began.
-        long nowNs = _loop.FreshNow();
+        long nowNs = _shard.FreshNow();
         foreach (int actor in ends.Keys)
         {
             _ = _endedNs.TryAdd(actor, nowNs);

@@ -56,7 +56,7 @@ internal sealed class TypeReplayGuard
     /// <summary>Logs the pending range if it is due or the engine is closing.</summary>
     internal void Record(DocumentReplication document)
     {
-        if (_first == 0 || (document.Loop.Now < _nextNs && !document.Log.IsClosing))
+        if (_first == 0 || (document.Loop.Shard.Now < _nextNs && !document.Log.IsClosing))
         {
             return;
         }
@@ -66,7 +66,7 @@ internal sealed class TypeReplayGuard
         BinaryPrimitives.WriteUInt64LittleEndian(record[1..], _first);
         BinaryPrimitives.WriteUInt64LittleEndian(record[(1 + sizeof(ulong))..], _last);
         _first = document.TryPropose(record) ? 0 : _first;
-        _nextNs = document.Loop.Now + PeriodNs;
+        _nextNs = document.Loop.Shard.Now + PeriodNs;
     }
 
     /// <summary>Throws if a type has thrown within the range of a logged record.</summary>

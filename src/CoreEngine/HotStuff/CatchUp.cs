@@ -1,5 +1,5 @@
 using System;
-using CoreEngine.Loop;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
@@ -9,12 +9,12 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Fetches committed blocks from peers' logs. Each block is verified before it is appended.</summary>
 /// <remarks>Sources take turns, so one that lies, stalls or sends slowly costs a bounded time.</remarks>
-internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks links, Consensus consensus)
+internal sealed class CatchUp(ShardContext shard, GroupContext group, GroupLinks links, Consensus consensus)
 {
     /// <summary>A source has this many time slices to complete a block.</summary>
     private const int SlicesPerBlock = 4;
 
-    private readonly long _sliceNs = loop.Options.ElectionMax.Ticks * 100;
+    private readonly long _sliceNs = shard.Options.ElectionMax.Ticks * 100;
     private readonly ByteBuffer _commands = new();
     private readonly ByteBuffer _block = new();
     private PeerReport? _source;
@@ -37,7 +37,7 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
             (int trimmed, int serving) = (0, 0);
             foreach (PeerReport peer in links.Peers)
             {
-                trimmed += peer.Trimmed > Last && peer.ValidUntilNs > loop.Now ? 1 : 0;
+                trimmed += peer.Trimmed > Last && peer.ValidUntilNs > shard.Now ? 1 : 0;
                 serving += CanServe(peer) ? 1 : 0;
             }
 
@@ -51,12 +51,12 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
     internal void Check()
     {
         if (_source is not null
-            && (loop.Now - _requestedNs >= _sliceNs || loop.Now - _startedNs >= SlicesPerBlock * _sliceNs))
+            && (shard.Now - _requestedNs >= _sliceNs || shard.Now - _startedNs >= SlicesPerBlock * _sliceNs))
         {
             (_source, _hasFailed) = (null, true);
         }
 
-        if (loop.Now >= _sampleAt)
+        if (shard.Now >= _sampleAt)
         {
             SampleLag();
         }
@@ -77,7 +77,7 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
             _cursor = (_cursor + 1) % links.Peers.Count;
             if (CanServe(links.Peers[_cursor]))
             {
-                (_source, _next, _startedNs) = (links.Peers[_cursor], Last + 1, loop.Now);
+                (_source, _next, _startedNs) = (links.Peers[_cursor], Last + 1, shard.Now);
                 _commands.Clear();
                 Request(_source);
             }
@@ -99,7 +99,7 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
             // The peer is not asked again before its next status.
             (_source, peer.LastIndex) = (null, 0);
         }
-        else if (_next <= Last || _next > peer.LastIndex || (Last > before && loop.Now - _startedNs >= _sliceNs))
+        else if (_next <= Last || _next > peer.LastIndex || (Last > before && shard.Now - _startedNs >= _sliceNs))
         {
             _source = null;
             Start();
@@ -121,15 +121,15 @@ internal sealed class CatchUp(EngineLoop loop, GroupRuntime group, GroupLinks li
             peer.EarlierLastIndex = peer.LastIndex;
         }
 
-        (_isLagging, _sampleAt) = (ahead > consensus.Ring.Faults, loop.Now + (_sliceNs / 2));
+        (_isLagging, _sampleAt) = (ahead > consensus.Ring.Faults, shard.Now + (_sliceNs / 2));
     }
 
     private bool CanServe(PeerReport peer) =>
-        peer.ValidUntilNs > loop.Now && peer.LastIndex > Last && peer.Trimmed <= Last;
+        peer.ValidUntilNs > shard.Now && peer.LastIndex > Last && peer.Trimmed <= Last;
 
     private void Request(PeerReport peer)
     {
-        _requestedNs = loop.Now;
+        _requestedNs = shard.Now;
         links.Send(peer.Replica, MessageType.HotStuffSyncRequest, _next, default);
     }
 

@@ -1,6 +1,7 @@
 using System;
 using System.Diagnostics.CodeAnalysis;
 using System.Linq;
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
@@ -13,7 +14,7 @@ namespace CoreEngine.HotStuff;
 /// <summary>Runs the current epoch's core and connects it to the log and the network.</summary>
 internal sealed class Consensus : IHotStuffHost
 {
-    private readonly EngineLoop _loop;
+    private readonly ShardContext _shard;
     private readonly GroupRuntime _group;
     private readonly VoteStore _votes;
     private readonly LogWrites _writes;
@@ -24,9 +25,9 @@ internal sealed class Consensus : IHotStuffHost
     private readonly EvidenceStore _evidence;
     private ISigner? _signer;
 
-    internal Consensus(EngineLoop loop, GroupRuntime group, VoteStore votes, HotStuffDriver driver, long[] dropped)
+    internal Consensus(ShardContext shard, GroupRuntime group, VoteStore votes, HotStuffDriver driver, long[] dropped)
     {
-        (_loop, _group, _votes, _dropped, _evidence) = (loop, group, votes, dropped, driver.Evidence);
+        (_shard, _group, _votes, _dropped, _evidence) = (shard, group, votes, dropped, driver.Evidence);
         (_writes, _ledger, _links, _batches) = (driver.Writes, driver.Ledger, driver.Links, driver.Batches);
         CreateCore();
     }
@@ -97,7 +98,7 @@ internal sealed class Consensus : IHotStuffHost
         {
             _batches.SubmitTo(Core);
             (long malformed, long forged) = (Core.Dropped(DropReason.Malformed), Core.Dropped(DropReason.Forged));
-            Core.Tick(_loop.Now, _loop.WallNs);
+            Core.Tick(_shard.Now, _shard.WallNs);
 
             // A proposed block is validated only when it is due for a vote.
             _dropped[(int)DropReason.Malformed] += Core.Dropped(DropReason.Malformed) - malformed;
@@ -148,7 +149,7 @@ internal sealed class Consensus : IHotStuffHost
         HotStuffOptions options = _group.Options.Byzantine!;
         Ring = _ledger.State.Ring;
         _signer = FindSigner();
-        if (_signer is null && Ring.IndexOf(_loop.Replica) >= 0)
+        if (_signer is null && Ring.IndexOf(_shard.Replica) >= 0)
         {
             Log(
                 LogEvent.VotingDisabled,
@@ -158,13 +159,13 @@ internal sealed class Consensus : IHotStuffHost
 
         var settings = new CoreOptions
         {
-            BaseTimeoutNs = (options.BaseTimeout ?? _loop.Options.ElectionMin).Ticks * 100,
+            BaseTimeoutNs = (options.BaseTimeout ?? _shard.Options.ElectionMin).Ticks * 100,
             MaxClockSkewNs = options.MaxClockSkew.Ticks * 100,
             RoundsPerLeader = options.RoundsPerLeader,
         };
         Core = new HotStuffCore(
             settings,
-            new Committee(Ring, _loop.Replica, _signer),
+            new Committee(Ring, _shard.Replica, _signer),
             this,
             _ledger.State.Core,
             _votes.SafetyOf(Ring.Epoch),

@@ -24,9 +24,9 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
         {
             (HotStuffCore core, Ledger ledger) = (_driver.Consensus.Core, _driver.Ledger);
             uint leader = _driver.Links.HasQuorum ? core.Leader : 0;
-            bool isRemoved = ledger.State.Ring.IndexOf(loop.Replica) < 0 && recovered.Votes.HasSigned;
+            bool isRemoved = ledger.State.Ring.IndexOf(loop.Shard.Replica) < 0 && recovered.Votes.HasSigned;
             return new CoreStatus(
-                leader == loop.Replica ? Role.Leader : Role.Follower,
+                leader == loop.Shard.Replica ? Role.Leader : Role.Follower,
                 ledger.State.TermOffset + core.Term,
                 leader,
                 leader == 0 || !core.IsVoting ? Mode.Recovery : Mode.Target,

@@ -1,11 +1,12 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
+using CoreEngine.Peers;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
 
@@ -13,7 +14,8 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Sends a group's frames and tracks what the peers report. Reports are hints and decide nothing.</summary>
 /// <remarks>The correlation field holds the hash of the group's settings, and the term field a core's epoch.</remarks>
-internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger ledger, ulong settings)
+internal sealed class GroupLinks(
+    ShardContext shard, PeerIncarnations peers, GroupContext group, Ledger ledger, ulong settings)
 {
     private const int ControlBytesMax = 16 * 1024;
 
@@ -26,12 +28,12 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
 
     internal void Send(uint to, MessageType type, ulong index, ReadOnlySpan<byte> body, ulong epoch = 0)
     {
-        var header = new FrameHeader((byte)type, 0, group.Number, loop.Replica, to, epoch, index, settings);
+        var header = new FrameHeader((byte)type, 0, group.Number, shard.Replica, to, epoch, index, settings);
 
         // Each type keeps to one lane, so that proposals and batches arrive in order.
         bool isBulk = body.Length > ControlBytesMax || type is MessageType.HotStuffProposal
             or MessageType.HotStuffBatch or MessageType.HotStuffSyncReply;
-        _ = loop.Shard.TrySend(isBulk ? Lane.Bulk : Lane.Control, header, body, default);
+        _ = shard.TrySend(isBulk ? Lane.Bulk : Lane.Control, header, body, default);
     }
 
     /// <summary>The last index that a replica may fetch, or 0 if it may fetch nothing.</summary>
@@ -69,7 +71,7 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
         if (header.Correlation != settings && peer is { IsMismatchLogged: false })
         {
             peer.IsMismatchLogged = true;
-            group.Context.Report(
+            group.Report(
                 LogEvent.IdentityMismatch,
                 $"ignoring replica {header.From}, whose settings differ. Use the "
                 + "same name, protocol, trusted keys, MaxIdempotencyKeys and RoundsPerLeader on every replica");
@@ -87,7 +89,7 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
         }
 
         (peer.LastIndex, peer.Trimmed) = (header.Sequence, BinaryPrimitives.ReadUInt64LittleEndian(body));
-        peer.ValidUntilNs = loop.Now + (loop.Options.ElectionMax.Ticks * 100);
+        peer.ValidUntilNs = shard.Now + (shard.Options.ElectionMax.Ticks * 100);
         if (!HasQuorum)
         {
             CountQuorum();
@@ -107,7 +109,7 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
 
     private void Announce(uint replica)
     {
-        if (replica != loop.Replica && loop.Peers.IsLinked(replica))
+        if (replica != shard.Replica && peers.IsLinked(replica))
         {
             Span<byte> body = stackalloc byte[sizeof(ulong)];
             BinaryPrimitives.WriteUInt64LittleEndian(body, group.Suffix.BaseIndex);
@@ -131,14 +133,14 @@ internal sealed class GroupLinks(EngineLoop loop, GroupRuntime group, Ledger led
     private void CountQuorum()
     {
         KeyRing ring = ledger.State.Ring;
-        int heard = ring.IndexOf(loop.Replica) >= 0 ? 1 : 0;
+        int heard = ring.IndexOf(shard.Replica) >= 0 ? 1 : 0;
         foreach (PeerReport peer in Peers)
         {
-            heard += peer.ValidUntilNs > loop.Now && ring.IndexOf(peer.Replica) >= 0 ? 1 : 0;
+            heard += peer.ValidUntilNs > shard.Now && ring.IndexOf(peer.Replica) >= 0 ? 1 : 0;
         }
 
         HasQuorum = heard >= ring.Quorum;
-        QuorumHeardNs = HasQuorum ? loop.Now : QuorumHeardNs;
+        QuorumHeardNs = HasQuorum ? shard.Now : QuorumHeardNs;
     }
 }
 

@@ -29,16 +29,16 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     {
         (_loop, _group, Evidence) = (loop, group, recovered.Evidence);
         Evidence.Open(state.Ring.Scheme);
-        Writes = new LogWrites(loop, group);
-        Ledger = new Ledger(group, Writes, state);
-        Links = new GroupLinks(loop, group, Ledger, settings);
+        Writes = new LogWrites(loop.Shard, group.Context);
+        Ledger = new Ledger(group.Context, Writes, state);
+        Links = new GroupLinks(loop.Shard, loop.Peers, group.Context, Ledger, settings);
         Batches = new OwnBatches(loop, group);
-        Reads = new OrderedReads(loop, group, Batches);
-        Reconfigurations = new Reconfigurations(loop, Ledger, Batches);
-        Consensus = new Consensus(loop, group, recovered.Votes, this, _dropped);
-        CatchUp = new CatchUp(loop, group, Links, Consensus);
-        SyncServer = new SyncServer(loop, group, Links);
-        _sessions = new IdleSessions(loop, group);
+        Reads = new OrderedReads(loop.Shard, group.Context, Batches);
+        Reconfigurations = new Reconfigurations(loop.Shard, loop.Requests, Ledger, Batches);
+        Consensus = new Consensus(loop.Shard, group, recovered.Votes, this, _dropped);
+        CatchUp = new CatchUp(loop.Shard, group.Context, Links, Consensus);
+        SyncServer = new SyncServer(loop.Shard, group, Links);
+        _sessions = new IdleSessions(loop.Shard, group);
         group.Sessions.HasSignedEntries = true;
         group.Sessions.SignedKeyScale = group.Options.KeyScale;
         EndTurn();
@@ -86,7 +86,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     /// <summary>Why a new batch could not commit now, or default.</summary>
     private Refusal Obstacle => new(
         !Consensus.Core.IsVoting ? RefusalCode.NotSigningMember
-        : _loop.IsLogFull ? RefusalCode.LogFull
+        : _loop.Shard.IsLogFull ? RefusalCode.LogFull
         : !Links.HasQuorum ? RefusalCode.TooFewReachable
         : RefusalCode.None);
 
@@ -104,9 +104,9 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
 
     public bool Step()
     {
-        if (_loop.Now >= _heartbeatAt)
+        if (_loop.Shard.Now >= _heartbeatAt)
         {
-            _heartbeatAt = _loop.Now + ShardContext.Nanoseconds(_loop.Options.Heartbeat);
+            _heartbeatAt = _loop.Shard.Now + ShardContext.Nanoseconds(_loop.Shard.Options.Heartbeat);
             Links.Announce();
             Consensus.CheckKey();
             CatchUp.Check();
@@ -193,7 +193,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     public PeerProgress ProgressOf(uint replica) =>
         Links.Peers.Find(peer => peer.Replica == replica) is { ValidUntilNs: not 0 } report
             ? new PeerProgress(
-                report.ValidUntilNs - ShardContext.Nanoseconds(_loop.Options.ElectionMax),
+                report.ValidUntilNs - ShardContext.Nanoseconds(_loop.Shard.Options.ElectionMax),
                 report.LastIndex,
                 report.LastIndex < _group.Suffix.BaseIndex)
             : default;
@@ -247,7 +247,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
     private void Count(DropReason reason)
     {
         _dropped[(int)reason]++;
-        _loop.Counters.Count(reason switch
+        _loop.Shard.Counters.Count(reason switch
         {
             DropReason.None => ReceiveResult.Accepted,
             DropReason.NonMember => ReceiveResult.Stranger,

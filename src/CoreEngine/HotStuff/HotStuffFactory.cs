@@ -42,11 +42,11 @@ internal sealed class HotStuffFactory : IProtocolFactory
         GroupDescriptor descriptor)
     {
         loop.EnterByzantineMode();
-        loop.Log.RequireFeature(LogFormat.HotStuffGroups);
+        loop.Shard.Log.RequireFeature(LogFormat.HotStuffGroups);
         var ledger = RecoveredLedger.Of(recovered);
         if (HasLostVotes(recovered, ledger.Votes))
         {
-            loop.Options.Report(
+            loop.Shard.Options.Report(
                 LogEvent.VotingDisabled,
                 $"group {options.Group} '{descriptor.Name}': the record of this replica's votes is corrupt, so it "
                 + "retires the keys that it holds now. Create a new key for it and reconfigure the group");
@@ -57,7 +57,7 @@ internal sealed class HotStuffFactory : IProtocolFactory
         }
 
         var frontiers = new Frontiers();
-        KeyRing genesis = options.Keys!.Trusted.CreateRing(new(loop.Log.Identity.Cluster, options.Group, 1));
+        KeyRing genesis = options.Keys!.Trusted.CreateRing(new(loop.Shard.Log.Identity.Cluster, options.Group, 1));
         LedgerState state = ledger.Resume(recovered, genesis, frontiers) ?? throw new EngineOpenException(
             $"this build cannot read the protocol state of group '{descriptor.Name}'; use the build that wrote it");
         var core = new CoreAdapter(loop, ledger, state, descriptor.Settings);

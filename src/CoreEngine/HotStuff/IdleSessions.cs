@@ -1,3 +1,4 @@
+using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Sessions;
@@ -7,7 +8,7 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Proposes the expiry of idle sessions. Every member does, since a faulty leader might not.</summary>
 /// <remarks>The log's timestamps decide whether a session expires, so early or repeated proposals do nothing.</remarks>
-internal sealed class IdleSessions(EngineLoop loop, GroupRuntime group)
+internal sealed class IdleSessions(ShardContext shard, GroupRuntime group)
 {
     private const long PeriodNs = 1_000_000_000;
     private const int ExpiriesMax = 64;
@@ -17,13 +18,13 @@ internal sealed class IdleSessions(EngineLoop loop, GroupRuntime group)
     /// <param name="obstacle">Why this replica cannot submit batches, or default.</param>
     internal void Expire(Refusal obstacle)
     {
-        if (loop.Now < _dueAt || obstacle.Code != RefusalCode.None || !group.Applier.IsIdle)
+        if (shard.Now < _dueAt || obstacle.Code != RefusalCode.None || !group.Applier.IsIdle)
         {
             return;
         }
 
-        _dueAt = loop.Now + PeriodNs;
-        ulong nowMs = (ulong)(loop.WallNs / 1_000_000);
+        _dueAt = shard.Now + PeriodNs;
+        ulong nowMs = (ulong)(shard.WallNs / 1_000_000);
         for (int i = 0, proposed = 0; i < group.Sessions.Open && proposed < ExpiriesMax; i++)
         {
             ClientSession session = group.Sessions.Table[i];

@@ -1,5 +1,5 @@
 using System;
-using CoreEngine.Loop;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol;
@@ -12,7 +12,7 @@ using CoreEngine.Recovery;
 namespace CoreEngine.HotStuff;
 
 /// <summary>Turns committed blocks into log entries. The log of a HotStuff group holds nothing uncommitted.</summary>
-internal sealed class Ledger(GroupRuntime group, LogWrites writes, LedgerState state)
+internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState state)
 {
     /// <summary>Leaves enough of the log's cache free for the entries of the largest block.</summary>
     private const int UnwrittenBytesMax = 4 * 1024 * 1024;

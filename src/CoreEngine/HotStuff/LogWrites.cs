@@ -1,6 +1,6 @@
 using System;
 using System.Collections.Generic;
-using CoreEngine.Loop;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Log;
@@ -9,7 +9,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.HotStuff;
 
 /// <summary>Orders a group's writes and tracks which are durable. A ticket covers all earlier ones.</summary>
-internal sealed class LogWrites(EngineLoop loop, GroupRuntime group)
+internal sealed class LogWrites(ShardContext shard, GroupContext group)
 {
     private const int QueuedRecordsMax = 32;
 
@@ -52,7 +52,7 @@ internal sealed class LogWrites(EngineLoop loop, GroupRuntime group)
     /// <summary>Hands the oldest queued record to the log.</summary>
     internal bool TryStage()
     {
-        if (!loop.Log.TryAppend(_queued.Peek().Written))
+        if (!shard.Log.TryAppend(_queued.Peek().Written))
         {
             return false;
         }
@@ -64,7 +64,7 @@ internal sealed class LogWrites(EngineLoop loop, GroupRuntime group)
     internal void Persisted(ulong ticket)
     {
         DurableTicket = ticket;
-        WaitingSinceNs = ticket == _issued ? 0 : loop.Now;
+        WaitingSinceNs = ticket == _issued ? 0 : shard.Now;
         group.Frontiers.Persist(new SyncCompletion(_appends.Complete(ticket)));
     }
 
@@ -78,7 +78,7 @@ internal sealed class LogWrites(EngineLoop loop, GroupRuntime group)
 
     private ulong Issue(PersistKind kind, ulong term, ulong first, ulong last)
     {
-        WaitingSinceNs = WaitingSinceNs == 0 ? loop.Now : WaitingSinceNs;
+        WaitingSinceNs = WaitingSinceNs == 0 ? shard.Now : WaitingSinceNs;
         group.Outputs.Write(new PersistItem(kind, ++_issued, term, 0, 0, first, last));
         return _issued;
     }

@@ -1,5 +1,5 @@
 using System.Collections.Generic;
-using CoreEngine.Loop;
+using CoreEngine.Context;
 using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 
@@ -7,7 +7,7 @@ namespace CoreEngine.HotStuff;
 
 /// <summary>Linearizable reads. A read waits for the commit of a batch that this replica created after it.</summary>
 /// <remarks>That batch follows every write that completed before the read, so no peer has to be trusted.</remarks>
-internal sealed class OrderedReads(EngineLoop loop, GroupRuntime group, OwnBatches batches)
+internal sealed class OrderedReads(ShardContext shard, GroupContext group, OwnBatches batches)
 {
     private readonly Queue<(ulong Id, ulong Batch, long SinceNs)> _waiting = new();
     private ulong _newestBatch;
@@ -18,7 +18,7 @@ internal sealed class OrderedReads(EngineLoop loop, GroupRuntime group, OwnBatch
     internal void Add(ulong id)
     {
         _newestBatch = batches.LastCreated + 1;
-        _waiting.Enqueue((id, _newestBatch, loop.Now));
+        _waiting.Enqueue((id, _newestBatch, shard.Now));
     }
 
     internal void Refuse(ulong id, Refusal refusal) => group.Outputs.AnswerRead(new(id, 0, default, refusal));
@@ -39,9 +39,9 @@ internal sealed class OrderedReads(EngineLoop loop, GroupRuntime group, OwnBatch
     internal void Expire(Refusal obstacle)
     {
         bool isBlocked = obstacle.Code != RefusalCode.None;
-        long timeoutNs = isBlocked ? loop.LeaderlessPatienceNs : loop.ProposalTimeoutNs;
+        long timeoutNs = isBlocked ? shard.LeaderlessPatienceNs : shard.ProposalTimeoutNs;
         Refusal refusal = isBlocked ? obstacle : new(RefusalCode.NoQuorum, (ulong)timeoutNs / 1_000_000);
-        while (_waiting.Count > 0 && loop.Now - _waiting.Peek().SinceNs >= timeoutNs)
+        while (_waiting.Count > 0 && shard.Now - _waiting.Peek().SinceNs >= timeoutNs)
         {
             Refuse(_waiting.Dequeue().Id, refusal);
         }

@@ -44,7 +44,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     internal void Add(ReadOnlySpan<byte> proposals, ReadOnlySpan<byte> approval)
     {
         Batch batch = _free.TryPop(out Batch? free) ? free : new Batch();
-        (batch.Number, batch.Deadline) = (++LastCreated, loop.Now + loop.ProposalTimeoutNs);
+        (batch.Number, batch.Deadline) = (++LastCreated, loop.Shard.Now + loop.Shard.ProposalTimeoutNs);
         batch.Body.Clear();
         CommandBatch.WriteHeader(batch.Body, group.Context.BootId, batch.Number, approval);
         Func<ReadOnlySpan<byte>, bool>? validator = group.Options.Byzantine!.ValidateCommand;
@@ -64,7 +64,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
             batch.Waiters.Add((correlation, hasIdentity));
         }
 
-        loop.Counters.Proposals += batch.Waiters.Count;
+        loop.Shard.Counters.Proposals += batch.Waiters.Count;
         _open.Add(batch);
     }
 
@@ -82,7 +82,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     /// <summary>If the batch is one of these, hands its proposals to the applier.</summary>
     internal void Committed(uint origin, ReadOnlySpan<byte> body, ulong index, ulong term)
     {
-        for (int i = 0; origin == loop.Replica && i < _submitted; i++)
+        for (int i = 0; origin == loop.Shard.Replica && i < _submitted; i++)
         {
             if (body.SequenceEqual(_open[i].Body.Written))
             {
@@ -97,7 +97,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
     /// <summary>Completes overdue proposals as Unknown. Their batches may still commit.</summary>
     internal void Expire()
     {
-        for (int i = 0; i < _open.Count && _open[i].Deadline <= loop.Now; i++)
+        for (int i = 0; i < _open.Count && _open[i].Deadline <= loop.Shard.Now; i++)
         {
             CompleteAsUnknown(_open[i]);
         }

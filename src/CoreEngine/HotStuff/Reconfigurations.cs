@@ -1,12 +1,13 @@
 using System;
 using System.Threading.Tasks;
-using CoreEngine.Loop;
+using CoreEngine.Context;
 using CoreEngine.Model;
+using CoreEngine.Threading;
 
 namespace CoreEngine.HotStuff;
 
 /// <summary>Submits this replica's approval of a new membership and reports the outcome to the caller.</summary>
-internal sealed class Reconfigurations(EngineLoop loop, Ledger ledger, OwnBatches batches)
+internal sealed class Reconfigurations(ShardContext shard, ShardRequests requests, Ledger ledger, OwnBatches batches)
 {
     private TaskCompletionSource<MembershipOutcome>? _caller;
     private Roster? _wanted;
@@ -22,7 +23,7 @@ internal sealed class Reconfigurations(EngineLoop loop, Ledger ledger, OwnBatche
     internal void Start(Roster wanted, TaskCompletionSource<MembershipOutcome> caller)
     {
         Fail(new Refusal(RefusalCode.QueueFull, 1));
-        (_wanted, _caller, _epoch, _deadline) = (wanted, caller, 0, loop.Now + loop.ProposalTimeoutNs);
+        (_wanted, _caller, _epoch, _deadline) = (wanted, caller, 0, shard.Now + shard.ProposalTimeoutNs);
     }
 
     /// <param name="obstacle">Why this replica cannot submit batches, or default.</param>
@@ -35,12 +36,12 @@ internal sealed class Reconfigurations(EngineLoop loop, Ledger ledger, OwnBatche
 
         LedgerState state = ledger.State;
         bool isBlocked = obstacle.Code != RefusalCode.None;
-        bool isSettled = (batches.IsEmpty || batches.LastCommitted >= _batch) && !state.HasApproval(loop.Replica);
+        bool isSettled = (batches.IsEmpty || batches.LastCommitted >= _batch) && !state.HasApproval(shard.Replica);
         if (isSettled && _wanted.Encoded.SequenceEqual(state.Roster.Encoded))
         {
             Complete(new MembershipOutcome(Outcome.Committed, state.EpochIndex, default));
         }
-        else if (loop.Now >= _deadline)
+        else if (shard.Now >= _deadline)
         {
             Fail(isBlocked ? obstacle : new Refusal(RefusalCode.QueueFull, 1));
         }
@@ -71,7 +72,7 @@ internal sealed class Reconfigurations(EngineLoop loop, Ledger ledger, OwnBatche
         // Group.Members is published at the end of this turn, and the caller must see the change there.
         if (_caller is { } caller)
         {
-            loop.Post(() => caller.TrySetResult(outcome), () => caller.TrySetResult(outcome));
+            requests.Add(() => caller.TrySetResult(outcome), () => caller.TrySetResult(outcome));
         }
 
         (_caller, _wanted) = (null, null);

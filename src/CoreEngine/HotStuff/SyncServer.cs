@@ -1,3 +1,4 @@
+using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.HotStuff;
@@ -6,7 +7,7 @@ using CoreEngine.Protocol.Log;
 namespace CoreEngine.HotStuff;
 
 /// <summary>Serves log records to lagging members: one request per peer at a time, at a limited rate.</summary>
-internal sealed class SyncServer(EngineLoop loop, GroupRuntime group, GroupLinks links)
+internal sealed class SyncServer(ShardContext shard, GroupRuntime group, GroupLinks links)
 {
     private const int ReplyBytesMax = 256 * 1024;
     private const long CachedPauseNs = 1_000_000;
@@ -30,7 +31,7 @@ internal sealed class SyncServer(EngineLoop loop, GroupRuntime group, GroupLinks
 
     internal void Step()
     {
-        if (loop.Now < Deadline)
+        if (shard.Now < Deadline)
         {
             return;
         }
@@ -38,7 +39,7 @@ internal sealed class SyncServer(EngineLoop loop, GroupRuntime group, GroupLinks
         Deadline = long.MaxValue;
         foreach (PeerReport peer in links.Peers)
         {
-            if (peer.Requested != 0 && loop.Now >= peer.NextServiceNs)
+            if (peer.Requested != 0 && shard.Now >= peer.NextServiceNs)
             {
                 Serve(peer);
                 peer.Requested = 0;
@@ -60,7 +61,7 @@ internal sealed class SyncServer(EngineLoop loop, GroupRuntime group, GroupLinks
         (ulong first, ulong last) = (peer.Requested, links.LastIndexFor(peer.Replica));
         ulong lastOnDisk = ulong.Min(last, group.Frontiers.Durable);
         bool isCached = log.TryRange(first, last, int.MaxValue, ReplyBytesMax, out SuffixRange range);
-        peer.NextServiceNs = loop.Now + (isCached ? CachedPauseNs : DiskPauseNs);
+        peer.NextServiceNs = shard.Now + (isCached ? CachedPauseNs : DiskPauseNs);
         if (!isCached && first > log.BaseIndex && first <= lastOnDisk)
         {
             group.Outputs.Load(new LoadRequest(peer.Replica, first, lastOnDisk, ReplyBytesMax));

@@ -20,7 +20,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
     private readonly HashSet<uint> _closedDocuments = [];
     private bool _hasStarted;
 
-    public long NextDeadline => _removals.Count == 0 ? long.MaxValue : loop.Now + PollNs;
+    public long NextDeadline => _removals.Count == 0 ? long.MaxValue : loop.Shard.Now + PollNs;
 
     /// <summary>The groups and documents that are stored here but not open.</summary>
     internal IEnumerable<uint> Unopened => recovery.Closed.Names.Keys
@@ -42,7 +42,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
             _hasStarted = true;
             foreach (uint id in recovery.Deleted)
             {
-                _ = loop.Snapshots.TryDeleteAll(id);
+                _ = loop.Shard.Snapshots.TryDeleteAll(id);
             }
         }
 

@@ -13,7 +13,7 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
 {
     private static readonly EngineFault Closed = new("the group was closed", null) { IsOrderly = true };
 
-    private readonly long _deadlineNs = loop.Now + ShardContext.Nanoseconds(loop.Options.CloseTimeout);
+    private readonly long _deadlineNs = loop.Shard.Now + ShardContext.Nanoseconds(loop.Shard.Options.CloseTimeout);
 
     /// <summary>The end of the group's last record; 0 while it may still write.</summary>
     private ulong _lastLsn;
@@ -33,7 +33,7 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
             loop.Activate(group);
         }
 
-        if (loop.Now >= _deadlineNs)
+        if (loop.Shard.Now >= _deadlineNs)
         {
             group.Interrupt();
         }
@@ -43,8 +43,9 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
         }
 
         loop.Fail(group, Closed);
-        _lastLsn = _lastLsn == 0 ? loop.Log.StagedEnd : _lastLsn;
-        return loop.Log.DurableEnd >= _lastLsn && !loop.Calls.IsRunning(group.Context) && !loop.Snapshots.IsWriting(id);
+        _lastLsn = _lastLsn == 0 ? loop.Shard.Log.StagedEnd : _lastLsn;
+        return loop.Shard.Log.DurableEnd >= _lastLsn && !loop.Shard.Calls.IsRunning(group.Context)
+            && !loop.Shard.Snapshots.IsWriting(id);
     }
 
     /// <summary>Returns true once the tombstone is durable and the snapshots are gone.</summary>
@@ -52,17 +53,17 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
     {
         if (!recovery.Deleted.Contains(id))
         {
-            if (!loop.Doubts.TryStage(loop.Log) || !loop.Log.TryAppendTombstone(id))
+            if (!loop.Doubts.TryStage(loop.Shard.Log) || !loop.Shard.Log.TryAppendTombstone(id))
             {
                 return false;
             }
 
             recovery.Delete(id);
-            _lastLsn = loop.Log.StagedEnd;
-            loop.Options.Report(LogEvent.GroupDeleted, $"group {id} is deleted on this replica");
+            _lastLsn = loop.Shard.Log.StagedEnd;
+            loop.Shard.Options.Report(LogEvent.GroupDeleted, $"group {id} is deleted on this replica");
         }
 
-        return loop.Log.DurableEnd >= _lastLsn && loop.Snapshots.TryDeleteAll(id);
+        return loop.Shard.Log.DurableEnd >= _lastLsn && loop.Shard.Snapshots.TryDeleteAll(id);
     }
 
     private static bool IsDrained(GroupRuntime group) =>

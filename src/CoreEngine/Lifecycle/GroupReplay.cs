@@ -4,11 +4,13 @@ using System.Diagnostics.CodeAnalysis;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Recovery;
+using CoreEngine.Threading;
 
 namespace CoreEngine.Lifecycle;
 
@@ -16,7 +18,8 @@ namespace CoreEngine.Lifecycle;
 /// <remarks>It uses the recovery code of a restart and nothing from memory, so a reopened group has exactly the votes
 /// and entries that it would have after a crash, even if it had faulted.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "the source has no timer or wait handle")]
-internal sealed class GroupReplay(EngineLoop loop, GroupRecovery recovery, Func<IIoRing> openReader) : IShardService
+internal sealed class GroupReplay(
+    ShardContext shard, ShardRequests requests, GroupRecovery recovery, Func<IIoRing> openReader) : IShardService
 {
     private readonly CancellationTokenSource _stop = new();
     private bool _isRunning;
@@ -33,12 +36,12 @@ internal sealed class GroupReplay(EngineLoop loop, GroupRecovery recovery, Func<
 
         if (_isYielding || recovery.Closed.Wanted.Count == 0)
         {
-            loop.Log.Unpin();
+            shard.Log.Unpin();
             _isYielding = false;
             return recovery.Closed.Wanted.Count > 0;
         }
 
-        if (loop.Log.TryPin() is { } log)
+        if (shard.Log.TryPin() is { } log)
         {
             Start(log);
         }
@@ -52,8 +55,8 @@ internal sealed class GroupReplay(EngineLoop loop, GroupRecovery recovery, Func<
     private void Start(PinnedLog log)
     {
         _isRunning = true;
-        var snapshots = recovery.Closed.Wanted.ToDictionary(static id => id, id => loop.Snapshots.Newest(id)?.Name);
-        loop.Calls.Begin(log, "reading closed groups from disk", null);
+        var snapshots = recovery.Closed.Wanted.ToDictionary(static id => id, id => shard.Snapshots.Newest(id)?.Name);
+        shard.Calls.Begin(log, "reading closed groups from disk", null);
         _ = Task.Factory.StartNew(
             () => Run(log, snapshots), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
     }
@@ -76,8 +79,8 @@ internal sealed class GroupReplay(EngineLoop loop, GroupRecovery recovery, Func<
             errors = snapshots.ToDictionary(static pair => pair.Key, string? (_) => error.Message);
         }
 
-        loop.Post(() => Finish(found, errors));
-        loop.Calls.End(log);
+        requests.Add(() => Finish(found, errors), null);
+        shard.Calls.End(log);
     }
 
     /// <summary>Attaches a group's snapshot. Returns why the group cannot be used, or null.</summary>
@@ -118,10 +121,10 @@ internal sealed class GroupReplay(EngineLoop loop, GroupRecovery recovery, Func<
             RecoveredGroup group = found.Peek(id)!;
             if (group.Snapshot is { } snapshot)
             {
-                loop.Snapshots.Publish(snapshot);
+                shard.Snapshots.Publish(snapshot);
             }
 
-            recovery.Adopt(id, group, loop.Snapshots, loop.Log.Index);
+            recovery.Adopt(id, group, shard.Snapshots, shard.Log.Index);
         }
     }
 }

@@ -30,7 +30,7 @@ internal sealed class BatchDelay(EngineLoop loop)
     /// makes turns longer.</summary>
     private const int GroupsMax = 16;
 
-    private readonly long _hostNs = ShardContext.Nanoseconds(loop.Options.GatherFor);
+    private readonly long _hostNs = ShardContext.Nanoseconds(loop.Shard.Options.GatherFor);
     private long _hostUntil;
     private long _resumedUntil;
     private bool _hasTaken;
@@ -40,15 +40,15 @@ internal sealed class BatchDelay(EngineLoop loop)
     private AdaptiveWait _round;
 
     /// <summary>The shard may sleep through small proposals: the clock, or an answer, wakes it in time.</summary>
-    internal bool IsTimed => loop.Now < _hostUntil || (_round.Lasts(loop.Now) && AnyInLog);
+    internal bool IsTimed => loop.Shard.Now < _hostUntil || (_round.Lasts(loop.Shard.Now) && AnyInLog);
 
     /// <summary>The shard may sleep until hosts that were answered are resumed.</summary>
     internal bool IsForHosts =>
-        (loop.Now < _resumedUntil || _round.Lasts(loop.Now)) && !loop.Completions.AreAllTaken;
+        (loop.Shard.Now < _resumedUntil || _round.Lasts(loop.Shard.Now)) && !loop.Shard.Completions.AreAllTaken;
 
     /// <summary>When what waits now is let go at the latest. Monotonic nanoseconds.</summary>
     internal long Until =>
-        loop.Now < _hostUntil ? _hostUntil
+        loop.Shard.Now < _hostUntil ? _hostUntil
         : IsTimed || IsForHosts ? long.Max(_round.Until, _resumedUntil)
         : long.MaxValue;
 
@@ -56,8 +56,8 @@ internal sealed class BatchDelay(EngineLoop loop)
 
     /// <summary>A group's small proposals wait for others.</summary>
     internal bool Holds(GroupRuntime group) =>
-        loop.Now < _hostUntil
-        || (_round.Lasts(loop.Now) && group.Pending.Undecided + group.Proposals.NotedInLog > 0)
+        loop.Shard.Now < _hostUntil
+        || (_round.Lasts(loop.Shard.Now) && group.Pending.Undecided + group.Proposals.NotedInLog > 0)
         || IsForHosts;
 
     /// <summary>A group's proposals were taken in this turn.</summary>
@@ -66,16 +66,16 @@ internal sealed class BatchDelay(EngineLoop loop)
     /// <summary>Before a turn takes proposals: the log may have completed the last ones.</summary>
     internal void LogMoved()
     {
-        bool isWritten = _takenAt != 0 && loop.Log.InFlight == 0;
+        bool isWritten = _takenAt != 0 && loop.Shard.Log.InFlight == 0;
         if (!isWritten && _round.Until == 0)
         {
             return;
         }
 
-        bool isOver = !AnyInLog && loop.Completions.AreAllTaken;
+        bool isOver = !AnyInLog && loop.Shard.Completions.AreAllTaken;
         bool isWorthwhile = isWritten && !isOver && loop.Schedule.LedAwake <= GroupsMax;
-        long most = isWorthwhile ? long.Min(WritesWaited * (loop.Now - _takenAt), WaitNsMax) : 0;
-        _round.Turned(loop.Now, most, isOver);
+        long most = isWorthwhile ? long.Min(WritesWaited * (loop.Shard.Now - _takenAt), WaitNsMax) : 0;
+        _round.Turned(loop.Shard.Now, most, isOver);
         _takenAt = isWritten ? 0 : _takenAt;
     }
 
@@ -84,9 +84,9 @@ internal sealed class BatchDelay(EngineLoop loop)
     /// hold up all that come.</remarks>
     internal void Answered()
     {
-        if (loop.Now >= _resumedUntil && loop.Schedule.LedAwake <= GroupsMax)
+        if (loop.Shard.Now >= _resumedUntil && loop.Schedule.LedAwake <= GroupsMax)
         {
-            _resumedUntil = loop.Now + HostsNs;
+            _resumedUntil = loop.Shard.Now + HostsNs;
         }
     }
 
@@ -95,8 +95,8 @@ internal sealed class BatchDelay(EngineLoop loop)
     {
         if (_hasTaken)
         {
-            _hostUntil = loop.Now + _hostNs;
-            _takenAt = loop.Now;
+            _hostUntil = loop.Shard.Now + _hostNs;
+            _takenAt = loop.Shard.Now;
             _hasTaken = false;
         }
     }

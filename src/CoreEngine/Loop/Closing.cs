@@ -67,13 +67,13 @@ internal static class Closing
     /// does not wait for those that have ended before.</summary>
     private static bool IsAlone(EngineLoop loop, GroupContext group)
     {
-        if (loop.Now - loop.Shard.LinksChangedNs < loop.LeaderlessPatienceNs)
+        if (loop.Shard.Now - loop.Shard.LinksChangedNs < loop.Shard.LeaderlessPatienceNs)
         {
             return false;
         }
 
         Configuration configuration = group.Configuration;
-        int self = configuration.PlaceOf(loop.Replica);
+        int self = configuration.PlaceOf(loop.Shard.Replica);
         foreach (ConfigurationMember member in configuration.Members)
         {
             if (loop.Peers.IsLinked(member.Replica))
@@ -95,9 +95,9 @@ internal static class Closing
             loop.Proposals.EndAll(group.Proposals);
         }
 
-        if (!loop.Log.Seal())
+        if (!loop.Shard.Log.Seal())
         {
-            loop.Options.Report(
+            loop.Shard.Options.Report(
                 LogEvent.ShutdownIncomplete,
                 "the log could not be sealed; the next start will look for its end, and loses nothing");
         }

@@ -14,11 +14,11 @@ namespace CoreEngine.Loop;
 internal static class Egress
 {
     /// <summary>Sends what may leave now and keeps the rest for its ticket.</summary>
-    internal static bool Send(EngineLoop loop, GroupRuntime group)
+    internal static bool Send(ShardContext shard, GroupRuntime group)
     {
         foreach (ref readonly OutboundMessage message in group.Outputs.SendNow)
         {
-            Send(loop, group, message);
+            Send(shard, group, message);
         }
 
         ReadOnlySpan<OutboundMessage> after = group.Outputs.SendAfterDurable;
@@ -33,7 +33,7 @@ internal static class Egress
     /// <summary>
     /// Sends one message; a frame that the link cannot take is dropped and counted, the protocol will notice.
     /// </summary>
-    internal static void Send(EngineLoop loop, GroupRuntime group, in OutboundMessage message)
+    internal static void Send(ShardContext shard, GroupRuntime group, in OutboundMessage message)
     {
         ReadOnlySpan<byte> entries = Gather(group, message);
         MessageHeader header = message.Header;
@@ -48,7 +48,7 @@ internal static class Egress
             GroupIdentity.IsCarriedBy(header.Type) ? group.IdentityHash : header.Correlation);
         ReadOnlySpan<byte> body = message.Body;
         Lane lane = entries.IsEmpty ? Lane.Control : Lane.Bulk;
-        _ = loop.Shard.TrySend(lane, frame, body[..message.BodyLength], entries);
+        _ = shard.TrySend(lane, frame, body[..message.BodyLength], entries);
     }
 
     private static ReadOnlySpan<byte> Gather(GroupRuntime group, in OutboundMessage message)

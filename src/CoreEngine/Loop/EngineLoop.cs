@@ -4,9 +4,7 @@ using System.Threading;
 using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.Feed;
-using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
-using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Peers;
@@ -51,7 +49,7 @@ internal sealed class EngineLoop
         Campaigns = new CampaignPace(ShardContext.Nanoseconds(setup.Options.Heartbeat));
 
         // Before the log is turned for the first time: it may give up a segment then.
-        _ = Doubts.TryStage(Log);
+        _ = Doubts.TryStage(Shard.Log);
     }
 
     internal ShardContext Shard { get; }
@@ -113,53 +111,7 @@ internal sealed class EngineLoop
     /// <summary>
     /// Largest piece handed to the log at once: half a batch, so that it fits into an empty one with its overheads.
     /// </summary>
-    internal int StageBytesMax => Log.Options.BatchBytes / 2;
-
-    internal EngineOptions Options => Shard.Options;
-
-    internal IIoRing Ring => Shard.Ring;
-
-    internal ITransport Transport => Shard.Transport;
-
-    internal SegmentedLog Log => Shard.Log;
-
-    internal SnapshotStore Snapshots => Shard.Snapshots;
-
-    internal IWorkers Workers => Shard.Workers;
-
-    internal Completions Completions => Shard.Completions;
-
-    internal ApplicationCalls Calls => Shard.Calls;
-
-    internal LoopCounters Counters => Shard.Counters;
-
-    internal byte[] Scratch => Shard.Scratch;
-
-    internal uint Replica => Shard.Replica;
-
-    internal uint Life => Shard.Life;
-
-    internal long ProposalTimeoutNs => Shard.ProposalTimeoutNs;
-
-    internal long LeaderlessPatienceNs => Shard.LeaderlessPatienceNs;
-
-    internal long Now => Shard.Now;
-
-    internal long WallNs => Shard.WallNs;
-
-    internal bool IsLogFull => Shard.IsLogFull;
-
-    internal bool FlushNeeded
-    {
-        get => Shard.FlushNeeded;
-        set => Shard.FlushNeeded = value;
-    }
-
-    internal bool TurnAgain
-    {
-        get => Shard.TurnAgain;
-        set => Shard.TurnAgain = value;
-    }
+    internal int StageBytesMax => Shard.Log.Options.BatchBytes / 2;
 
     /// <summary>
     /// One round of everything. Returns true when there was something to do: then turn again before parking.
@@ -167,13 +119,13 @@ internal sealed class EngineLoop
     internal bool Turn(long monotonicNs, long wallNs)
     {
         Shard.BeginTurn(monotonicNs, wallNs);
-        Campaigns.Begin(Now);
+        Campaigns.Begin(Shard.Now);
         bool any = Requests.Run();
         bool hasLogMoved = Reap();
         BatchDelay.LogMoved();
-        Latencies?.LogMoved(Log.DurableEnd, Now);
+        Latencies?.LogMoved(Shard.Log.DurableEnd, Shard.Now);
         any |= hasLogMoved;
-        bool timersDue = Now >= _timersAt;
+        bool timersDue = Shard.Now >= _timersAt;
         Schedule.Gather(this, hasLogMoved);
         ActivateAllIfRoomChanged();
         List<GroupRuntime> groups = Schedule.Active;
@@ -186,8 +138,8 @@ internal sealed class EngineLoop
         Services.BeforeWrite();
 
         // Who was answered by this replica alone need not wait for what is sent and written now.
-        Completions.Dispatch();
-        any |= Stages.Write(groups) | Log.Compression.Turn();
+        Shard.Completions.Dispatch();
+        any |= Stages.Write(groups) | Shard.Log.Compression.Turn();
         any |= Stages.Complete(groups);
         if (timersDue)
         {
@@ -196,15 +148,15 @@ internal sealed class EngineLoop
         }
 
         Schedule.Settle(this, groups);
-        any |= Completions.EndTurn(Now);
-        _timersAt = timersDue ? Now + ProposalTracker.PeriodNs : _timersAt;
-        if ((Log.Fault?.ToString() ?? Snapshots.Fault) is { } diskFault)
+        any |= Shard.Completions.EndTurn(Shard.Now);
+        _timersAt = timersDue ? Shard.Now + ProposalTracker.PeriodNs : _timersAt;
+        if ((Shard.Log.Fault?.ToString() ?? Shard.Snapshots.Fault) is { } diskFault)
         {
             Stop(new EngineFault($"{diskFault}; the shard has stopped and acknowledges nothing more", null));
         }
 
-        any |= TurnAgain;
-        TurnAgain = false;
+        any |= Shard.TurnAgain;
+        Shard.TurnAgain = false;
         Campaigns.End(any);
         return any;
     }
@@ -282,7 +234,7 @@ internal sealed class EngineLoop
             Fail(group, fault);
         }
 
-        Completions.Flush(Now);
+        Shard.Completions.Flush(Shard.Now);
     }
 
     /// <summary>
@@ -293,12 +245,12 @@ internal sealed class EngineLoop
         RefusalCode code = group.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted;
         group.Applier.Abandon(code);
         Ingress.RefuseAll(group, new Refusal(code));
-        group.Reads.DrainRefused(new Refusal(code), Completions);
+        group.Reads.DrainRefused(new Refusal(code), Shard.Completions);
         group.Driver.Stop(new Refusal(code));
         group.Checkpoints?.Stop(new Refusal(code));
         group.Feed?.Stop(new Refusal(code));
         group.Releases?.Stop(new Refusal(code));
-        Completions.Flush(Now);
+        Shard.Completions.Flush(Shard.Now);
     }
 
     /// <summary>Any thread, after the shard's thread has ended: refuses what came too late.</summary>
@@ -312,7 +264,7 @@ internal sealed class EngineLoop
             }
 
             Schedule.ForEachArrival(Drain);
-            Completions.HelpAll();
+            Shard.Completions.HelpAll();
         }
     }
 
@@ -333,8 +285,6 @@ internal sealed class EngineLoop
         Peers.AcceptAll();
     }
 
-    internal long FreshNow() => Shard.FreshNow();
-
     /// <summary>Any thread: runs an action on the shard's thread at the start of a turn. A cold path.</summary>
     /// <param name="request">What is to be done.</param>
     /// <param name="lost">Runs instead when the shard turns no more.</param>
@@ -343,22 +293,22 @@ internal sealed class EngineLoop
     /// <summary>When the loop must turn at the latest, if nothing happens before. Monotonic nanoseconds.</summary>
     internal long NextDeadline()
     {
-        long deadline = long.Min(Now + 1_000_000_000, long.Min(Schedule.NextDeadline, Services.NextDeadline));
-        deadline = long.Min(deadline, long.Min(Log.Compression.NextDeadline, BatchDelay.Until));
+        long deadline = long.Min(Shard.Now + 1_000_000_000, long.Min(Schedule.NextDeadline, Services.NextDeadline));
+        deadline = long.Min(deadline, long.Min(Shard.Log.Compression.NextDeadline, BatchDelay.Until));
         bool isTimed = Proposals.HasTimeouts || Schedule.Active.Count > 0;
         deadline = isTimed ? long.Min(deadline, _timersAt) : deadline;
-        return Completions.IsWaiting ? long.Min(deadline, Now + Completions.RescuePeriodNs) : deadline;
+        return Shard.Completions.IsWaiting ? long.Min(deadline, Shard.Now + Completions.RescuePeriodNs) : deadline;
     }
 
     /// <summary>Room in the log is every group's business, also of those that have nothing else to do.</summary>
     private void ActivateAllIfRoomChanged()
     {
-        if (IsLogFull == _wasLogFull)
+        if (Shard.IsLogFull == _wasLogFull)
         {
             return;
         }
 
-        _wasLogFull = IsLogFull;
+        _wasLogFull = Shard.IsLogFull;
         foreach (GroupRuntime group in Groups)
         {
             _ = Schedule.Activate(group);
@@ -367,12 +317,12 @@ internal sealed class EngineLoop
 
     private bool Reap()
     {
-        int count = _eventCount > 0 ? _eventCount : Ring.SubmitAndReap(_events, 0);
+        int count = _eventCount > 0 ? _eventCount : Shard.Ring.SubmitAndReap(_events, 0);
         _eventCount = 0;
         for (int i = 0; i < count; i++)
         {
             IoEvent completion = _events[i];
-            bool owned = Log.OnEvent(completion) || Snapshots.OnEvent(completion);
+            bool owned = Shard.Log.OnEvent(completion) || Shard.Snapshots.OnEvent(completion);
             Invariant.Holds(owned);
         }
 

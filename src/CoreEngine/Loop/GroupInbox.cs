@@ -266,7 +266,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
 
     private bool IsWitness(out Refusal refusal)
     {
-        bool isWitness = _context.Configuration.Find(loop.Replica)?.Kind == MemberKind.Witness;
+        bool isWitness = _context.Configuration.Find(loop.Shard.Replica)?.Kind == MemberKind.Witness;
         refusal = new Refusal(isWitness ? RefusalCode.WitnessServesNothing : RefusalCode.None);
         return isWitness;
     }

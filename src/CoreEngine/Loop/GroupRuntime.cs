@@ -186,7 +186,7 @@ internal sealed class GroupRuntime : IGroupControl
             () =>
             [
                 .. from member in Configuration.Members.ToArray()
-                   where Fault is null && member.Replica != _loop.Replica
+                   where Fault is null && member.Replica != _loop.Shard.Replica
                    select StatusOf(member.Replica),
             ],
             static () => [],
@@ -224,7 +224,7 @@ internal sealed class GroupRuntime : IGroupControl
         CoreStatus status = Core.Status;
         if (status.Role != _lastStatus.Role || status.Term != _lastStatus.Term || status.Leader != _lastStatus.Leader)
         {
-            _loop.Counters.ViewChanges += status.Term != _lastStatus.Term ? 1 : 0;
+            _loop.Shard.Counters.ViewChanges += status.Term != _lastStatus.Term ? 1 : 0;
             bool isRotation = Options.Byzantine is { RoundsPerLeader: > 0 } && status.Mode == _lastStatus.Mode;
             if (!isRotation)
             {
@@ -253,10 +253,10 @@ internal sealed class GroupRuntime : IGroupControl
 
         Inbox.Compressor.Agreed(Suffix.Configurations.Base);
         FrontierValues frontiers = Frontiers.Values;
-        ProgressSample notes = View.Notes.Next(_loop.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince);
+        ProgressSample notes = View.Notes.Next(_loop.Shard.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince);
         _lastFrontiers = frontiers;
         BootstrapWait.Log(_loop.Shard, Context, View.Notes, notes);
-        _loop.Counters.Count(View.Notes.Core, notes.Core);
+        _loop.Shard.Counters.Count(View.Notes.Core, notes.Core);
         View.Publish(frontiers, status, notes);
         Waiters.Advance(Frontiers.Values);
         PublishEvents();
@@ -269,7 +269,7 @@ internal sealed class GroupRuntime : IGroupControl
         {
             Replica = replica,
             IsConnected = _loop.Peers.IsLinked(replica),
-            SinceLastContact = contactNs == 0 ? null : TimeSpan.FromTicks((_loop.Now - contactNs) / 100),
+            SinceLastContact = contactNs == 0 ? null : TimeSpan.FromTicks((_loop.Shard.Now - contactNs) / 100),
             MatchIndex = match,
             Lag = match > Suffix.LastIndex ? 0 : Suffix.LastIndex - match,
             NeedsSnapshot = needsSnapshot,

@@ -205,7 +205,7 @@ internal sealed class GroupSchedule
     internal void Gather(EngineLoop loop, bool hasLogMoved)
     {
         TakeArrivals();
-        for (int i = 0; i < DuePerTurnMax && _deadlines.TakeDue(loop.Now) is { } due; i++)
+        for (int i = 0; i < DuePerTurnMax && _deadlines.TakeDue(loop.Shard.Now) is { } due; i++)
         {
             _ = Activate(due);
         }
@@ -224,7 +224,7 @@ internal sealed class GroupSchedule
             {
                 group.Schedule.WaitsForLog = false;
             }
-            else if (end <= loop.Log.DurableEnd && (end != 0 || loop.Work.MayLogServe(group)))
+            else if (end <= loop.Shard.Log.DurableEnd && (end != 0 || loop.Work.MayLogServe(group)))
             {
                 group.Schedule.WaitsForLog = false;
                 _ = Activate(group);
@@ -250,8 +250,8 @@ internal sealed class GroupSchedule
             ulong end = group.Schedule.AwaitedEnd = GroupWork.AwaitedEnd(group);
 
             // A group whose turn began before the log's events were taken has missed them.
-            bool isBehindLog = end != 0 && end <= loop.Log.DurableEnd;
-            loop.TurnAgain |= isBehindLog;
+            bool isBehindLog = end != 0 && end <= loop.Shard.Log.DurableEnd;
+            loop.Shard.TurnAgain |= isBehindLog;
             if (isBehindLog || loop.Work.HasUnfinished(group))
             {
                 groups[kept++] = group;

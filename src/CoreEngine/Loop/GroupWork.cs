@@ -14,8 +14,8 @@ internal sealed class GroupWork(EngineLoop loop)
     {
         long bytes = group.Queue.Bytes;
         return bytes > 0 && group.QueueHeldSince == 0
-            && (bytes >= loop.Log.Options.SubmitBytesMin || group.Inbox.IsHurried || loop.Log.IsWriteBlocked
-                || ((loop.Log.InFlight == 0 || IsOnlyBehindOthers(group)) && !loop.BatchDelay.Holds(group)));
+            && (bytes >= loop.Shard.Log.Options.SubmitBytesMin || group.Inbox.IsHurried || loop.Shard.Log.IsWriteBlocked
+                || ((loop.Shard.Log.InFlight == 0 || IsOnlyBehindOthers(group)) && !loop.BatchDelay.Holds(group)));
     }
 
     /// <summary>Takes a group's proposals in, if it is time to.</summary>
@@ -56,11 +56,11 @@ internal sealed class GroupWork(EngineLoop loop)
 
     /// <summary>The log has moved: the group, which waited for that, can go on.</summary>
     internal bool MayLogServe(GroupRuntime group) =>
-        !group.Backlog.IsEmpty || group.Backlog.MayRelease(loop.Log.DurableEnd) || MayTakeProposals(group)
+        !group.Backlog.IsEmpty || group.Backlog.MayRelease(loop.Shard.Log.DurableEnd) || MayTakeProposals(group)
         || Gathers(group);
 
     private bool IsOnlyBehindOthers(GroupRuntime group) =>
-        (loop.Log.InFlight > 1 || loop.Schedule.LedAwake >= loop.Options.CrowdedGroups)
+        (loop.Shard.Log.InFlight > 1 || loop.Schedule.LedAwake >= loop.Shard.Options.CrowdedGroups)
         && group.Backlog.IsEmpty && !group.Backlog.IsAwaited;
 
     /// <summary>No write's end will let its proposals go: it stays in the turns until they may.</summary>

@@ -62,6 +62,10 @@ internal interface IGroupDriver : IApplyObserver, IReleaseDriver
     /// <summary>Runs before reads are passed to the core. Returns true if any work was done.</summary>
     bool Step();
 
+    /// <summary>Appends one command without a caller or receipt. Only a document's one-member log does this.</summary>
+    /// <returns>False if the core cannot take it now.</returns>
+    bool TryPropose(ReadOnlySpan<byte> batch) => throw new NotSupportedException("documents are stored in Raft groups");
+
     /// <summary>Runs between reads and proposals. Returns true if any work was done.</summary>
     bool ServeRequests() => false;
 

@@ -21,7 +21,7 @@ internal static class Ingress
     internal static bool Receive(EngineLoop loop)
     {
         bool any = false;
-        while (loop.Transport.TryReceiveEvent(out LinkEvent change))
+        while (loop.Shard.Transport.TryReceiveEvent(out LinkEvent change))
         {
             any = true;
             LinkChanged(loop, change);
@@ -29,7 +29,7 @@ internal static class Ingress
 
         for (int dispatched = 0; dispatched < FramesPerTurnMax;)
         {
-            if (!loop.Transport.TryReceive(out FrameHeader header, out ReadOnlySpan<byte> body))
+            if (!loop.Shard.Transport.TryReceive(out FrameHeader header, out ReadOnlySpan<byte> body))
             {
                 return any;
             }
@@ -57,7 +57,7 @@ internal static class Ingress
             }
 
             // A follower hands on what it cannot write itself.
-            if (loop.IsLogFull && group.Core.Status.Role == Role.Leader)
+            if (loop.Shard.IsLogFull && group.Core.Status.Role == Role.Leader)
             {
                 RefuseAll(group, new Refusal(RefusalCode.LogFull));
                 return true;
@@ -104,10 +104,10 @@ internal static class Ingress
     /// <summary>A link came up or went down.</summary>
     internal static void LinkChanged(EngineLoop loop, in LinkEvent change)
     {
-        loop.Shard.LinksChangedNs = loop.Now;
+        loop.Shard.LinksChangedNs = loop.Shard.Now;
         if (!loop.Peers.Meet(change))
         {
-            loop.Options.Report(
+            loop.Shard.Options.Report(
                 LogEvent.IdentityMismatch,
                 $"ignoring replica {change.Peer}: it is known under another incarnation. If its data directory "
                 + "was reformatted, run 'coreengine admin replace' (Engine.ChangeReplicasAsync). If no group was ever "
@@ -143,7 +143,7 @@ internal static class Ingress
         bool isAnswer = (MessageType)header.Type == MessageType.LifeReply && loop.Peers.AsksRefused;
         if (!isAnswer && loop.Peers.IsSilenced(header.From))
         {
-            loop.Counters.FramesForUnknownGroup++;
+            loop.Shard.Counters.FramesForUnknownGroup++;
             return true;
         }
 
@@ -154,7 +154,7 @@ internal static class Ingress
 
         if (loop.Services.HandlerOf((MessageType)header.Type) is { } service)
         {
-            loop.Counters.Count(service.Receive(header, body));
+            loop.Shard.Counters.Count(service.Receive(header, body));
             return true;
         }
 
@@ -173,7 +173,7 @@ internal static class Ingress
     {
         if (!loop.Identities.Admits(group?.Context, header, body) || group!.Context.IsDeaf)
         {
-            loop.Counters.FramesForUnknownGroup++;
+            loop.Shard.Counters.FramesForUnknownGroup++;
             return;
         }
 
@@ -186,7 +186,7 @@ internal static class Ingress
 
         if (group.Checkpoints is { } checkpoints && GroupCheckpoints.Handles(header))
         {
-            loop.Counters.Count(checkpoints.Receive(header, body));
+            loop.Shard.Counters.Count(checkpoints.Receive(header, body));
             return;
         }
 
@@ -198,13 +198,13 @@ internal static class Ingress
     {
         if (group.QueueHeldSince == 0)
         {
-            group.QueueHeldSince = loop.Now;
+            group.QueueHeldSince = loop.Shard.Now;
         }
 
         bool leaderless = refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader
             or RefusalCode.NotSigningMember or RefusalCode.TooFewReachable;
-        long patience = leaderless ? loop.LeaderlessPatienceNs : loop.ProposalTimeoutNs;
-        if (loop.Now - group.QueueHeldSince >= patience || !group.Options.Forward && leaderless)
+        long patience = leaderless ? loop.Shard.LeaderlessPatienceNs : loop.Shard.ProposalTimeoutNs;
+        if (loop.Shard.Now - group.QueueHeldSince >= patience || !group.Options.Forward && leaderless)
         {
             RefuseAll(group, BootstrapWait.Annotate(group.Context, refusal));
         }

@@ -25,7 +25,7 @@ internal static class Persister
     {
         bool any = false;
         bool again = groups.Count > 0;
-        int first = groups.Count == 0 ? 0 : (int)(loop.Counters.Turns % groups.Count);
+        int first = groups.Count == 0 ? 0 : (int)(loop.Shard.Counters.Turns % groups.Count);
         while (again)
         {
             again = false;
@@ -65,7 +65,7 @@ internal static class Persister
             }
 
             any = true;
-            group.Backlog.Fence(item.Ticket, loop.Log.StagedEnd, group.Log.SubmissionsSeen == loop.Submissions);
+            group.Backlog.Fence(item.Ticket, loop.Shard.Log.StagedEnd, group.Log.SubmissionsSeen == loop.Submissions);
             group.Log.SubmissionsSeen = loop.Submissions;
             group.Backlog.Pop();
         }
@@ -76,7 +76,7 @@ internal static class Persister
     /// <summary>Tells the core what has become durable, and lets go the messages that waited for it.</summary>
     internal static bool Release(EngineLoop loop, GroupRuntime group)
     {
-        if (!group.Backlog.TryRelease(loop.Log.DurableEnd, out ulong ticket))
+        if (!group.Backlog.TryRelease(loop.Shard.Log.DurableEnd, out ulong ticket))
         {
             return false;
         }
@@ -84,7 +84,7 @@ internal static class Persister
         group.Core.Persisted(ticket, group.Outputs);
         while (group.Log.Held.TryRelease(ticket, out OutboundMessage message))
         {
-            Egress.Send(loop, group, message);
+            Egress.Send(loop.Shard, group, message);
         }
 
         return true;
@@ -101,7 +101,7 @@ internal static class Persister
                 throw new InvariantException($"entry {item.First} left memory before it was staged");
             }
 
-            if (!loop.Log.TryAppend(group.Suffix.Bytes(range), isRun: true))
+            if (!loop.Shard.Log.TryAppend(group.Suffix.Bytes(range), isRun: true))
             {
                 return false;
             }
@@ -118,7 +118,7 @@ internal static class Persister
         bool staged = StageMark(loop, group, item, RecordType.Trim);
         if (staged)
         {
-            loop.Log.NoteTrim();
+            loop.Shard.Log.NoteTrim();
         }
 
         return staged;
@@ -129,6 +129,6 @@ internal static class Persister
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes];
         RecordHeader.Seal(record, 0, type, 0, group.Number, item.Last, item.Term);
-        return loop.Log.TryAppend(record);
+        return loop.Shard.Log.TryAppend(record);
     }
 }

@@ -17,7 +17,7 @@ internal sealed class ShardParking(EngineLoop loop)
     /// <returns>The number of I/O completions stored in <paramref name="events"/>.</returns>
     internal int Park(Span<IoEvent> events)
     {
-        long timeout = long.Max(0, loop.NextDeadline() - loop.Now);
+        long timeout = long.Max(0, loop.NextDeadline() - loop.Shard.Now);
 
         // Store the flag, full fence, look again, then sleep: whoever enqueues does the same in the other order.
         Interlocked.Exchange(ref _parked, WhatEndsSleep());
@@ -28,8 +28,8 @@ internal sealed class ShardParking(EngineLoop loop)
         }
 
         timeout = isCalled ? 0 : timeout;
-        loop.Counters.Parks++;
-        int count = loop.Ring.SubmitAndReap(events, timeout);
+        loop.Shard.Counters.Parks++;
+        int count = loop.Shard.Ring.SubmitAndReap(events, timeout);
         Volatile.Write(ref _parked, 0);
         return count;
     }
@@ -50,9 +50,9 @@ internal sealed class ShardParking(EngineLoop loop)
             return;
         }
 
-        bool isMuch = group.Queue.Bytes >= loop.Log.Options.SubmitBytesMin;
+        bool isMuch = group.Queue.Bytes >= loop.Shard.Log.Options.SubmitBytesMin;
         bool isWanted = parked == ParkedForAll || group.Inbox.IsHurried;
-        if (isMuch || (isWanted && !loop.Completions.TryGather()))
+        if (isMuch || (isWanted && !loop.Shard.Completions.TryGather()))
         {
             Unpark();
         }
@@ -66,7 +66,7 @@ internal sealed class ShardParking(EngineLoop loop)
         {
             loop.DrainAll();
         }
-        else if (Volatile.Read(ref _parked) != 0 && !loop.Completions.TryGather())
+        else if (Volatile.Read(ref _parked) != 0 && !loop.Shard.Completions.TryGather())
         {
             Unpark();
         }
@@ -83,7 +83,7 @@ internal sealed class ShardParking(EngineLoop loop)
     }
 
     private int WhatEndsSleep() =>
-        loop.Log.InFlight == 1 || loop.BatchDelay.IsTimed ? ParkedForMuch
+        loop.Shard.Log.InFlight == 1 || loop.BatchDelay.IsTimed ? ParkedForMuch
         : loop.BatchDelay.IsForHosts ? ParkedForHosts
         : ParkedForAll;
 
@@ -91,7 +91,7 @@ internal sealed class ShardParking(EngineLoop loop)
     {
         if (Interlocked.Exchange(ref _parked, 0) != 0)
         {
-            loop.Ring.Wake();
+            loop.Shard.Ring.Wake();
         }
     }
 }

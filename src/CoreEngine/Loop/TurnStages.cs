@@ -14,7 +14,7 @@ internal sealed class TurnStages(EngineLoop loop)
     /// <summary>Frames and writes leave after this many slices, so that peers and disk need not wait for all.</summary>
     private const int SlicesPerFlush = 16;
 
-    private readonly int _sliceGroups = int.Max(1, loop.Options.CrowdedGroups / 4);
+    private readonly int _sliceGroups = int.Max(1, loop.Shard.Options.CrowdedGroups / 4);
     private readonly HeldFrames _held = new();
     private readonly List<GroupRuntime> _slice = [];
     private readonly List<GroupRuntime> _unfinished = [];
@@ -23,12 +23,12 @@ internal sealed class TurnStages(EngineLoop loop)
     internal long Submissions { get; private set; }
 
     /// <summary>More groups are awake than fit into the processor's caches.</summary>
-    internal bool AreMany => loop.Schedule.Awake >= loop.Options.CrowdedGroups;
+    internal bool AreMany => loop.Schedule.Awake >= loop.Shard.Options.CrowdedGroups;
 
     /// <summary>Keeps a frame until its group's part of the turn begins. False if it must be delivered now.</summary>
     internal bool TryHold(GroupRuntime group, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (!AreMany || group.Schedule.BegunTurn == loop.Counters.Turns || !_held.TryHold(group, header, body))
+        if (!AreMany || group.Schedule.BegunTurn == loop.Shard.Counters.Turns || !_held.TryHold(group, header, body))
         {
             return false;
         }
@@ -83,12 +83,12 @@ internal sealed class TurnStages(EngineLoop loop)
     /// <summary>A group's part of the turn begins: the core gets the time, completed writes and held frames.</summary>
     internal bool Begin(GroupRuntime group)
     {
-        if (group.Schedule.BegunTurn == loop.Counters.Turns && group.Context.HasOutputs)
+        if (group.Schedule.BegunTurn == loop.Shard.Counters.Turns && group.Context.HasOutputs)
         {
             return false;
         }
 
-        group.Schedule.BegunTurn = loop.Counters.Turns;
+        group.Schedule.BegunTurn = loop.Shard.Counters.Turns;
         loop.Schedule.LendOutputs(group);
         bool any = group.Fault is null && Tick(group);
         while (_held.TryTake(group, out FrameHeader header, out ReadOnlySpan<byte> body))
@@ -157,7 +157,7 @@ internal sealed class TurnStages(EngineLoop loop)
             if (group.Schedule.FirstFrame != 0 || group.IsLeader)
             {
                 group.Pending.Expect();
-                read ^= (uint)group.Suffix.Touch() ^ loop.Log.Index.NewestPointOf(group.Number);
+                read ^= (uint)group.Suffix.Touch() ^ loop.Shard.Log.Index.NewestPointOf(group.Number);
             }
         }
 
@@ -167,8 +167,8 @@ internal sealed class TurnStages(EngineLoop loop)
     private bool Tick(GroupRuntime group)
     {
         group.Driver.BeginTurn();
-        group.Core.Tick(loop.Now, loop.WallNs, group.Outputs);
-        group.Core.RoomNoted(!loop.IsLogFull);
+        group.Core.Tick(loop.Shard.Now, loop.Shard.WallNs, group.Outputs);
+        group.Core.RoomNoted(!loop.Shard.IsLogFull);
         GroupCredits.Give(loop, group);
         bool any = Persister.Release(loop, group);
         return group.Log.FinishLoaded() || any;
@@ -183,7 +183,7 @@ internal sealed class TurnStages(EngineLoop loop)
         }
 
         bool any = group.Driver.Step();
-        any |= group.Releases?.Step(mayAppend: !(loop.IsLogFull && group.IsLeader)) == true;
+        any |= group.Releases?.Step(mayAppend: !(loop.Shard.IsLogFull && group.IsLeader)) == true;
         any |= !group.Applier.IsStalled && group.Reads.Drain();
         group.Reads.AskHeld();
         any |= group.Driver.ServeRequests();
@@ -209,7 +209,7 @@ internal sealed class TurnStages(EngineLoop loop)
             if (group.Fault is null)
             {
                 Persister.Collect(group);
-                any |= Egress.Send(loop, group);
+                any |= Egress.Send(loop.Shard, group);
                 group.Log.StartAsked();
             }
         }
@@ -219,34 +219,34 @@ internal sealed class TurnStages(EngineLoop loop)
 
     private void StageShardRecords()
     {
-        _ = loop.Doubts.TryStage(loop.Log);
-        loop.Peers.Stage(loop.Log);
+        _ = loop.Doubts.TryStage(loop.Shard.Log);
+        loop.Peers.Stage(loop.Shard.Log);
     }
 
     private bool Submit(List<GroupRuntime> groups)
     {
-        if (loop.FlushNeeded)
+        if (loop.Shard.FlushNeeded)
         {
-            loop.FlushNeeded = false;
-            loop.Transport.Flush();
+            loop.Shard.FlushNeeded = false;
+            loop.Shard.Transport.Flush();
         }
 
         StageShardRecords();
         bool any = false;
         bool more = true;
-        loop.Log.InFlightCredit = loop.Schedule.Awake > 1 ? GroupCredits.WritesShared : int.MaxValue;
-        while (more && loop.Log.Fault is null)
+        loop.Shard.Log.InFlightCredit = loop.Schedule.Awake > 1 ? GroupCredits.WritesShared : int.MaxValue;
+        while (more && loop.Shard.Log.Fault is null)
         {
             more = Persister.StageAll(loop, groups);
-            if (!loop.Log.TrySubmit())
+            if (!loop.Shard.Log.TrySubmit())
             {
                 break;
             }
 
             // At once: the medium works while entries are applied.
-            loop.Ring.Submit();
+            loop.Shard.Ring.Submit();
             Submissions++;
-            loop.Latencies?.Submitted(loop.Log.StagedEnd, loop.Now);
+            loop.Latencies?.Submitted(loop.Shard.Log.StagedEnd, loop.Shard.Now);
             any = true;
         }
 
@@ -265,7 +265,7 @@ internal sealed class TurnStages(EngineLoop loop)
             group.CommitProof = group.Outputs.CommitProof;
         }
 
-        loop.Latencies?.Completed(group, loop.Now);
+        loop.Latencies?.Completed(group, loop.Shard.Now);
         group.Reads.Answer();
         group.Driver.EndTurn();
         group.Outputs.Clear();

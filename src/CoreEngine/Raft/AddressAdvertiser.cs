@@ -15,12 +15,12 @@ internal sealed class AddressAdvertiser(EngineLoop loop, string address) : IShar
 
     public bool Turn()
     {
-        if (loop.Now < NextDeadline)
+        if (loop.Shard.Now < NextDeadline)
         {
             return false;
         }
 
-        NextDeadline = loop.Now + loop.LeaderlessPatienceNs;
+        NextDeadline = loop.Shard.Now + loop.Shard.LeaderlessPatienceNs;
         foreach ((GroupRuntime group, Task change) in _inFlight)
         {
             _ = change.IsCompleted && _inFlight.Remove(group);
@@ -30,7 +30,7 @@ internal sealed class AddressAdvertiser(EngineLoop loop, string address) : IShar
         {
             Configuration current = group.Configuration;
             if (group.Driver is RaftDriver && !current.IsJoint && !_inFlight.ContainsKey(group)
-                && current.Find(loop.Replica) is { Address.Length: > 0 } own && own.Address != address)
+                && current.Find(loop.Shard.Replica) is { Address.Length: > 0 } own && own.Address != address)
             {
                 Request(group, new() { ExpectedEpoch = current.Epoch, Set = [own with { Address = address }] });
             }

@@ -1,6 +1,7 @@
 using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -19,7 +20,7 @@ namespace CoreEngine.Raft;
 /// complete here. A follower that forwarded a proposal gets a ForwardAnswer, with its boot ID as the correlation:
 /// <c>u32 level | u32 zero | (u64 correlation | u64 index | u64 term) ...</c>.
 /// </remarks>
-internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
+internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
 {
     private const int HeaderBytes = 8;
     private const int AnswerBytes = 24;
@@ -126,7 +127,7 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
             && BinaryPrimitives.ReadUInt32LittleEndian(body[4..]) == 0;
         if (!isSound || header.Correlation != group.Context.BootId)
         {
-            loop.Counters.Count(isSound ? ReceiveResult.Stale : ReceiveResult.Malformed);
+            shard.Counters.Count(isSound ? ReceiveResult.Stale : ReceiveResult.Malformed);
             return;
         }
 
@@ -163,7 +164,7 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
     private void Answer(in Waiting waiting, Durability level)
     {
         EntryOrigin origin = waiting.Origin;
-        if (origin.Replica == 0 || origin.Replica == loop.Replica)
+        if (origin.Replica == 0 || origin.Replica == shard.Replica)
         {
             Receipt receipt = Receipts.Acknowledged(group.Context, level, waiting.Index, waiting.Term);
             group.Proposals.Decide(origin.Correlation, receipt, default);
@@ -180,19 +181,19 @@ internal sealed class EarlyAcknowledger(EngineLoop loop, GroupRuntime group)
             (byte)MessageType.ForwardAnswer,
             0,
             group.Number,
-            loop.Replica,
+            shard.Replica,
             origin.Replica,
             waiting.Term,
             0,
             origin.Life);
-        if (loop.Transport.TrySend(origin.Replica, Lane.Bulk, header, body, default))
+        if (shard.Transport.TrySend(origin.Replica, Lane.Bulk, header, body, default))
         {
-            loop.FlushNeeded = true;
+            shard.FlushNeeded = true;
         }
         else
         {
             // The origin learns of the commit later, so a lost answer only delays its caller.
-            loop.Counters.FramesDropped++;
+            shard.Counters.FramesDropped++;
         }
     }
 

@@ -57,18 +57,19 @@ internal sealed class FaultedGroups(EngineLoop loop)
     private void Tell(Notice group)
     {
         Span<byte> body = stackalloc byte[QuiesceBody.Bytes];
-        new QuiesceBody(loop.Log.Identity.Incarnation, QuiesceKind.Wake).Write(body);
+        new QuiesceBody(loop.Shard.Log.Identity.Incarnation, QuiesceKind.Wake).Write(body);
         ulong term = group.Term;
         foreach (ConfigurationMember member in group.Configuration.Members)
         {
-            if (member.Replica == loop.Replica || term == 0)
+            if (member.Replica == loop.Shard.Replica || term == 0)
             {
                 continue;
             }
 
             var header = new FrameHeader(
-                (byte)MessageType.Quiesce, 0, group.Number, loop.Replica, member.Replica, term, 0, group.IdentityHash);
-            loop.FlushNeeded |= loop.Transport.TrySend(member.Replica, Lane.Control, header, body, default);
+                (byte)MessageType.Quiesce, 0, group.Number, loop.Shard.Replica, member.Replica, term, 0,
+                group.IdentityHash);
+            loop.Shard.FlushNeeded |= loop.Shard.Transport.TrySend(member.Replica, Lane.Control, header, body, default);
         }
     }
 

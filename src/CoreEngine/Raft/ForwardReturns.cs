@@ -44,13 +44,13 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             (byte)MessageType.ForwardReturn,
             0,
             header.Group,
-            loop.Replica,
+            loop.Shard.Replica,
             header.From,
             header.Term,
             header.Sequence,
             header.Correlation);
-        bool isSent = loop.Transport.TrySend(header.From, Lane.Bulk, answer, reason, refused);
-        loop.FlushNeeded |= isSent;
+        bool isSent = loop.Shard.Transport.TrySend(header.From, Lane.Bulk, answer, reason, refused);
+        loop.Shard.FlushNeeded |= isSent;
         return isSent;
     }
 
@@ -68,7 +68,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         }
 
         // The transfer may fail and leave that replica leading this term, so retry it after a pause.
-        _backoff = (header.From, group.Core.Status.Term, loop.Now + (loop.Options.Heartbeat.Ticks * 100));
+        _backoff = (header.From, group.Core.Status.Term, loop.Shard.Now + (loop.Shard.Options.Heartbeat.Ticks * 100));
         var reader = new ProposalReader(body[HeaderBytes..]);
         bool any = false;
         while (reader.TryRead(out Proposal proposal))
@@ -88,7 +88,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
     internal bool IsGivingWay(uint leader) =>
         _backoff.Leader == leader
         && _backoff.Term == group.Core.Status.Term
-        && loop.Now < _backoff.UntilNs;
+        && loop.Shard.Now < _backoff.UntilNs;
 
     private static bool MayPass(RefusalCode code) => code is RefusalCode.TransferInProgress
         or RefusalCode.NotLeader
@@ -100,7 +100,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         EntryIdentity identity = EntryIdentity.Read(proposal.Kind, proposal.Payload);
         ReadOnlySpan<byte> command = proposal.Payload[identity.Bytes..];
         QueueMarks packed = (proposal.Kind & EntryFlags.Packed) != 0 ? QueueMarks.Packed : QueueMarks.None;
-        bool isInTime = loop.Now < source.Note.Deadline;
+        bool isInTime = loop.Shard.Now < source.Note.Deadline;
         if (!isInTime || !group.Queue.TryEnqueue(
             source.Correlation, identity, command, proposal.Level, packed | QueueMarks.Noted))
         {

@@ -33,7 +33,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     /// <summary>Sends a batch to the leader. Returns the bytes sent; 0 if it cannot be forwarded now.</summary>
     internal int Send(Span<byte> batch, uint leader)
     {
-        bool isReady = leader != 0 && leader != loop.Replica && !Returns.IsGivingWay(leader);
+        bool isReady = leader != 0 && leader != loop.Shard.Replica && !Returns.IsGivingWay(leader);
         if (!isReady || !(group.Options.Forward || IsAboutReleases(batch)))
         {
             return 0;
@@ -43,14 +43,14 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         _framesSent++;
         ulong term = core.Status.Term;
         var header = new FrameHeader(
-            (byte)MessageType.Forward, 0, group.Number, loop.Replica, leader, term, _framesSent,
+            (byte)MessageType.Forward, 0, group.Number, loop.Shard.Replica, leader, term, _framesSent,
             group.Context.BootId);
-        if (!loop.Transport.TrySend(leader, Lane.Bulk, header, batch, default))
+        if (!loop.Shard.Transport.TrySend(leader, Lane.Bulk, header, batch, default))
         {
             return 0;
         }
 
-        loop.FlushNeeded = true;
+        loop.Shard.FlushNeeded = true;
         var reader = new ProposalReader(batch);
         while (reader.TryRead(out Proposal proposal))
         {
@@ -71,27 +71,27 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     {
         if ((MessageType)header.Type == MessageType.ForwardReply)
         {
-            loop.Counters.Count(TakeRefusals(header, body));
+            loop.Shard.Counters.Count(TakeRefusals(header, body));
             return;
         }
 
         if (!IsSound(body, header.From, out int count))
         {
-            loop.Counters.Count(ReceiveResult.Malformed);
+            loop.Shard.Counters.Count(ReceiveResult.Malformed);
             return;
         }
 
         if (!IsNew(header))
         {
-            loop.Counters.Count(ReceiveResult.Stale);
+            loop.Shard.Counters.Count(ReceiveResult.Stale);
             return;
         }
 
-        bool isFull = loop.IsLogFull && core.Status.Role == Role.Leader;
+        bool isFull = loop.Shard.IsLogFull && core.Status.Role == Role.Leader;
         ProposeResult result = isFull || group.IsClosing
             ? new ProposeResult(0, 0, 0, new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.LogFull))
             : core.Propose(new ProposalReader(body), group.Outputs);
-        loop.Counters.Proposals += result.Accepted;
+        loop.Shard.Counters.Proposals += result.Accepted;
         NoteEarly(body, result);
         if (result.Accepted < count)
         {
@@ -138,7 +138,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         while (!batch.IsEmpty)
         {
             int size = ProposalReader.SizeOf(BinaryPrimitives.ReadInt32LittleEndian(batch));
-            BinaryPrimitives.WriteUInt32LittleEndian(batch[4..], loop.Replica);
+            BinaryPrimitives.WriteUInt32LittleEndian(batch[4..], loop.Shard.Replica);
             BinaryPrimitives.WriteUInt32LittleEndian(batch[8..], group.Context.BootId);
             batch = batch[size..];
         }
@@ -168,7 +168,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             return;
         }
 
-        Span<byte> reply = loop.Scratch;
+        Span<byte> reply = loop.Shard.Scratch;
         RefusalCodec.Write(reply, result.Refusal);
         int length = ReplyHeaderBytes;
         int place = 0;
@@ -185,20 +185,20 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         FrameHeader answer = header with
         {
             Type = (byte)MessageType.ForwardReply,
-            From = loop.Replica,
+            From = loop.Shard.Replica,
             To = header.From,
         };
 
         // The overload that causes a refusal often fills the bulk lane too.
-        if (loop.Transport.TrySend(header.From, Lane.Bulk, answer, reply[..length], default)
-            || loop.Transport.TrySend(header.From, Lane.Control, answer, reply[..length], default))
+        if (loop.Shard.Transport.TrySend(header.From, Lane.Bulk, answer, reply[..length], default)
+            || loop.Shard.Transport.TrySend(header.From, Lane.Control, answer, reply[..length], default))
         {
-            loop.FlushNeeded = true;
+            loop.Shard.FlushNeeded = true;
         }
         else
         {
             // The origin will time these out as Unknown, which is imprecise but safe.
-            loop.Counters.FramesDropped++;
+            loop.Shard.Counters.FramesDropped++;
         }
     }
 

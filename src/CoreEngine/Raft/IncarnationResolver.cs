@@ -67,12 +67,12 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             return;
         }
 
-        if (loop.Now < _nextNs)
+        if (loop.Shard.Now < _nextNs)
         {
             return;
         }
 
-        _nextNs = loop.Now + PeriodNs;
+        _nextNs = loop.Shard.Now + PeriodNs;
         loop.Peers.CopyRefused(_refused);
         loop.Peers.CopyHeard(_heard);
         bool asksRefused = _heard.Count == 0 || (_rounds >= WitnessRounds && HasBegun());
@@ -147,8 +147,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             return ReceiveResult.Malformed;
         }
 
-        if (isRequest && body.Replica == loop.Replica && header.Group != 0
-            && loop.Find(header.Group) is { Configuration.Members: [var sole] } && sole.Replica == loop.Replica)
+        if (isRequest && body.Replica == loop.Shard.Replica && header.Group != 0
+            && loop.Find(header.Group) is { Configuration.Members: [var sole] } && sole.Replica == loop.Shard.Replica)
         {
             loop.Shard.Roster?.Fence(header.From);
         }
@@ -206,7 +206,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
         known.ToldEpoch = header.Sequence;
         Learned++;
-        loop.Options.Report(
+        loop.Shard.Options.Report(
             LogEvent.IncarnationAccepted,
             $"replica {body.Replica} is accepted with incarnation {body.Incarnation:x16}: replica {header.From} says "
             + $"that group '{group.Name}' added it at entry {header.Sequence}");
@@ -229,7 +229,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     {
         Span<byte> body = stackalloc byte[LifeBody.Bytes];
         told.Write(body);
-        var frame = new FrameHeader((byte)type, flags, group, loop.Replica, to, 0, epoch, 0);
+        var frame = new FrameHeader((byte)type, flags, group, loop.Shard.Replica, to, 0, epoch, 0);
         _ = loop.Shard.TrySend(Lane.Control, frame, body);
     }
 }

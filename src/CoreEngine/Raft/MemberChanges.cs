@@ -2,9 +2,10 @@ using System;
 using System.Buffers.Binary;
 using System.Collections.Generic;
 using System.Threading.Tasks;
+using CoreEngine.Context;
 using CoreEngine.IO.Transport;
-using CoreEngine.Loop;
 using CoreEngine.Model;
+using CoreEngine.Peers;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Protocol.Raft;
@@ -19,7 +20,7 @@ namespace CoreEngine.Raft;
 /// identifies one attempt and has the boot ID in its upper half, so the follower ignores replies to other attempts and
 /// the leader never serves an attempt twice.
 /// </remarks>
-internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCore core)
+internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, GroupContext group, IRaftCore core)
 {
     private const int ReplyBytes = 40;
     private const int WaitingMax = 64;
@@ -49,7 +50,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
             return;
         }
 
-        var waiting = new Waiting(change, done, loop.Now + loop.ProposalTimeoutNs);
+        var waiting = new Waiting(change, done, shard.Now + shard.ProposalTimeoutNs);
         _waiting.Add(waiting);
         Start(waiting);
         _waiting.RemoveAll(static item => item.Done.Task.IsCompleted);
@@ -58,7 +59,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
     /// <summary>Starts a forced recovery, which then completes like any other change.</summary>
     internal void Force(TaskCompletionSource<MembershipOutcome> done)
     {
-        var waiting = new Waiting(new MemberChange(), done, loop.Now + loop.ProposalTimeoutNs);
+        var waiting = new Waiting(new MemberChange(), done, shard.Now + shard.ProposalTimeoutNs);
         Note(waiting, core.ForceRecovery(group.Outputs));
         if (!done.Task.IsCompleted)
         {
@@ -84,12 +85,12 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
             {
                 Judge(waiting);
             }
-            else if (!waiting.IsForwarded && loop.Now >= waiting.NextAsk)
+            else if (!waiting.IsForwarded && shard.Now >= waiting.NextAsk)
             {
                 Start(waiting);
             }
 
-            if (loop.Now >= waiting.Deadline)
+            if (shard.Now >= waiting.Deadline)
             {
                 waiting.Done.TrySetResult(new MembershipOutcome(Outcome.Unknown, 0, default));
             }
@@ -151,12 +152,12 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
         Configuration members = group.Suffix.Configurations.Latest;
         if (core.Status.Role == Role.Leader && members.Find(sender) is null)
         {
-            loop.Counters.Count(ReceiveResult.Stranger);
+            shard.Counters.Count(ReceiveResult.Stranger);
             return new ChangeResult(0, 0, new Refusal(RefusalCode.NoSuchMember, sender));
         }
 
         return MemberChangeBody.Read(body) is { } change
-            ? core.ChangeMembers(MemberDefaults.Complete(loop, group, change), group.Outputs)
+            ? core.ChangeMembers(MemberDefaults.Complete(peers, group, change), group.Outputs)
             : new ChangeResult(0, 0, new Refusal(RefusalCode.MemberInvalid));
     }
 
@@ -185,23 +186,23 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
     private void Start(Waiting waiting)
     {
         // Without a leader the refusal is immediate, so retries need a pause.
-        waiting.NextAsk = loop.Now + PeriodNs;
-        waiting.Correlation = ((ulong)group.Context.BootId << 32) | unchecked(loop.Options.CounterStart + ++_asked);
-        ChangeResult result = core.ChangeMembers(MemberDefaults.Complete(loop, group, waiting.Change), group.Outputs);
-        if (result.Refusal.Code == RefusalCode.NotLeader && result.Refusal.First != loop.Replica)
+        waiting.NextAsk = shard.Now + PeriodNs;
+        waiting.Correlation = ((ulong)group.BootId << 32) | unchecked(shard.Options.CounterStart + ++_asked);
+        ChangeResult result = core.ChangeMembers(MemberDefaults.Complete(peers, group, waiting.Change), group.Outputs);
+        if (result.Refusal.Code == RefusalCode.NotLeader && result.Refusal.First != shard.Replica)
         {
             var frame = new FrameHeader(
                 (byte)MessageType.MemberRequest,
                 0,
                 group.Number,
-                loop.Replica,
+                shard.Replica,
                 (uint)result.Refusal.First,
                 1,
                 0,
                 waiting.Correlation);
-            byte[] body = MemberChangeBody.ToBytes(MemberDefaults.AddIncarnations(loop, group, waiting.Change));
-            waiting.IsForwarded = loop.Transport.TrySend(frame.To, Lane.Control, frame, body, default);
-            loop.FlushNeeded |= waiting.IsForwarded;
+            byte[] body = MemberChangeBody.ToBytes(MemberDefaults.AddIncarnations(peers, group, waiting.Change));
+            waiting.IsForwarded = shard.Transport.TrySend(frame.To, Lane.Control, frame, body, default);
+            shard.FlushNeeded |= waiting.IsForwarded;
             return;
         }
 
@@ -230,7 +231,7 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
     /// </summary>
     private bool HasRemovedUs(Waiting waiting) =>
         (waiting.Epoch != 0 || waiting.IsForwarded)
-        && Array.IndexOf(waiting.Change.Remove, loop.Replica) >= 0
+        && Array.IndexOf(waiting.Change.Remove, shard.Replica) >= 0
         && core.Status.IsRemoved;
 
     /// <summary>
@@ -285,8 +286,8 @@ internal sealed class MemberChanges(EngineLoop loop, GroupRuntime group, IRaftCo
         BinaryPrimitives.WriteUInt64LittleEndian(body[24..], result.Refusal.Second);
         BinaryPrimitives.WriteUInt64LittleEndian(body[32..], (ulong)result.Refusal.Code);
         var frame = new FrameHeader(
-            (byte)MessageType.MemberReply, 0, request.Group, loop.Replica, request.From, 1, 0, request.Correlation);
-        loop.FlushNeeded |= loop.Transport.TrySend(frame.To, Lane.Control, frame, body, default);
+            (byte)MessageType.MemberReply, 0, request.Group, shard.Replica, request.From, 1, 0, request.Correlation);
+        shard.FlushNeeded |= shard.Transport.TrySend(frame.To, Lane.Control, frame, body, default);
     }
 
     private static MembershipOutcome Refused(Refusal refusal) => new(Outcome.Refused, 0, refusal);

@@ -1,6 +1,6 @@
 using System;
 using System.Collections.Generic;
-using CoreEngine.Loop;
+using CoreEngine.Context;
 using CoreEngine.Peers;
 using CoreEngine.Protocol.Membership;
 
@@ -12,7 +12,7 @@ internal static class MemberDefaults
     /// <summary>
     /// Adds new members' incarnations, and addresses that so far appear only in the engine's options.
     /// </summary>
-    internal static MemberChange Complete(EngineLoop loop, GroupRuntime group, MemberChange change)
+    internal static MemberChange Complete(PeerIncarnations peers, GroupContext group, MemberChange change)
     {
         if (change.IsLeave)
         {
@@ -20,13 +20,13 @@ internal static class MemberDefaults
         }
 
         Configuration current = group.Suffix.Configurations.Latest;
-        List<ConfigurationMember> rows = [.. AddIncarnations(loop, group, change).Set];
+        List<ConfigurationMember> rows = [.. AddIncarnations(peers, group, change).Set];
         foreach (ConfigurationMember member in current.Members)
         {
             bool isTouched = Array.IndexOf(change.Remove, member.Replica) >= 0
                 || rows.Exists(row => row.Replica == member.Replica);
             if (!isTouched && MemberAddress.Parse(member.Address) is null
-                && loop.Shard.AddressOf(member.Replica) is { } address && !MemberAddress.IsWildcard(address))
+                && group.Shard.AddressOf(member.Replica) is { } address && !MemberAddress.IsWildcard(address))
             {
                 rows.Add(member with { Address = $"{address}" });
             }
@@ -38,14 +38,14 @@ internal static class MemberDefaults
     /// <summary>
     /// Adds the incarnations of new members that this replica has seen, since the leader may not have.
     /// </summary>
-    internal static MemberChange AddIncarnations(EngineLoop loop, GroupRuntime group, MemberChange change)
+    internal static MemberChange AddIncarnations(PeerIncarnations peers, GroupContext group, MemberChange change)
     {
         Configuration current = group.Suffix.Configurations.Latest;
         List<ConfigurationMember> rows = [];
         foreach (ConfigurationMember wanted in change.Set)
         {
             bool isNew = current.Find(wanted.Replica) is null;
-            ulong life = wanted.Incarnation != 0 || !isNew ? wanted.Incarnation : loop.Peers.LastSeen(wanted.Replica);
+            ulong life = wanted.Incarnation != 0 || !isNew ? wanted.Incarnation : peers.LastSeen(wanted.Replica);
             rows.Add(wanted with { Incarnation = life });
         }
 

@@ -39,7 +39,7 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
 
         foreach (ConfigurationMember member in configuration.Members)
         {
-            if (member.Replica == loop.Replica)
+            if (member.Replica == loop.Shard.Replica)
             {
                 continue;
             }
@@ -80,7 +80,7 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
         if (wasSilenced && !loop.Peers.IsSilenced(replica) && loop.Peers.IsLinked(replica))
         {
             loop.Services.LinkChanged(new LinkEvent(replica, true, incarnation));
-            loop.TurnAgain = true;
+            loop.Shard.TurnAgain = true;
         }
     }
 

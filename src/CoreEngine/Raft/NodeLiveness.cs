@@ -43,10 +43,10 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     {
         _loop = loop;
         Faulted = new FaultedGroups(loop);
-        _periodNs = loop.Options.Heartbeat.Ticks * 100;
-        _patienceNs = loop.Options.ElectionMin.Ticks * 100;
-        IsOn = loop.Options.QuiesceAfter > TimeSpan.Zero;
-        foreach (Peer peer in loop.Options.Peers)
+        _periodNs = loop.Shard.Options.Heartbeat.Ticks * 100;
+        _patienceNs = loop.Shard.Options.ElectionMin.Ticks * 100;
+        IsOn = loop.Shard.Options.QuiesceAfter > TimeSpan.Zero;
+        foreach (Peer peer in loop.Shard.Options.Peers)
         {
             PeerAdded(peer.Replica);
         }
@@ -68,7 +68,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         : _nextBeatNs;
 
     /// <summary>This process's boot ID as sent in heartbeats; never 0.</summary>
-    private ulong OwnLife => (1UL << 32) | _loop.Life;
+    private ulong OwnLife => (1UL << 32) | _loop.Shard.Life;
 
     private bool IsTelling => _visited < _loop.Groups.Length;
 
@@ -83,7 +83,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
 
         // Assume that the node is alive, so that groups opening now are not told that it is silent.
-        _nodes.Add(new Node(replica) { HeardNs = _loop.Now, EchoedNs = _loop.Now });
+        _nodes.Add(new Node(replica) { HeardNs = _loop.Shard.Now, EchoedNs = _loop.Shard.Now });
         _nodes.Sort(static (one, other) => one.Replica.CompareTo(other.Replica));
     }
 
@@ -116,23 +116,23 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     /// <summary>Sends due heartbeats and notifies groups of changes. Returns true if groups were visited.</summary>
     public bool Turn()
     {
-        if (_loop.Now < NextDeadline)
+        if (_loop.Shard.Now < NextDeadline)
         {
             return false;
         }
 
         ExcusePause();
-        if (_loop.Now >= _nextBeatNs)
+        if (_loop.Shard.Now >= _nextBeatNs)
         {
             Beat();
         }
 
-        if (!IsTelling || _loop.Now < _nextStepNs)
+        if (!IsTelling || _loop.Shard.Now < _nextStepNs)
         {
             return false;
         }
 
-        _nextStepNs = _loop.Now + StepNs;
+        _nextStepNs = _loop.Shard.Now + StepNs;
         Visit();
         return true;
     }
@@ -160,7 +160,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
         // After a quick restart, heartbeats of the two boots may be reordered. The live one keeps sending.
         bool isSameLife = header.Correlation == node.Life;
-        bool isSilent = _loop.Now - node.HeardNs >= _patienceNs;
+        bool isSilent = _loop.Shard.Now - node.HeardNs >= _patienceNs;
         bool isLate = isSameLife ? header.Sequence <= node.Round
             : header.Correlation == node.EarlierLife && (!isSilent || header.Sequence <= node.EarlierRound);
         if (isLate)
@@ -174,13 +174,13 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
             : (node.Life, node.Round);
         node.Life = header.Correlation;
         node.Round = header.Sequence;
-        node.HeardNs = _loop.Now;
+        node.HeardNs = _loop.Shard.Now;
         node.IsExcused = false;
 
         // Progress counts, not the round trip: a busy node answers late, and more heartbeats would slow it further.
         if (body.EchoLife == OwnLife && body.EchoRound > node.EchoedRound && body.EchoRound <= _round)
         {
-            (node.EchoedRound, node.EchoedNs) = (body.EchoRound, _loop.Now);
+            (node.EchoedRound, node.EchoedNs) = (body.EchoRound, _loop.Shard.Now);
         }
 
         Judge(node, isReborn);
@@ -204,13 +204,13 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     /// leaders. So a node that was alive before the pause gets time for one more exchange of heartbeats.</summary>
     private void ExcusePause()
     {
-        if (_round == 0 || _loop.Now - _nextBeatNs < _periodNs || _excusedRound == _round)
+        if (_round == 0 || _loop.Shard.Now - _nextBeatNs < _periodNs || _excusedRound == _round)
         {
             return;
         }
 
         _excusedRound = _round;
-        long heardNs = _loop.Now - long.Max(0, _patienceNs - (ExcusedPeriods * _periodNs));
+        long heardNs = _loop.Shard.Now - long.Max(0, _patienceNs - (ExcusedPeriods * _periodNs));
         foreach (Node node in _nodes)
         {
             if (node.Level == PeerLiveness.Alive && !node.IsExcused)
@@ -224,28 +224,28 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
     private void Beat()
     {
-        _nextBeatNs = _loop.Now + _periodNs;
+        _nextBeatNs = _loop.Shard.Now + _periodNs;
         _round++;
         Faulted.Tell();
         Span<byte> body = stackalloc byte[NodeBeatBody.Bytes];
         foreach (Node node in _nodes)
         {
             Judge(node, isReborn: false);
-            new NodeBeatBody(_loop.Log.Identity.Incarnation, node.Life, node.Round).Write(body);
+            new NodeBeatBody(_loop.Shard.Log.Identity.Incarnation, node.Life, node.Round).Write(body);
             var header = new FrameHeader(
-                (byte)MessageType.NodeBeat, 0, 0, _loop.Replica, node.Replica, 0, _round, OwnLife);
-            if (_loop.Transport.TrySend(node.Replica, Lane.Control, header, body, default))
+                (byte)MessageType.NodeBeat, 0, 0, _loop.Shard.Replica, node.Replica, 0, _round, OwnLife);
+            if (_loop.Shard.Transport.TrySend(node.Replica, Lane.Control, header, body, default))
             {
-                _loop.FlushNeeded = true;
-                _loop.Counters.BeatsSent++;
+                _loop.Shard.FlushNeeded = true;
+                _loop.Shard.Counters.BeatsSent++;
             }
         }
     }
 
     private void Judge(Node node, bool isReborn)
     {
-        bool isHeard = _loop.Now - node.HeardNs < _patienceNs;
-        bool hearsUs = _loop.Now - node.EchoedNs < _patienceNs;
+        bool isHeard = _loop.Shard.Now - node.HeardNs < _patienceNs;
+        bool hearsUs = _loop.Shard.Now - node.EchoedNs < _patienceNs;
         PeerLiveness level = !isHeard ? PeerLiveness.Silent : hearsUs ? PeerLiveness.Alive : PeerLiveness.Heard;
         if (level == node.Level && !isReborn)
         {

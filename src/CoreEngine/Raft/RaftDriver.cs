@@ -22,8 +22,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     private const long NoticeNsPerGroup = 40_000;
 
     private readonly NodeLiveness _nodes = loop.Service<NodeLiveness>();
-    private readonly StateDigests _digests = new(loop, group);
-    private readonly SnapshotTransfers _snapshots = new(loop, group, core);
+    private readonly StateDigests _digests = new(loop.Shard, group);
+    private readonly SnapshotTransfers _snapshots = new(loop.Shard, group, core);
 
     // Created on first use, to keep idle groups small.
     private EarlyAcknowledger? _early;
@@ -38,7 +38,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     private bool _isStopped;
 
     public long Deadline =>
-        long.Min(Sessions?.Deadline ?? long.MaxValue, _memberChanges?.DeadlineAfter(loop.Now) ?? long.MaxValue);
+        long.Min(Sessions?.Deadline ?? long.MaxValue, _memberChanges?.DeadlineAfter(loop.Shard.Now) ?? long.MaxValue);
 
     public bool HasWork => Volatile.Read(ref _transfers) is { HasUnasked: true };
 
@@ -60,18 +60,21 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     internal bool HasMissedNodeChanges => _nodesVersion != _nodes.Version && !group.Options.IsLocal;
 
-    internal MemberChanges MemberChanges => _memberChanges ??= new(loop, group, core);
+    internal MemberChanges MemberChanges => _memberChanges ??= new(loop.Shard, loop.Peers, group.Context, core);
 
     internal MemberIncarnations Incarnations { get; } = new(loop, group);
 
     private RaftSubmitter Submitter => _submitter ??= new RaftSubmitter(loop, group, core);
 
-    internal EarlyAcknowledger Early => _early ??= new(loop, group);
+    internal EarlyAcknowledger Early => _early ??= new(loop.Shard, group);
 
     private SessionExpiry? Sessions => _sessions ??=
-        group.Sessions.Open > 0 || SessionExpiry.KeyLevelOf(group) > 0 ? new(loop, group, core) : null;
+        group.Sessions.Open > 0 || SessionExpiry.KeyLevelOf(group) > 0 ? new(loop.Shard, group, core) : null;
 
     private LeaderTransfers Transfers => LazyInitializer.EnsureInitialized(ref _transfers, static () => new());
+
+    public bool TryPropose(ReadOnlySpan<byte> batch) =>
+        core.Propose(new ProposalReader(batch), group.Outputs).Accepted == 1;
 
     /// <summary>The driver of a group that is known to use Raft.</summary>
     internal static RaftDriver Of(GroupRuntime runtime) => (RaftDriver)runtime.Driver;
@@ -106,13 +109,13 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     public void BeginTurn()
     {
         int led = loop.Schedule.LedAwake;
-        bool isCrowded = led >= loop.Options.CrowdedGroups && loop.Options.QuiesceAfter > TimeSpan.Zero;
-        bool isBusy = isCrowded && loop.Proposals.InLog >= loop.Options.CrowdedGroups;
-        long slowNs = SlowHeartbeats.Factor * ShardContext.Nanoseconds(loop.Options.Heartbeat);
+        bool isCrowded = led >= loop.Shard.Options.CrowdedGroups && loop.Shard.Options.QuiesceAfter > TimeSpan.Zero;
+        bool isBusy = isCrowded && loop.Proposals.InLog >= loop.Shard.Options.CrowdedGroups;
+        long slowNs = SlowHeartbeats.Factor * ShardContext.Nanoseconds(loop.Shard.Options.Heartbeat);
         core.LoadNoted(isCrowded, isBusy ? long.Min(led * NoticeNsPerGroup, slowNs) : 0);
-        if (core.IsCampaignDue(loop.Now) && !loop.Campaigns.TryTake(loop.Schedule.LedAtFullRate, loop.Now))
+        if (core.IsCampaignDue(loop.Shard.Now) && !loop.Campaigns.TryTake(loop.Schedule.LedAtFullRate, loop.Shard.Now))
         {
-            core.HoldCampaign(loop.Now);
+            core.HoldCampaign(loop.Shard.Now);
         }
     }
 
@@ -125,13 +128,13 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
                 Early.Take(header, body);
                 break;
             case MessageType.ForwardReturn:
-                loop.Counters.Count(Submitter.Forwarding.Returns.Take(header, body));
+                loop.Shard.Counters.Count(Submitter.Forwarding.Returns.Take(header, body));
                 break;
             case MessageType.Forward or MessageType.ForwardReply:
                 Submitter.Forwarding.Receive(header, body);
                 break;
             case MessageType.DigestNotice:
-                loop.Counters.Count(_digests.Receive(header, body));
+                loop.Shard.Counters.Count(_digests.Receive(header, body));
                 break;
             case MessageType.MemberRequest or MessageType.MemberReply:
                 MemberChanges.Receive(header, body);
@@ -163,7 +166,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public void RequestLevel(int level) => core.RequestLevel(level);
 
-    public bool TryStage(in PersistItem item) => RaftRecords.TryStage(loop, group, item);
+    public bool TryStage(in PersistItem item) => RaftRecords.TryStage(loop, group.Context, item);
 
     public void EndTurn() => _transfers?.Answer(group.Outputs);
 
@@ -222,7 +225,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public void BeginClose()
     {
-        long withinNs = ShardContext.Nanoseconds(loop.Options.CloseTimeout);
+        long withinNs = ShardContext.Nanoseconds(loop.Shard.Options.CloseTimeout);
         bool hasOthers = group.Configuration.Members.Length > 1;
         if (hasOthers && withinNs > 0 && core.Status.Role == Role.Leader)
         {
@@ -247,7 +250,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     /// <remarks>The leader sends the entries again later. A new leader's first entries are accepted if it may need
     /// this replica to commit them: until then nothing is applied, so no snapshot could be taken.</remarks>
     private bool LacksSpaceFor(in FrameHeader header, ReadOnlySpan<byte> body) =>
-        loop.Log.IsOnReserve
+        loop.Shard.Log.IsOnReserve
         && AppendEntriesBody.TryRead(body, group.Number, out AppendEntriesBody append, out _)
         && append.EntryCount > 0
         && (group.Suffix.LastTerm == header.Term || append.Proof.Term == header.Term);
@@ -259,13 +262,14 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     private bool FollowRoster(bool isAsked)
     {
         if (loop.Shard.Roster is not { Voters: var voters } roster || !Roster.Spans(group.Options)
-            || voters.Length > Limits.ReplicasMax || !voters.Contains(loop.Replica) || core is not RaftCore raft)
+            || voters.Length > Limits.ReplicasMax || !voters.Contains(loop.Shard.Replica) || core is not RaftCore raft)
         {
             return false;
         }
 
-        bool mayBegin = isAsked || roster.WasAdded || (!loop.Options.Join && voters.SequenceEqual(roster.Configured));
-        Founding.Replan(raft.State, voters, int.Min(loop.Options.FeatureLevel, FeatureLevels.Newest), mayBegin);
+        bool mayBegin = isAsked || roster.WasAdded
+            || (!loop.Shard.Options.Join && voters.SequenceEqual(roster.Configured));
+        Founding.Replan(raft.State, voters, int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest), mayBegin);
         return true;
     }
 
@@ -290,7 +294,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         var message = new MessageHeader(
             type, header.Group, header.From, header.To, header.Term, header.Sequence, header.Correlation, header.Flags);
         ReceiveResult result = core.Receive(new Message(message, body), group.Outputs);
-        loop.Counters.Count(result);
+        loop.Shard.Counters.Count(result);
 
         // The core needs no snapshot of entries that it holds, but a state that is being rebuilt does.
         bool isWanted = result == ReceiveResult.Accepted
@@ -309,8 +313,8 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         {
             loop.Fail(group, new EngineFault(
                 $"replica {header.From} leads group '{group.Name}' at a feature level above "
-                + $"{loop.Options.MaxFeatureLevel}, the newest that this replica supports: install the newer build "
-                + "here, nothing is lost",
+                + $"{loop.Shard.Options.MaxFeatureLevel}, the newest that this replica supports: install the newer "
+                + "build here, nothing is lost",
                 null));
         }
 

@@ -43,20 +43,20 @@ internal sealed class RaftFactory : IProtocolFactory
         var raft = new RaftOptions
         {
             Group = options.Group,
-            Replica = loop.Replica,
-            Level = loop.Options.MaxFeatureLevel,
+            Replica = loop.Shard.Replica,
+            Level = loop.Shard.Options.MaxFeatureLevel,
             First = recovered.First ?? Configuration.None,
-            Founders = FoundersOf(recovered, descriptor, loop.Options.FeatureLevel),
+            Founders = FoundersOf(recovered, descriptor, loop.Shard.Options.FeatureLevel),
             Backup = RestorePoint.Of(recovered.Snapshot) is { } point && point.Incarnation == incarnation
                 ? point.Backup | 1
                 : 0,
-            HeartbeatNs = Nanoseconds(loop.Options.Heartbeat),
-            NoticeDelayNs = NoticeDelayNs(loop.Options, options),
-            ElectionMinNs = Nanoseconds(loop.Options.ElectionMin),
-            ElectionMaxNs = Nanoseconds(loop.Options.ElectionMax),
-            StallNs = StallNs(loop.Options),
-            QuiesceAfterNs = Nanoseconds(loop.Options.QuiesceAfter),
-            Seed = unchecked(seed + (options.Group * 0x9E3779B97F4A7C15UL) + loop.Replica),
+            HeartbeatNs = Nanoseconds(loop.Shard.Options.Heartbeat),
+            NoticeDelayNs = NoticeDelayNs(loop.Shard.Options, options),
+            ElectionMinNs = Nanoseconds(loop.Shard.Options.ElectionMin),
+            ElectionMaxNs = Nanoseconds(loop.Shard.Options.ElectionMax),
+            StallNs = StallNs(loop.Shard.Options),
+            QuiesceAfterNs = Nanoseconds(loop.Shard.Options.QuiesceAfter),
+            Seed = unchecked(seed + (options.Group * 0x9E3779B97F4A7C15UL) + loop.Shard.Replica),
             Contract = descriptor.Contract,
             LeaseNs = contract.LeaseNs,
             Clock = contract.Clock,
@@ -75,7 +75,7 @@ internal sealed class RaftFactory : IProtocolFactory
             Base = recovered.Base,
         };
         var core = new RaftCore(raft, found);
-        IRaftCore tapped = loop.Options.Taps?.Core(core) ?? core;
+        IRaftCore tapped = loop.Shard.Options.Taps?.Core(core) ?? core;
         return new ProtocolInstance(tapped, core.Frontiers, group => new RaftDriver(loop, group, tapped));
     }
 

@@ -1,5 +1,6 @@
 using System;
 using System.Buffers.Binary;
+using CoreEngine.Context;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Model;
@@ -36,11 +37,11 @@ internal sealed class RaftRecords : IProtocolRecovery
     }
 
     /// <inheritdoc cref="IGroupDriver.TryStage"/>
-    internal static bool TryStage(EngineLoop loop, GroupRuntime group, in PersistItem item) => item.Kind switch
+    internal static bool TryStage(EngineLoop loop, GroupContext group, in PersistItem item) => item.Kind switch
     {
         PersistKind.HardState => StageHardState(loop, group, item),
-        PersistKind.Copies => loop.Log.TryAppend(group.Suffix.Copies),
-        PersistKind.Settled => LostState.TryStageSettled(loop.Log, group.Number, loop.Unknown),
+        PersistKind.Copies => loop.Shard.Log.TryAppend(group.Suffix.Copies),
+        PersistKind.Settled => LostState.TryStageSettled(loop.Shard.Log, group.Number, loop.Unknown),
         PersistKind.Founding => StageFounding(loop, group),
         _ => throw new InvariantException($"no such persist item: {item.Kind}"),
     };
@@ -73,20 +74,20 @@ internal sealed class RaftRecords : IProtocolRecovery
         return true;
     }
 
-    private static bool StageHardState(EngineLoop loop, GroupRuntime group, in PersistItem item)
+    private static bool StageHardState(EngineLoop loop, GroupContext group, in PersistItem item)
     {
         Span<byte> record = stackalloc byte[64];
         int length = WriteHardState(record, group.Number, item.Term, item.Vote, item.Commit);
-        return loop.Log.TryAppend(record[..length]);
+        return loop.Shard.Log.TryAppend(record[..length]);
     }
 
-    private static bool StageFounding(EngineLoop loop, GroupRuntime group)
+    private static bool StageFounding(EngineLoop loop, GroupContext group)
     {
         byte[] body = ConfigurationBody.ToBytes(group.Suffix.Configurations.Base);
         byte[] record = new byte[RecordHeader.SizeOf(body.Length)];
         body.CopyTo(record, RecordHeader.Bytes);
         RecordHeader.Seal(record, body.Length, RecordType.Founding, 0, group.Number, 0, 0);
-        return loop.Log.TryAppend(record);
+        return loop.Shard.Log.TryAppend(record);
     }
 
     private static void ReplayHardState(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record)

@@ -28,7 +28,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
     private int Accept(ReadOnlySpan<byte> batch, in ProposeResult result)
     {
         var reader = new ProposalReader(batch);
-        long deadline = loop.Now + loop.ProposalTimeoutNs;
+        long deadline = loop.Shard.Now + loop.Shard.ProposalTimeoutNs;
         for (int i = 0; i < result.Accepted; i++)
         {
             ulong index = result.FirstIndex + (ulong)i;
@@ -52,8 +52,8 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
         }
 
         loop.Proposals.Proposing.Add(group.Proposals);
-        loop.Counters.Proposals += result.Accepted;
-        loop.Latencies?.Accepted(group, result, loop.Now);
+        loop.Shard.Counters.Proposals += result.Accepted;
+        loop.Latencies?.Accepted(group, result, loop.Shard.Now);
         return batch.Length - reader.Left;
     }
 

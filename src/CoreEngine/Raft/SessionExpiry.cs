@@ -1,4 +1,5 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol;
@@ -12,7 +13,7 @@ namespace CoreEngine.Raft;
 /// <summary>
 /// On the leader, proposes the expiry of idle sessions. The timestamps in the log decide the outcome.
 /// </summary>
-internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCore core)
+internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaftCore core)
 {
     private const long PeriodNsMin = 200_000_000;
     private const long PeriodNsMax = 1_000_000_000;
@@ -42,13 +43,13 @@ internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCo
     internal bool Expire()
     {
         core.RequestLevel(KeyLevelOf(group));
-        if (loop.Now < Deadline)
+        if (shard.Now < Deadline)
         {
             return false;
         }
 
-        _nextScanNs = loop.Now + PeriodNsMin;
-        if (!group.Applier.IsIdle || loop.IsLogFull)
+        _nextScanNs = shard.Now + PeriodNsMin;
+        if (!group.Applier.IsIdle || shard.IsLogFull)
         {
             return false;
         }
@@ -58,7 +59,7 @@ internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCo
         ulong nowMs = (ulong)(time.NowNs / 1_000_000);
 
         // A clock jump makes every session look idle. Each gets a whole timeout to show that it is not.
-        long sinceJumpMs = time.JumpedAtNs == 0 ? long.MaxValue : (loop.Now - time.JumpedAtNs) / 1_000_000;
+        long sinceJumpMs = time.JumpedAtNs == 0 ? long.MaxValue : (shard.Now - time.JumpedAtNs) / 1_000_000;
         ulong earliestMs = ulong.MaxValue;
         int proposed = 0;
         for (int i = 0; i < table.Count && proposed < ExpiriesMax; i++)
@@ -70,7 +71,7 @@ internal sealed class SessionExpiry(EngineLoop loop, GroupRuntime group, IRaftCo
 
         // No existing session can expire sooner, and a new one cannot within the longest scan period.
         long restNs = earliestMs <= nowMs ? 0 : (long)ulong.Min(earliestMs - nowMs, int.MaxValue) * 1_000_000;
-        _nextScanNs = loop.Now + long.Clamp(restNs, PeriodNsMin, PeriodNsMax);
+        _nextScanNs = shard.Now + long.Clamp(restNs, PeriodNsMin, PeriodNsMax);
         return proposed > 0;
     }
 

@@ -1,8 +1,8 @@
 using System;
 using System.Collections.Generic;
+using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
-using CoreEngine.Loop;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
 
@@ -22,8 +22,8 @@ internal sealed class SnapshotReceiver
     /// <summary>Bounds the queue if chunks are small.</summary>
     private const int QueueMax = 64;
 
-    private readonly EngineLoop _loop;
-    private readonly GroupRuntime _group;
+    private readonly ShardContext _shard;
+    private readonly GroupContext _group;
     private readonly SnapshotManifest _manifest;
     private readonly SnapshotSink _sink;
     private readonly Queue<byte[]> _queue = new();
@@ -35,13 +35,13 @@ internal sealed class SnapshotReceiver
     private bool _isReplyOwed;
 
     internal SnapshotReceiver(
-        EngineLoop loop, GroupRuntime group, in SnapshotIdentity identity, in SnapshotManifest manifest)
+        ShardContext shard, GroupContext group, in SnapshotIdentity identity, in SnapshotManifest manifest)
     {
-        _loop = loop;
+        _shard = shard;
         _group = group;
         Identity = identity;
         _manifest = manifest;
-        _sink = new SnapshotSink(loop.Snapshots, SnapshotFormat.IncomingOf(group.Number));
+        _sink = new SnapshotSink(shard.Snapshots, SnapshotFormat.IncomingOf(group.Number));
     }
 
     internal SnapshotIdentity Identity { get; }
@@ -79,7 +79,7 @@ internal sealed class SnapshotReceiver
             && chunk.Size == piece.Length;
         if (!isSound)
         {
-            _loop.Counters.SnapshotPiecesDamaged++;
+            _shard.Counters.SnapshotPiecesDamaged++;
             return;
         }
 
@@ -130,21 +130,21 @@ internal sealed class SnapshotReceiver
         }
         else
         {
-            _loop.Counters.SnapshotPiecesDamaged++;
+            _shard.Counters.SnapshotPiecesDamaged++;
             GiveUp();
         }
     }
 
-    private void Reply(long next) => Reply(_loop, _group, _leader, _term, new InstallReplyBody(
-        Identity, _loop.Log.Identity.Incarnation, next));
+    private void Reply(long next) => Reply(_shard, _group, _leader, _term, new InstallReplyBody(
+        Identity, _shard.Log.Identity.Incarnation, next));
 
     internal static void Reply(
-        EngineLoop loop, GroupRuntime group, uint leader, ulong term, in InstallReplyBody body)
+        ShardContext shard, GroupContext group, uint leader, ulong term, in InstallReplyBody body)
     {
-        Span<byte> bytes = loop.Scratch.AsSpan(0, InstallReplyBody.Bytes);
+        Span<byte> bytes = shard.Scratch.AsSpan(0, InstallReplyBody.Bytes);
         body.Write(bytes);
         var frame = new FrameHeader(
-            (byte)MessageType.InstallReply, 0, group.Number, loop.Replica, leader, term, 0, 0);
-        _ = loop.Shard.TrySend(Lane.Control, frame, bytes);
+            (byte)MessageType.InstallReply, 0, group.Number, shard.Replica, leader, term, 0, 0);
+        _ = shard.TrySend(Lane.Control, frame, bytes);
     }
 }

@@ -1,7 +1,7 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
-using CoreEngine.Loop;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Wire;
 
@@ -19,8 +19,8 @@ internal sealed class SnapshotSender
     /// <summary>Retries without progress after which the member counts as gone.</summary>
     private const int RetriesMax = 16;
 
-    private readonly EngineLoop _loop;
-    private readonly GroupRuntime _group;
+    private readonly ShardContext _shard;
+    private readonly GroupContext _group;
     private readonly SnapshotSource _source;
     private readonly SnapshotIdentity _identity;
     private readonly long _nsPerMiB;
@@ -41,21 +41,21 @@ internal sealed class SnapshotSender
     private bool _isProbeSent;
     private bool _isHeld;
 
-    internal SnapshotSender(EngineLoop loop, GroupRuntime group, uint replica, SnapshotFile file)
+    internal SnapshotSender(ShardContext shard, GroupContext group, uint replica, SnapshotFile file)
     {
-        _loop = loop;
+        _shard = shard;
         _group = group;
         Replica = replica;
-        _source = new SnapshotSource(loop.Snapshots, file);
+        _source = new SnapshotSource(shard.Snapshots, file);
         SnapshotManifest manifest = file.Manifest;
         _identity = new SnapshotIdentity(manifest.Index, manifest.Term, manifest.Content, manifest.FileBytes);
         _nsPerMiB = NsPerSecond * 1024 / long.Max(1, group.Options.Snapshots.SendBytesPerSecond / 1024);
-        _retryNs = loop.Options.ElectionMax.Ticks * 100;
+        _retryNs = shard.Options.ElectionMax.Ticks * 100;
 
         // At the capped rate one chunk may take longer than all the retries.
         _patienceNs = (RetriesMax * _retryNs) + (SnapshotFormat.ChunkBytesMax * _nsPerMiB / (1024 * 1024));
-        _movedNs = loop.Now;
-        _mostSinceNs = loop.Now;
+        _movedNs = shard.Now;
+        _mostSinceNs = shard.Now;
     }
 
     internal uint Replica { get; }
@@ -67,7 +67,7 @@ internal sealed class SnapshotSender
     internal bool IsDamaged { get; private set; }
 
     /// <summary>The member is making progress, so the log after this snapshot is kept for it.</summary>
-    internal bool IsMoving => _loop.Now - _mostSinceNs < _patienceNs;
+    internal bool IsMoving => _shard.Now - _mostSinceNs < _patienceNs;
 
     /// <summary>Includes retransmissions.</summary>
     internal long BytesSent { get; private set; }
@@ -85,9 +85,9 @@ internal sealed class SnapshotSender
     /// <summary>Sends what the window and the rate allow. Returns true if any work was done.</summary>
     internal bool Step()
     {
-        if (_loop.Now - _movedNs >= _retryNs)
+        if (_shard.Now - _movedNs >= _retryNs)
         {
-            _movedNs = _loop.Now;
+            _movedNs = _shard.Now;
             _next = 0;
             _reached = 0;
             _isProbeSent = false;
@@ -95,7 +95,7 @@ internal sealed class SnapshotSender
         }
 
         bool any = false;
-        while (MaySend && _loop.Now >= _paidUntilNs && TrySend())
+        while (MaySend && _shard.Now >= _paidUntilNs && TrySend())
         {
             any = true;
         }
@@ -116,9 +116,9 @@ internal sealed class SnapshotSender
             _next = body.Next;
         }
 
-        _mostSinceNs = body.Next > _most ? _loop.Now : _mostSinceNs;
+        _mostSinceNs = body.Next > _most ? _shard.Now : _mostSinceNs;
         _most = long.Max(_most, body.Next);
-        _movedNs = body.Next > _reached ? _loop.Now : _movedNs;
+        _movedNs = body.Next > _reached ? _shard.Now : _movedNs;
         _reached = long.Max(_reached, body.Next);
         _next = long.Max(_next, _reached);
     }
@@ -170,28 +170,28 @@ internal sealed class SnapshotSender
 
     private bool TrySend(ReadOnlySpan<byte> piece)
     {
-        Span<byte> body = _loop.Scratch.AsSpan(0, InstallSnapshotBody.Bytes);
+        Span<byte> body = _shard.Scratch.AsSpan(0, InstallSnapshotBody.Bytes);
         new InstallSnapshotBody(_identity, _next).Write(body);
         var frame = new FrameHeader(
             (byte)MessageType.InstallSnapshot,
             0,
             _group.Number,
-            _loop.Replica,
+            _shard.Replica,
             Replica,
             _group.Core.Status.Term,
             0,
             _group.IdentityHash);
-        if (!_loop.Transport.TrySend(Replica, Lane.Bulk, frame, body, piece))
+        if (!_shard.Transport.TrySend(Replica, Lane.Bulk, frame, body, piece))
         {
             // The link is full or down. Back off, so that replication goes first.
-            _paidUntilNs = _loop.Now + (_retryNs / 8);
+            _paidUntilNs = _shard.Now + (_retryNs / 8);
             return false;
         }
 
-        _loop.FlushNeeded = true;
-        _loop.Counters.FramesSent++;
+        _shard.FlushNeeded = true;
+        _shard.Counters.FramesSent++;
         BytesSent += piece.Length;
-        _paidUntilNs = long.Max(_paidUntilNs, _loop.Now) + (piece.Length * _nsPerMiB / (1024 * 1024));
+        _paidUntilNs = long.Max(_paidUntilNs, _shard.Now) + (piece.Length * _nsPerMiB / (1024 * 1024));
         return true;
     }
 }

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Numerics;
+using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
@@ -14,7 +15,7 @@ using CoreEngine.Snapshots;
 namespace CoreEngine.Raft;
 
 /// <summary>One group's incoming and outgoing snapshot transfers. Shard's thread only.</summary>
-internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRaftCore core) : ISnapshotTransfer
+internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, IRaftCore core) : ISnapshotTransfer
 {
     private readonly List<SnapshotSender> _sending = [];
     private SnapshotReceiver? _receiving;
@@ -57,16 +58,16 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
     {
         if (!InstallSnapshotBody.TryRead(source, out InstallSnapshotBody body, out ReadOnlySpan<byte> piece))
         {
-            loop.Counters.MessagesMalformed++;
+            shard.Counters.MessagesMalformed++;
             return;
         }
 
         if (group.Snapshots.IsInstalling)
         {
             // The whole file is here. The acknowledgement follows once the state machine has restored it.
-            ulong own = loop.Log.Identity.Incarnation;
+            ulong own = shard.Log.Identity.Incarnation;
             var all = new InstallReplyBody(body.Identity, own, body.Identity.FileBytes);
-            SnapshotReceiver.Reply(loop, group, header.From, header.Term, all);
+            SnapshotReceiver.Reply(shard, group.Context, header.From, header.Term, all);
             return;
         }
 
@@ -167,7 +168,7 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
         }
 
         ulong members = 0;
-        ulong newest = loop.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
+        ulong newest = shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
         foreach ((uint replica, ulong index) in requests)
         {
             members |= index <= newest && core.PlaceOf(replica) is >= 0 and int member ? 1UL << member : 0;
@@ -212,24 +213,24 @@ internal sealed class SnapshotTransfers(EngineLoop loop, GroupRuntime group, IRa
                 manifest.Index, manifest.Term, manifest.Content, manifest.FileBytes);
         if (!isSound)
         {
-            loop.Counters.MessagesMalformed++;
+            shard.Counters.MessagesMalformed++;
             return false;
         }
 
-        _receiving = new SnapshotReceiver(loop, group, body.Identity, manifest);
+        _receiving = new SnapshotReceiver(shard, group.Context, body.Identity, manifest);
         return true;
     }
 
     private bool Begin(ulong wanted)
     {
-        SnapshotFile? file = loop.Snapshots.Newest(group.Number);
+        SnapshotFile? file = shard.Snapshots.Newest(group.Number);
         bool any = false;
         for (ulong left = file is null ? 0 : wanted; left != 0; left &= left - 1)
         {
             uint replica = core.ReplicaAt(BitOperations.TrailingZeroCount(left));
             if (!_sending.Exists(sending => sending.Replica == replica))
             {
-                _sending.Add(new SnapshotSender(loop, group, replica, file!));
+                _sending.Add(new SnapshotSender(shard, group.Context, replica, file!));
                 any = true;
             }
         }

@@ -1,6 +1,7 @@
 using System;
 using System.Globalization;
 using System.Text;
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Transport;
 using CoreEngine.Loop;
@@ -20,7 +21,7 @@ namespace CoreEngine.Raft;
 /// A lost notice only delays detection: a replica that receives a different digest replies with its own, and a diverged
 /// state also differs at the next index.
 /// </remarks>
-internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
+internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
 {
     private readonly ulong _every = (ulong)group.Options.DigestEvery;
     private DigestBoard? _board;
@@ -53,7 +54,7 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
     {
         Configuration members = group.Suffix.Configurations.Latest;
         if (members.Members.Length <= 1
-            || members.Find(loop.Replica) is not { } self
+            || members.Find(shard.Replica) is not { } self
             || !HoldsData(self)
             || BoardOf().Open(index) is not { } point)
         {
@@ -63,7 +64,7 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
         point.Own = digest;
         foreach (ConfigurationMember member in members.Members)
         {
-            if (HoldsData(member) && member.Replica != loop.Replica)
+            if (HoldsData(member) && member.Replica != shard.Replica)
             {
                 Send(member.Replica, new DigestBody(index, digest, DigestKind.Notice));
             }
@@ -116,7 +117,7 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
 
     private void Judge(DigestPoint point, Configuration members)
     {
-        DigestFinding finding = point.Judge(loop.Replica, members);
+        DigestFinding finding = point.Judge(shard.Replica, members);
         DigestFinding before = point.Told;
         if (!finding.Differs || finding == before)
         {
@@ -124,12 +125,12 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
         }
 
         point.Told = finding;
-        loop.Counters.DigestDivergences += before.Differs ? 0 : 1;
-        loop.Counters.DigestTies += finding.Verdict == DigestVerdict.Tie && before.Verdict != finding.Verdict ? 1 : 0;
+        shard.Counters.DigestDivergences += before.Differs ? 0 : 1;
+        shard.Counters.DigestTies += finding.Verdict == DigestVerdict.Tie && before.Verdict != finding.Verdict ? 1 : 0;
         string what = Describe(point);
         if (finding.Verdict == DigestVerdict.Minority)
         {
-            loop.Fail(group, new EngineFault(
+            group.Fail(new EngineFault(
                 $"the state of group '{group.Name}' after index {point.Index} has diverged from that of most voters: "
                 + $"{what}; this replica has stopped: find what is not deterministic in its machine, or restore it "
                 + "from its peers",
@@ -149,7 +150,7 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
     private string Describe(DigestPoint point)
     {
         var text = new StringBuilder();
-        _ = text.Append(CultureInfo.InvariantCulture, $"replica {loop.Replica} {point.Own:x16}");
+        _ = text.Append(CultureInfo.InvariantCulture, $"replica {shard.Replica} {point.Own:x16}");
         foreach ((uint replica, ulong digest) in point.Said)
         {
             _ = text.Append(CultureInfo.InvariantCulture, $", replica {replica} {digest:x16}");
@@ -163,7 +164,7 @@ internal sealed class StateDigests(EngineLoop loop, GroupRuntime group)
         Span<byte> body = stackalloc byte[DigestBody.Bytes];
         told.Write(body);
         var frame = new FrameHeader(
-            (byte)MessageType.DigestNotice, 0, group.Number, loop.Replica, to, 1, told.Index, group.IdentityHash);
-        _ = loop.Shard.TrySend(Lane.Control, frame, body);
+            (byte)MessageType.DigestNotice, 0, group.Number, shard.Replica, to, 1, told.Index, group.IdentityHash);
+        _ = shard.TrySend(Lane.Control, frame, body);
     }
 }

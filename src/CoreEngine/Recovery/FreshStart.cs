@@ -1,6 +1,6 @@
 using System;
+using CoreEngine.Context;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Loop;
 using CoreEngine.Model;
 
 namespace CoreEngine.Recovery;
@@ -15,9 +15,9 @@ internal static class FreshStart
 {
     /// <summary>Stages the markers and clears the recovered state.</summary>
     /// <returns>False, with nothing changed, if the log has no space now.</returns>
-    internal static bool TryStage(EngineLoop loop, RecoveredGroup recovered, uint group)
+    internal static bool TryStage(ShardContext shard, RecoveredGroup recovered, uint group)
     {
-        SnapshotFile? snapshot = loop.Snapshots.Newest(group);
+        SnapshotFile? snapshot = shard.Snapshots.Newest(group);
         ulong term = ulong.Max(recovered.Term, recovered.Suffix.LastTerm);
         term = ulong.Max(term, snapshot?.Manifest.Term ?? 0);
         Span<byte> marks = stackalloc byte[3 * RecordHeader.Bytes];
@@ -25,18 +25,18 @@ internal static class FreshStart
         RecordHeader.Seal(marks[..RecordHeader.Bytes], 0, RecordType.Snapshot, 0, group, 0, term);
         RecordHeader.Seal(trim, 0, RecordType.Trim, 0, group, 0, 0);
         RecordHeader.Seal(marks[(2 * RecordHeader.Bytes)..], 0, RecordType.Doubt, 0, group, 0, 0);
-        if (!loop.Log.TryAppend(marks))
+        if (!shard.Log.TryAppend(marks))
         {
             return false;
         }
 
         if (snapshot is not null)
         {
-            loop.Snapshots.Discard(snapshot);
+            shard.Snapshots.Discard(snapshot);
         }
 
         recovered.BeginAnew(term);
-        loop.Log.NoteTrim();
+        shard.Log.NoteTrim();
         return true;
     }
 }

@@ -64,7 +64,7 @@ internal static class GroupOpening
         GroupMembership membership,
         ref OpeningStep step)
     {
-        if (!loop.Doubts.TryStage(loop.Log))
+        if (!loop.Doubts.TryStage(loop.Shard.Log))
         {
             return false;
         }
@@ -76,14 +76,14 @@ internal static class GroupOpening
             ForgetUnusedIdentity(recovered, wanted);
             RestorePoint.Verify(recovered, wanted, request.Options);
             Check(recovered, wanted, request.Options, membership.IsCurrent);
-            CheckLevel(recovered, wanted, loop.Options.MaxFeatureLevel);
+            CheckLevel(recovered, wanted, loop.Shard.Options.MaxFeatureLevel);
             if (request.Options.InitialMembers is not null && recovered.IsUntouched)
             {
                 CheckReachable(loop, wanted);
             }
 
-            bool hasBegun = !request.Options.BeginsAnew || FreshStart.TryStage(loop, recovered, group);
-            step = hasBegun && TryGoOn(loop.Log, recovered, group) ? OpeningStep.Joined : step;
+            bool hasBegun = !request.Options.BeginsAnew || FreshStart.TryStage(loop.Shard, recovered, group);
+            step = hasBegun && TryGoOn(loop.Shard.Log, recovered, group) ? OpeningStep.Joined : step;
         }
 
         if (step == OpeningStep.Joined)
@@ -94,7 +94,7 @@ internal static class GroupOpening
 
         if (step == OpeningStep.Marked)
         {
-            bool isDescribed = recovered.Descriptor is not null || loop.Log.TryAppend(wanted.ToRecord(group));
+            bool isDescribed = recovered.Descriptor is not null || loop.Shard.Log.TryAppend(wanted.ToRecord(group));
             step = isDescribed ? OpeningStep.Staged : step;
         }
 
@@ -116,7 +116,7 @@ internal static class GroupOpening
         var group = new GroupRuntime(loop, setup, parts.CreateDriver);
         if (recovered.LostBase > 0)
         {
-            loop.Options.Report(
+            loop.Shard.Options.Report(
                 LogEvent.CorruptionFound,
                 $"group {options.Group} '{name}': the snapshot up to {recovered.LostBase} is missing or corrupt; this "
                 + "replica does not vote or serve requests until a leader has sent the lost data");
@@ -139,7 +139,7 @@ internal static class GroupOpening
         ulong term = suffix.TermAt(index);
         RecordHeader.Seal(marks[..RecordHeader.Bytes], 0, RecordType.Snapshot, 0, group, index, term);
         RecordHeader.Seal(marks[RecordHeader.Bytes..], 0, RecordType.Trim, 0, group, index, term);
-        return loop.Log.TryAppend(marks);
+        return loop.Shard.Log.TryAppend(marks);
     }
 
     /// <summary>A feature level cannot be lowered: an older build would misread the later entries.</summary>
@@ -259,7 +259,7 @@ internal static class GroupOpening
 
     private static GroupDescriptor WantedOf(EngineLoop loop, GroupRequest request, GroupMembership membership)
     {
-        uint[] members = BootstrapMembers(loop.Options, request.Options, membership);
+        uint[] members = BootstrapMembers(loop.Shard.Options, request.Options, membership);
         IProtocolFactory factory = request.Options.Factory;
         if (loop.Groups is [var first, ..])
         {
@@ -269,7 +269,7 @@ internal static class GroupOpening
         var descriptor = new GroupDescriptor(
             request.Name,
             factory.ContractOf(request.Options).Fingerprint(),
-            request.Options.IsLocal ? [loop.Replica] : members,
+            request.Options.IsLocal ? [loop.Shard.Replica] : members,
             factory.Kind);
         return factory.Describe(request.Options, descriptor);
     }

@@ -86,14 +86,14 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
 
         if (opening.Request.Options.IsLocal)
         {
-            loop.Log.RequireFeature(LogFormat.TimedDocuments);
+            loop.Shard.Log.RequireFeature(LogFormat.TimedDocuments);
         }
 
         RecoveredGroup recovered = opening.Recovered ??= recovery.Find(number);
         ref OpeningStep step = ref opening.Step;
         if (!GroupOpening.TryStage(loop, recovered, opening.Request, opening.Membership, ref step))
         {
-            return loop.Log.IsExhausted
+            return loop.Shard.Log.IsExhausted
                 ? throw new EngineOpenException(
                     $"the disk is full: the log has no space for the first records of group '{opening.Request.Name}'; "
                     + "free some space, then open it again")

@@ -56,7 +56,7 @@ internal sealed class CallService(EngineLoop loop) : IShardService
 
     public bool Turn()
     {
-        if (Volatile.Read(ref _needsFlush) == 0 && loop.Now < NextDeadline)
+        if (Volatile.Read(ref _needsFlush) == 0 && loop.Shard.Now < NextDeadline)
         {
             return false;
         }
@@ -65,7 +65,7 @@ internal sealed class CallService(EngineLoop loop) : IShardService
         NextDeadline = long.MaxValue;
         foreach ((_, CallLink link) in _links)
         {
-            NextDeadline = link.Flush() ? NextDeadline : loop.Now + RetryNs;
+            NextDeadline = link.Flush() ? NextDeadline : loop.Shard.Now + RetryNs;
         }
 
         return true;
@@ -102,7 +102,7 @@ internal sealed class CallService(EngineLoop loop) : IShardService
             return link.CallAsync(Interlocked.Increment(ref _lastId), body, timeoutMs, cancellationToken);
         }
 
-        if (Handlers.IsStopped || replica != loop.Replica)
+        if (Handlers.IsStopped || replica != loop.Shard.Replica)
         {
             string error = Handlers.IsStopped ? "this engine has stopped" : $"replica {replica} is not connected";
             return Task.FromResult(CallResult.Failure(CallStatus.Unreachable, error));

@@ -37,9 +37,9 @@ internal sealed class Scrubber : IShardService
     internal Scrubber(EngineLoop loop)
     {
         _loop = loop;
-        long rate = loop.Options.ScrubBytesPerSecond;
-        _bytesPerSecond = rate == 0 ? 0 : long.Max(1, rate / loop.Options.Shards);
-        _everyNs = loop.Options.ScrubEvery.Ticks * 100;
+        long rate = loop.Shard.Options.ScrubBytesPerSecond;
+        _bytesPerSecond = rate == 0 ? 0 : long.Max(1, rate / loop.Shard.Options.Shards);
+        _everyNs = loop.Shard.Options.ScrubEvery.Ticks * 100;
     }
 
     /// <summary>Found, and not made good so far.</summary>
@@ -50,7 +50,7 @@ internal sealed class Scrubber : IShardService
         ? long.MaxValue
         : long.Max(_paidUntilNs, _isPassing ? 0 : _nextPassNs);
 
-    private int WindowBytes => int.Max(SnapshotScrub.WindowBytes, _loop.Log.Options.CursorBytes);
+    private int WindowBytes => int.Max(SnapshotScrub.WindowBytes, _loop.Shard.Log.Options.CursorBytes);
 
     /// <summary>Goes on. Returns true when something was done.</summary>
     public bool Turn()
@@ -58,19 +58,19 @@ internal sealed class Scrubber : IShardService
         if (_nextPassNs == 0)
         {
             // Opening has just read everything.
-            _nextPassNs = _loop.Now + _everyNs;
+            _nextPassNs = _loop.Shard.Now + _everyNs;
         }
 
         bool any = StepTasks();
-        if (_loop.Now < NextDeadline || _loop.Log.Fault is not null)
+        if (_loop.Shard.Now < NextDeadline || _loop.Shard.Log.Fault is not null)
         {
             return any;
         }
 
         if (_reader is null)
         {
-            _reader = new ScrubReader(_loop.Snapshots, WindowBytes);
-            _log = new LogScrub(_loop.Log, _reader);
+            _reader = new ScrubReader(_loop.Shard.Snapshots, WindowBytes);
+            _log = new LogScrub(_loop.Shard.Log, _reader);
         }
 
         if (!_isPassing)
@@ -82,12 +82,12 @@ internal sealed class Scrubber : IShardService
         if (!StepLog() && !StepSnapshots() && !_reader.IsBusy)
         {
             _isPassing = false;
-            _loop.Counters.ScrubPasses++;
+            _loop.Shard.Counters.ScrubPasses++;
         }
 
         long read = _reader.BytesRead - before;
-        _loop.Counters.ScrubbedBytes += read;
-        _paidUntilNs = long.Max(_paidUntilNs, _loop.Now)
+        _loop.Shard.Counters.ScrubbedBytes += read;
+        _paidUntilNs = long.Max(_paidUntilNs, _loop.Shard.Now)
             + (read / _bytesPerSecond * NsPerSecond) + (read % _bytesPerSecond * NsPerSecond / _bytesPerSecond);
         return true;
     }
@@ -95,9 +95,9 @@ internal sealed class Scrubber : IShardService
     private void BeginPass()
     {
         _isPassing = true;
-        _nextPassNs = _loop.Now + _everyNs;
+        _nextPassNs = _loop.Shard.Now + _everyNs;
         _log!.Begin();
-        foreach (uint group in _loop.Snapshots.Groups)
+        foreach (uint group in _loop.Shard.Snapshots.Groups)
         {
             _groups.Enqueue(group);
         }
@@ -111,7 +111,7 @@ internal sealed class Scrubber : IShardService
             if (_tasks[i].Step(_loop))
             {
                 _tasks.RemoveAt(i);
-                _loop.Counters.DamageRepaired++;
+                _loop.Shard.Counters.DamageRepaired++;
                 any = true;
             }
         }
@@ -143,7 +143,7 @@ internal sealed class Scrubber : IShardService
             SnapshotFile? next = null;
             while (next is null && _groups.TryDequeue(out uint group))
             {
-                next = _loop.Snapshots.Newest(group);
+                next = _loop.Shard.Snapshots.Newest(group);
             }
 
             if (next is null)
@@ -156,7 +156,7 @@ internal sealed class Scrubber : IShardService
 
         SnapshotFile file = _snapshot.File;
         SnapshotFinding finding = SnapshotFinding.Sound;
-        if (_loop.Snapshots.Newest(file.Manifest.Group) == file)
+        if (_loop.Shard.Snapshots.Newest(file.Manifest.Group) == file)
         {
             finding = _snapshot.Step();
         }
@@ -181,11 +181,11 @@ internal sealed class Scrubber : IShardService
 
     private void Note(SnapshotFile file)
     {
-        _loop.Counters.DamageFound++;
+        _loop.Shard.Counters.DamageFound++;
         GroupRuntime? group = _loop.Find(file.Manifest.Group);
         if (group is null || group.Fault is not null)
         {
-            _loop.Options.Report(LogEvent.CorruptionFound, $"{file.Name} is corrupt, and its group is not open");
+            _loop.Shard.Options.Report(LogEvent.CorruptionFound, $"{file.Name} is corrupt, and its group is not open");
             return;
         }
 
@@ -196,14 +196,14 @@ internal sealed class Scrubber : IShardService
 
     private void Note(LogDamage damage)
     {
-        _loop.Options.Report(LogEvent.CorruptionFound, $"repairing corruption: {damage}");
-        _loop.Log.NoteDamage(damage);
+        _loop.Shard.Options.Report(LogEvent.CorruptionFound, $"repairing corruption: {damage}");
+        _loop.Shard.Log.NoteDamage(damage);
         int before = _tasks.Count;
         if (damage.Lost is null)
         {
             // Not even its neighbours tell what stood there: everything that may have is made sure of.
             _near.Clear();
-            _loop.Log.Index.AddWithin(damage.Lsn, damage.EndLsn, _near);
+            _loop.Shard.Log.Index.AddWithin(damage.Lsn, damage.EndLsn, _near);
             foreach ((uint group, ulong first, ulong last) in _near)
             {
                 Add(group, damage, first, last, 0);
@@ -222,11 +222,11 @@ internal sealed class Scrubber : IShardService
             }
         }
 
-        _loop.Counters.DamageFound += int.Max(1, _tasks.Count - before);
+        _loop.Shard.Counters.DamageFound += int.Max(1, _tasks.Count - before);
         if (_tasks.Count == before)
         {
             // Nothing but marks, which are written again, or what nobody needs any more.
-            _loop.Counters.DamageRepaired++;
+            _loop.Shard.Counters.DamageRepaired++;
         }
     }
 

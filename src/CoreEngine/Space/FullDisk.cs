@@ -1,12 +1,12 @@
+using CoreEngine.Context;
 using CoreEngine.IO;
 using CoreEngine.IO.Log;
-using CoreEngine.Loop;
 using CoreEngine.Proposals;
 
 namespace CoreEngine.Space;
 
 /// <summary>Reports a full disk, and gives the remaining space to the snapshots that can free it.</summary>
-internal sealed class FullDisk(EngineLoop loop)
+internal sealed class FullDisk(ShardContext shard)
 {
     /// <summary>After snapshot activity the log allocates no new segment for this long.</summary>
     private const long SnapshotPriorityNs = 1_500_000_000;
@@ -23,14 +23,14 @@ internal sealed class FullDisk(EngineLoop loop)
 
     internal void Turn()
     {
-        SegmentedLog log = loop.Log;
-        if (loop.Snapshots.OutOfSpaceFailures != _failures || (log.IsWriteBlocked && !_wasBlocked))
+        SegmentedLog log = shard.Log;
+        if (shard.Snapshots.OutOfSpaceFailures != _failures || (log.IsWriteBlocked && !_wasBlocked))
         {
             log.ReleaseSpare();
-            (_retriedAtNs, _retryAtNs) = (loop.Now, loop.Now + SnapshotPriorityNs);
+            (_retriedAtNs, _retryAtNs) = (shard.Now, shard.Now + SnapshotPriorityNs);
         }
 
-        (_failures, _wasBlocked) = (loop.Snapshots.OutOfSpaceFailures, log.IsWriteBlocked);
+        (_failures, _wasBlocked) = (shard.Snapshots.OutOfSpaceFailures, log.IsWriteBlocked);
         if (log.IsOutOfSpace)
         {
             RetrySpares(log);
@@ -39,27 +39,27 @@ internal sealed class FullDisk(EngineLoop loop)
         if (log.IsFull != _wasFull)
         {
             _wasFull = log.IsFull;
-            loop.TurnAgain = true;
-            loop.Options.Report(_wasFull ? LogEvent.DiskFull : LogEvent.DiskSpaceRecovered, _wasFull
-                ? $"disk: the volume of {loop.Options.Directory} is full, so this replica refuses writes (LogFull). "
+            shard.TurnAgain = true;
+            shard.Options.Report(_wasFull ? LogEvent.DiskFull : LogEvent.DiskSpaceRecovered, _wasFull
+                ? $"disk: the volume of {shard.Options.Directory} is full, so this replica refuses writes (LogFull). "
                     + $"It is trying to delete old log segments ({log.Segments.Count} of {log.SegmentBytes >> 20} MiB "
                     + "are in use). If writes do not resume, free space on the volume or enlarge it"
-                : $"disk: the log in {loop.Options.Directory} has space again; writes are accepted");
+                : $"disk: the log in {shard.Options.Directory} has space again; writes are accepted");
         }
     }
 
     private void RetrySpares(SegmentedLog log)
     {
         // A failing attempt takes all free space for a moment, which would make a snapshot fail as well.
-        if (loop.Snapshots.BytesWritten != _snapshotBytes)
+        if (shard.Snapshots.BytesWritten != _snapshotBytes)
         {
-            _snapshotBytes = loop.Snapshots.BytesWritten;
-            _retryAtNs = long.Min(loop.Now + SnapshotPriorityNs, _retriedAtNs + DelayNsMax);
+            _snapshotBytes = shard.Snapshots.BytesWritten;
+            _retryAtNs = long.Min(shard.Now + SnapshotPriorityNs, _retriedAtNs + DelayNsMax);
         }
 
-        if (loop.Now >= _retryAtNs && !log.IsWriteBlocked)
+        if (shard.Now >= _retryAtNs && !log.IsWriteBlocked)
         {
-            (_retriedAtNs, _retryAtNs) = (loop.Now, loop.Now + ProposalTracker.PeriodNs);
+            (_retriedAtNs, _retryAtNs) = (shard.Now, shard.Now + ProposalTracker.PeriodNs);
             log.RetrySpares();
         }
     }

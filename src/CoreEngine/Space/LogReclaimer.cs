@@ -17,7 +17,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
     private const long RetryNsMax = 8_000_000_000;
 
     private readonly ReclaimPolicy _policy = new(loop);
-    private readonly FullDisk _fullDisk = new(loop);
+    private readonly FullDisk _fullDisk = new(loop.Shard);
     private readonly Queue<(LogIndex.Line Line, ulong BeforeLsn)> _due = new();
     private readonly List<ReclaimJob> _jobs = [];
 
@@ -49,8 +49,8 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
             {
                 Report(_jobs[i]);
                 _jobs.RemoveAt(i--);
-                loop.Log.NoteTrim();
-                loop.TurnAgain = true;
+                loop.Shard.Log.NoteTrim();
+                loop.Shard.TurnAgain = true;
             }
         }
 
@@ -61,21 +61,21 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
     }
 
     /// <summary>Starts a round soon, because a group has left the shard.</summary>
-    internal void Replan() => (_retryAtNs, _retryNs) = (loop.Now, RetryNsMin);
+    internal void Replan() => (_retryAtNs, _retryNs) = (loop.Shard.Now, RetryNsMin);
 
     private bool TryBeginRound()
     {
-        SegmentedLog log = loop.Log;
+        SegmentedLog log = loop.Shard.Log;
         (ulong Segment, bool) state = (log.Segments.Newest.Sequence, log.IsFull);
         if (_startAtNs == 0)
         {
             // Give the application time to open its groups: a snapshot is better than a copy.
-            (_startAtNs, _plannedFor.Segment) = (loop.Now + (4 * RetryNsMin), state.Segment);
+            (_startAtNs, _plannedFor.Segment) = (loop.Shard.Now + (4 * RetryNsMin), state.Segment);
             _retryAtNs = _startAtNs;
         }
 
-        bool isStarting = loop.Now < _startAtNs && state.Segment == _plannedFor.Segment;
-        if (isStarting || log.KeepsAll || (state == _plannedFor && loop.Now < _retryAtNs))
+        bool isStarting = loop.Shard.Now < _startAtNs && state.Segment == _plannedFor.Segment;
+        if (isStarting || log.KeepsAll || (state == _plannedFor && loop.Shard.Now < _retryAtNs))
         {
             return false;
         }
@@ -88,14 +88,14 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
 
     private void EndRound()
     {
-        if (loop.Log.Index.Needed() > _neededBefore)
+        if (loop.Shard.Log.Index.Needed() > _neededBefore)
         {
-            (_retryAtNs, _startAtNs, _retryNs) = (loop.Now, loop.Now, RetryNsMin);
+            (_retryAtNs, _startAtNs, _retryNs) = (loop.Shard.Now, loop.Shard.Now, RetryNsMin);
             _reported.Clear();
             return;
         }
 
-        _retryAtNs = loop.Now + _retryNs;
+        _retryAtNs = loop.Shard.Now + _retryNs;
         _retryNs = long.Min(2 * _retryNs, RetryNsMax);
     }
 
@@ -103,7 +103,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
     {
         if (job.Obstacle is { } obstacle && _reported.Add(job.Group))
         {
-            loop.Options.Report(
+            loop.Shard.Options.Report(
                 LogEvent.ReclaimBlocked,
                 $"disk: group {job.Group} keeps old log segments from being deleted: {obstacle}. Keep the group open "
                 + "until it has been repaired from other replicas or has taken a snapshot");

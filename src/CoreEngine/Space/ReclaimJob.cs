@@ -49,7 +49,7 @@ internal sealed class ReclaimJob(
         }
 
         RecoveredGroup? closed = group is null ? recovery.Peek(line.Group) : null;
-        return !loop.Log.Relocation.IsRunning
+        return !loop.Shard.Log.Relocation.IsRunning
             && (group is null ? TryTrimClosed(closed) : TryMarkBase(group))
             && BeginRelocation(group, closed);
     }
@@ -67,14 +67,14 @@ internal sealed class ReclaimJob(
             return true;
         }
 
-        _isRelocating = loop.Log.Relocation.TryBegin(line, target, policy.RelocationDeadline(line));
+        _isRelocating = loop.Shard.Log.Relocation.TryBegin(line, target, policy.RelocationDeadline(line));
         return _isRelocating && StepRelocation();
     }
 
     private bool StepRelocation()
     {
         // Runs end only here, so another job cannot have started one in between.
-        EntryRelocation relocation = loop.Log.Relocation;
+        EntryRelocation relocation = loop.Shard.Log.Relocation;
         relocation.Step();
         Obstacle = relocation.Fault is { } fault ? $"an entry is unreadable ({fault})" : null;
         return !relocation.IsRunning;
@@ -87,7 +87,7 @@ internal sealed class ReclaimJob(
             _isSnapshotRequested = true;
             loop.Activate(group);
             group.Snapshots.Reclaim(LastToTrim(group), ReclaimPolicy.MaySnapshot(group));
-            loop.TurnAgain = true;
+            loop.Shard.TurnAgain = true;
             return true;
         }
 
@@ -101,7 +101,7 @@ internal sealed class ReclaimJob(
     {
         ulong last = line.LastBefore(beforeLsn);
         ulong allowed = ulong.Min(last, group.Snapshots.Retention?.Expired ?? last);
-        if (allowed < last && loop.Log.IsFull && ReclaimPolicy.MaySnapshot(group))
+        if (allowed < last && loop.Shard.Log.IsFull && ReclaimPolicy.MaySnapshot(group))
         {
             group.Context.Report(
                 LogEvent.RetentionShortened,
@@ -109,7 +109,7 @@ internal sealed class ReclaimJob(
                 + "enlarge the volume, or lower SnapshotOptions.RetainBytes or RetainFor");
         }
 
-        return loop.Log.IsFull ? last : allowed;
+        return loop.Shard.Log.IsFull ? last : allowed;
     }
 
     /// <summary>A group that is not open serves no lagging member, so it needs nothing that its snapshot covers.
@@ -146,14 +146,14 @@ internal sealed class ReclaimJob(
     /// snapshot.</summary>
     private bool RetainsFirstEntry(GroupRuntime group) =>
         group is { Suffix.BaseIndex: 1, Snapshots.Retention.Expired: 0 }
-        && loop.Log is { IsFull: false, Damaged.Count: 0 };
+        && loop.Shard.Log is { IsFull: false, Damaged.Count: 0 };
 
     private bool TryMarkBase(LogSuffix suffix)
     {
         ulong index = suffix.BaseIndex;
         Span<byte> marker = stackalloc byte[RecordHeader.Bytes];
         RecordHeader.Seal(marker, 0, RecordType.Trim, 0, line.Group, index, suffix.TermAt(index));
-        return index <= line.Trimmed || loop.Log.TryAppend(marker);
+        return index <= line.Trimmed || loop.Shard.Log.TryAppend(marker);
     }
 
     private static bool IsPersisting(GroupRuntime group) =>
@@ -161,10 +161,11 @@ internal sealed class ReclaimJob(
 
     /// <summary>In place of a corrupt entry, the log can return a truncated one with the same index.</summary>
     private bool IsIntact(GroupRuntime group) =>
-        loop.Log.Damaged.Count == 0 || (IsIntact(group.Suffix) && !group.Driver.IsRewriting && !IsPersisting(group));
+        loop.Shard.Log.Damaged.Count == 0
+            || (IsIntact(group.Suffix) && !group.Driver.IsRewriting && !IsPersisting(group));
 
     private bool IsIntact(RecoveredGroup? closed) =>
-        closed is { Complaint: null, IsCut: false } && (loop.Log.Damaged.Count == 0 || IsIntact(closed.Suffix));
+        closed is { Complaint: null, IsCut: false } && (loop.Shard.Log.Damaged.Count == 0 || IsIntact(closed.Suffix));
 
     private bool IsIntact(LogSuffix suffix) =>
         suffix.Holes.Count == 0 && suffix.LastIndex == line.Last && suffix.BaseIndex <= line.Trimmed;

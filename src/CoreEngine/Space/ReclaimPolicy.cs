@@ -23,7 +23,7 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     private long _totalCost;
     private (long Ns, ulong Lsn) _roundDeadline;
 
-    private SegmentedLog Log => loop.Log;
+    private SegmentedLog Log => loop.Shard.Log;
 
     /// <summary>Whether the engine may take snapshots of a group to save space.</summary>
     internal static bool MaySnapshot(GroupRuntime? group) =>
@@ -94,13 +94,14 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
 
     /// <summary>Limits a wait for snapshots, which the application or a lost quorum can delay indefinitely.</summary>
     internal (long Ns, ulong Lsn) NewDeadline() =>
-        (loop.Now + SnapshotTimeoutNs, Log.StagedEnd + (ulong)Log.SegmentBytes);
+        (loop.Shard.Now + SnapshotTimeoutNs, Log.StagedEnd + (ulong)Log.SegmentBytes);
 
-    internal bool HasPassed((long Ns, ulong Lsn) deadline) => loop.Now >= deadline.Ns || Log.StagedEnd >= deadline.Lsn;
+    internal bool HasPassed((long Ns, ulong Lsn) deadline) =>
+        loop.Shard.Now >= deadline.Ns || Log.StagedEnd >= deadline.Lsn;
 
     /// <summary>A trailer shows that the group had a retention, which must last until it is opened again.</summary>
     internal bool RetainsWhileClosed(LogIndex.Line line) =>
-        !Log.IsFull && loop.Snapshots.Newest(line.Group) is { Trailer.IsEmpty: false };
+        !Log.IsFull && loop.Shard.Snapshots.Newest(line.Group) is { Trailer.IsEmpty: false };
 
     private long WindowOf(long cost) => (SlackSegments * Log.SegmentBytes) + (2 * SharedCost(cost));
 
@@ -109,7 +110,7 @@ internal sealed class ReclaimPolicy(EngineLoop loop)
     private long CostOf(LogIndex.Line line)
     {
         GroupRuntime? group = loop.Find(line.Group);
-        IO.Snapshots.SnapshotManifest snapshot = loop.Snapshots.Newest(line.Group)?.Manifest ?? default;
+        IO.Snapshots.SnapshotManifest snapshot = loop.Shard.Snapshots.Newest(line.Group)?.Manifest ?? default;
 
         // Entries that were copied because snapshots failed count as live, or they would be copied endlessly.
         bool trimsToSnapshot = group is null && !RetainsWhileClosed(line);

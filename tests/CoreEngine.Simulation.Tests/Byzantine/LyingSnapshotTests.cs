@@ -134,19 +134,19 @@ public sealed class LyingSnapshotTests : IDisposable
         _world[2].Outgoing = _world[3].Outgoing = frame => frame.Type == MessageType.SnapshotOffer ? null : frame;
         int commands = Victim.Machine.Entries.Count;
         Victim.Start();
-        ulong own = Victim.Loop.Snapshots.Newest(1)!.Manifest.Index;
-        _world.RunUntil(() => rejections(Victim.Loop.Counters) > 0);
+        ulong own = Victim.Loop.Shard.Snapshots.Newest(1)!.Manifest.Index;
+        _world.RunUntil(() => rejections(Victim.Loop.Shard.Counters) > 0);
         Assert.NotEqual(0, Victim.Lies(type));
 
         _world.RunFor(100 * Bft.Millisecond);
         Victim.Crash();
         Victim.Start();
         _world.RunFor(100 * Bft.Millisecond);
-        Assert.Equal(own, Victim.Loop.Snapshots.Newest(1)!.Manifest.Index);
+        Assert.Equal(own, Victim.Loop.Shard.Snapshots.Newest(1)!.Manifest.Index);
         Assert.Equal(commands, Victim.Machine.Entries.Count);
 
         _world[2].Outgoing = _world[3].Outgoing = null;
         _world.CommitEverywhere();
-        Assert.True(Victim.Loop.Snapshots.Newest(1)!.Manifest.Index > own);
+        Assert.True(Victim.Loop.Shard.Snapshots.Newest(1)!.Manifest.Index > own);
     }
 }

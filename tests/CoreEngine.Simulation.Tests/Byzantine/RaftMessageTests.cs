@@ -33,7 +33,8 @@ public sealed class RaftMessageTests : IDisposable
     public void Bft_T2_APeerCannotReturnOtherBytes() => AssertProposalSurvives(MessageType.ForwardReturn, correlation =>
     {
         byte[] proposal = new byte[ProposalReader.SizeOf(sizeof(ulong))];
-        ProposalReader.Write(proposal, new EntryOrigin(2, Victim.Loop.Life, correlation), Forger.Words(Bft.Invented));
+        ProposalReader.Write(
+            proposal, new EntryOrigin(2, Victim.Loop.Shard.Life, correlation), Forger.Words(Bft.Invented));
         return [.. Forger.Words((ulong)RefusalCode.NotLeader, 3, 0), .. proposal];
     });
 
@@ -175,7 +176,7 @@ public sealed class RaftMessageTests : IDisposable
         Task<Receipt> write = _world.Clients.WriteAsync(Victim);
         for (ulong round = 1; round <= 20; round++)
         {
-            AssertDropped(MessageType.NodeBeat, Forger.Words(1, Victim.Loop.Life, round), round, group: 0);
+            AssertDropped(MessageType.NodeBeat, Forger.Words(1, Victim.Loop.Shard.Life, round), round, group: 0);
             AssertDropped(MessageType.Quiesce, Forger.Words(1, 0), round);
             _world.RunFor(45 * Bft.Millisecond);
         }
@@ -224,11 +225,12 @@ public sealed class RaftMessageTests : IDisposable
     /// <summary>Sends a body under a HotStuff header and under a Raft header. Both must be counted.</summary>
     private void AssertDropped(MessageType type, byte[] body, ulong sequence = 1, uint group = 1)
     {
-        long Dropped() => Victim.Loop.Counters.MessagesMalformed + Victim.Loop.Counters.FramesForUnknownGroup;
+        long Dropped() =>
+            Victim.Loop.Shard.Counters.MessagesMalformed + Victim.Loop.Shard.Counters.FramesForUnknownGroup;
         long before = Dropped();
         FrameHeader header = new Forger(_world[1]).Create(type, 2, body, sequence).Header with { Group = group };
         _world.Deliver(new Frame(header, body));
-        _world.Deliver(new Frame(header with { Correlation = Victim.Loop.Life }, body));
+        _world.Deliver(new Frame(header with { Correlation = Victim.Loop.Shard.Life }, body));
         Assert.Equal(before + 2, Dropped());
     }
 

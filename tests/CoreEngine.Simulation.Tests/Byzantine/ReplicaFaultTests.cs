@@ -101,7 +101,7 @@ public sealed class ReplicaFaultTests : IDisposable
     {
         Victim.Disk.BytesFree = 0;
         Array.ForEach(new int[40], _ => _world.Commit(2, padding: 100_000));
-        Assert.True(Victim.Loop.IsLogFull);
+        Assert.True(Victim.Loop.Shard.IsLogFull);
         Settle();
         _world.Commit(2);
         Assert.Empty(_votes);

@@ -93,7 +93,7 @@ internal sealed class Node(uint id, IPlatform platform, ReleaseHistory history, 
         if (_verdictAt != 0 && Runtime.Frontiers.Applied > _verdictAt)
         {
             history.Check(
-                _loop!.Snapshots.Newest(GroupId)?.Manifest.Index > _verdictAt,
+                _loop!.Shard.Snapshots.Newest(GroupId)?.Manifest.Index > _verdictAt,
                 $"forgotten verdict: {this} had diverged at index {_verdictAt}, and has continued with its own state");
             _verdictAt = 0;
         }

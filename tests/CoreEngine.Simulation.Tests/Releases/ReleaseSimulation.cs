@@ -74,7 +74,7 @@ internal sealed class ReleaseSimulation : IDisposable
     {
         _platform.Start((loop, recovery, options, members) =>
         {
-            _nodes[loop.Replica - 1].Open(loop, recovery, options, members);
+            _nodes[loop.Shard.Replica - 1].Open(loop, recovery, options, members);
             _history.VersionAllowed = _nodes.Min(static node => node.VersionAllowed);
         });
         DeployUnderLoad();

@@ -139,7 +139,7 @@ public sealed class TelemetryTests
         using var recorder = new TelemetryRecorder();
         await using ScriptedReplica replica = await StartAsync(0);
         replica.Engine.Host.Loop.Post(static () => throw new InvalidOperationException("the shard is broken"));
-        await replica.Engine.Host.Loop.Calls.Drained.WaitAsync(Cluster.Patience);
+        await replica.Engine.Host.Loop.Shard.Calls.Drained.WaitAsync(Cluster.Patience);
         Assert.Equal(1, recorder.Value("groups.stopped"));
         await replica.Engine.DisposeAsync();
         await UntilAsync(() => recorder.Value("groups.stopped") == 0);

@@ -50,7 +50,7 @@ public sealed class FeedRefusalTests : IDisposable
         await using Engine engine = await OpenAsync();
         Group group = await engine.OpenGroupAsync("test", new WithoutSnapshots(), new GroupOptions());
         await WriteAsync(group);
-        string oldest = LogFormat.SegmentName(engine.Host.Loop.Log.Segments.Oldest.Sequence);
+        string oldest = LogFormat.SegmentName(engine.Host.Loop.Shard.Log.Segments.Oldest.Sequence);
         await CorruptAsync(Path.Combine(Data, oldest), 4 * CommandBytes);
 
         await RefusedAsync(RefusalCode.FeedUnreadable, group.ReadFeedAsync(follow: false).CountAsync().AsTask());

@@ -36,7 +36,7 @@ public sealed class RetentionTests : IDisposable
         var options = new GroupOptions { Snapshots = Often with { RetainBytes = 3 * MiB } };
         Group group = await engine.OpenGroupAsync("test", new RecordingMachine(), options);
         await WriteAsync(group, 16 * MiB);
-        await UntilAsync(() => engine.Host.Loop.Log.HeldBytes <= 8 * MiB);
+        await UntilAsync(() => engine.Host.Loop.Shard.Log.HeldBytes <= 8 * MiB);
 
         var start = new FeedPosition(1, 0, group.Frontiers.Applied - (3 * MiB / CommandBytes));
         List<FeedItem> items = await group.ReadFeedAsync(start, follow: false).ToListAsync();
@@ -54,7 +54,7 @@ public sealed class RetentionTests : IDisposable
             _ = isOpen ? await engine.OpenGroupAsync("test", new Projection(), ForADay) : null;
             var options = new GroupOptions { Group = 2, Snapshots = Often };
             await WriteAsync(await engine.OpenGroupAsync("busy", new RecordingMachine(), options), 12 * MiB);
-            await UntilAsync(() => engine.Host.Loop.Log is { SegmentsDropped: > 0, HeldBytes: <= 8 * MiB });
+            await UntilAsync(() => engine.Host.Loop.Shard.Log is { SegmentsDropped: > 0, HeldBytes: <= 8 * MiB });
         }
 
         Assert.Equal(0, (await RebuildAsync()).Snapshots);
@@ -83,7 +83,7 @@ public sealed class RetentionTests : IDisposable
         await using Engine engine = await OpenAsync();
         Group group = await engine.OpenGroupAsync("test", new Projection(), new GroupOptions());
         await WriteAsync(group, 3 * MiB);
-        string oldest = Path.Combine(Data, LogFormat.SegmentName(engine.Host.Loop.Log.Segments.Oldest.Sequence));
+        string oldest = Path.Combine(Data, LogFormat.SegmentName(engine.Host.Loop.Shard.Log.Segments.Oldest.Sequence));
         using (var segment = File.OpenHandle(
             oldest, FileMode.Open, FileAccess.Write, FileShare.ReadWrite, FileOptions.WriteThrough))
         {

@@ -5,10 +5,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// Puts a batch together from its pages, in order, and judges it: for recovery, for cursors and for inspection.
-/// </summary>
-/// <remarks>Its buffer grows to the largest batch met, and stays. Not thread-safe.</remarks>
+/// <summary>Reassembles a batch from its pages and validates it, for recovery, cursors and inspection.</summary>
+/// <remarks>The buffer grows to the largest batch and never shrinks. Not thread-safe.</remarks>
 internal sealed class BatchAssembler
 {
     private const int PagesFirst = 8;
@@ -23,37 +21,35 @@ internal sealed class BatchAssembler
     private int _badLast;
     private readonly PackReader _pack = new();
 
-    /// <summary>What the pages so far came to; the batch as a whole once <see cref="IsComplete"/>.</summary>
+    /// <summary>The result for the pages so far; for the whole batch once <see cref="IsComplete"/>.</summary>
     internal PageFinding Finding { get; private set; }
 
-    /// <summary>All pages were seen, or the first one did not tell how many there are.</summary>
+    /// <summary>All pages were added, or the first had no valid header.</summary>
     internal bool IsComplete => _pages > 0 && _pages >= _pagesTotal;
 
-    /// <summary>The header page was sound and says where the batch ends.</summary>
+    /// <summary>The first page is intact and has a valid header.</summary>
     internal bool HasHeader { get; private set; }
 
     /// <summary>Valid when <see cref="HasHeader"/>.</summary>
     internal ref readonly BatchHeader Header => ref _header;
 
-    /// <summary>LSN of the first page that was not sound.</summary>
+    /// <summary>The LSN of the first bad page.</summary>
     internal ulong BadLsn => _lsn + ((ulong)_badFirst * LogFormat.StreamBytes);
 
-    /// <summary>LSN of the next page that is wanted.</summary>
     internal ulong NextLsn => _lsn + ((ulong)_pages * LogFormat.StreamBytes);
 
-    /// <summary>Pages that are still wanted, as far as is known.</summary>
+    /// <summary>Pages still missing; 1 until the header has been read.</summary>
     internal int PagesWanted => _pages == 0 ? 1 : _pagesTotal - _pages;
 
     /// <summary>Checksum over the page checksums so far.</summary>
     internal uint Checksum { get; private set; }
 
-    /// <summary>The own runs; empty when their pages were lost.</summary>
+    /// <summary>The batch's own runs; empty if their pages are lost.</summary>
     internal RunList Runs { get; } = new();
 
-    /// <summary>The copy of the previous batch's runs; empty when its pages were lost.</summary>
+    /// <summary>The copy of the previous batch's runs; empty if its pages are lost.</summary>
     internal RunList PreviousRuns { get; } = new();
 
-    /// <summary>Begins with the batch at <paramref name="lsn"/>.</summary>
     internal void Begin(ulong lsn, in SegmentLife life)
     {
         _lsn = lsn;
@@ -69,7 +65,7 @@ internal sealed class BatchAssembler
         PreviousRuns.Clear();
     }
 
-    /// <summary>Takes the next page. An empty span stands for a page that cannot be read.</summary>
+    /// <summary>Adds the next page. An empty span means that the page is unreadable.</summary>
     internal void Add(ReadOnlySpan<byte> page)
     {
         Invariant.Holds(!IsComplete);
@@ -100,23 +96,18 @@ internal sealed class BatchAssembler
         }
     }
 
-    /// <summary>
-    /// The batch is sound by itself and does not fit what came before, or does not hold what its header says.
-    /// </summary>
+    /// <summary>Marks intact pages as inconsistent with the previous batch or with their own header.</summary>
     internal void Reject()
     {
         Finding = PageFinding.Inconsistent;
         _badFirst = 0;
     }
 
-    /// <summary>Walks the records of a sound batch.</summary>
+    /// <summary>Reads the next record of an intact batch.</summary>
     /// <param name="offset">Zero at first; advanced past the record.</param>
-    /// <param name="position">Stream offset of the record in the batch, or of the pack that it stands in.</param>
-    /// <param name="header">Of the record.</param>
+    /// <param name="position">The stream offset in the batch of the record or its pack.</param>
     /// <param name="record">Header, body and padding; valid until the next call.</param>
-    /// <returns>
-    /// False at the end, or when what follows is no record: then <see cref="Finding"/> is no longer Sound.
-    /// </returns>
+    /// <returns>False at the end, or at an invalid record, which also changes <see cref="Finding"/>.</returns>
     internal bool TryNext(ref int offset, out int position, out RecordHeader header, out ReadOnlySpan<byte> record)
     {
         Invariant.Holds(HasHeader);
@@ -156,15 +147,13 @@ internal sealed class BatchAssembler
         return isPacked;
     }
 
-    /// <summary>
-    /// A sector that was never reached anywhere in the batch proves that it was not acknowledged: that verdict wins.
-    /// </summary>
+    /// <summary>Torn overrides other results: an unwritten sector proves that the batch was not acknowledged.</summary>
     private void Merge(PageFinding finding)
     {
         bool isUnreached = finding is PageFinding.Torn or PageFinding.Unwritten;
         if (Finding == PageFinding.Sound)
         {
-            // A page that is missing behind a sound first one tears the batch.
+            // An unwritten page after an intact first page means a torn write.
             Finding = finding == PageFinding.Unwritten && _pages > 0 ? PageFinding.Torn : finding;
         }
         else if (isUnreached)

@@ -4,29 +4,38 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// One batch while it is staged and while it is in flight: aligned pages that are filled in place and written once.
-/// </summary>
-/// <remarks>
-/// Shard's thread only. Positions are stream offsets in the batch; the tags stand between them in the slab.
-/// </remarks>
+/// <summary>The log writer's buffer for one batch: aligned pages, filled in place and written once.</summary>
+/// <remarks>Shard's thread only. Positions are stream offsets in the batch and do not count page tags.</remarks>
 internal sealed class BatchBuffer : IDisposable
 {
+    /// <summary>The most padding that a page needs so that no record header straddles its end.</summary>
     private const int WasteMax = RecordHeader.Bytes - RecordHeader.Alignment;
 
+    /// <summary>The pages as they are written. The ring owns them from submission to completion.</summary>
     private readonly AlignedSlab _slab;
+
+    /// <summary>The capacity in stream bytes, including the header and both run lists.</summary>
     private readonly int _streamBytesMax;
+
+    /// <summary>The previous batch's LSN; zero if there is none.</summary>
     private ulong _previousLsn;
+
+    /// <summary>The previous batch's <see cref="Checksum"/>.</summary>
     private uint _previousChecksum;
+
+    /// <summary>The length of the previous batch's run list, which is copied after the header.</summary>
     private int _previousRuns;
+
+    /// <summary>The stream offset after the last record; the batch's own runs will start here.</summary>
     private int _position;
+
+    /// <summary>Staged records; each packed entry counts as one.</summary>
     private int _records;
 
-    /// <summary>Where entries are packed.</summary>
+    /// <summary>Scratch space for one <see cref="EntryPack"/>.</summary>
     private readonly byte[] _pack = new byte[EntryPack.BytesMax];
 
-    /// <param name="pagesMax">Pages of a batch at most.</param>
-    /// <param name="slabs">Where the memory comes from; null: the system. Only what was staged is ever written.</param>
+    /// <param name="slabs">The memory pool, or null. Stale bytes in pooled memory are never written.</param>
     internal BatchBuffer(int pagesMax, SlabPool? slabs = null)
     {
         Invariant.Holds(pagesMax <= LogFormat.BatchPagesMax);
@@ -34,37 +43,37 @@ internal sealed class BatchBuffer : IDisposable
         _streamBytesMax = pagesMax * LogFormat.StreamBytes;
     }
 
-    /// <summary>LSN of the batch.</summary>
+    /// <summary>The LSN of the first page; a multiple of <see cref="LogFormat.StreamBytes"/>.</summary>
     internal ulong Lsn { get; private set; }
 
-    /// <summary>LSN behind the last staged record; behind the last page once finished.</summary>
+    /// <summary>The LSN after the last staged record or, once finished, after the last page.</summary>
     internal ulong EndLsn { get; private set; }
 
     /// <summary>Checksum over the page checksums. Valid once finished.</summary>
     internal uint Checksum { get; private set; }
 
-    /// <summary>The batch was sealed for the disk: it takes no more records.</summary>
+    /// <summary>The pages are sealed, and no more records may be appended.</summary>
     internal bool IsFinished { get; private set; }
 
-    /// <summary>Its write has ended well. Batches are acknowledged in order, so it may still have to wait.</summary>
+    /// <summary>The write has completed. The batch counts as durable only once all earlier ones do.</summary>
     internal bool IsWritten { get; set; }
 
-    /// <summary>Where in the file it is written.</summary>
+    /// <summary>The byte offset in the segment file. Valid once finished.</summary>
     internal long FileOffset { get; set; }
 
+    /// <summary>Describes every staged record; at most <see cref="LogFormat.RunsMax"/> runs.</summary>
     internal RunList Runs { get; } = new();
 
     internal int Records => _records;
 
-    /// <summary>Stream bytes staged so far, headers and run lists included; zero when nothing was staged.</summary>
+    /// <summary>Stream bytes so far, including the header and run lists; zero without records.</summary>
     internal int StagedBytes => _records == 0 ? 0 : _position + Runs.Bytes;
 
-    /// <summary>Pages that the batch will fill.</summary>
     internal int Pages => LogFormat.PagesFor(_position + Runs.Bytes);
 
     internal nint Address => _slab.Address;
 
-    /// <summary>Starts a new batch behind <paramref name="previous"/>.</summary>
+    /// <summary>Starts an empty batch that follows the one with the runs <paramref name="previous"/>.</summary>
     internal void Begin(ulong lsn, ulong previousLsn, uint previousChecksum, RunList previous)
     {
         Lsn = lsn;
@@ -80,10 +89,9 @@ internal sealed class BatchBuffer : IDisposable
         _position = WriteRuns(previous.Runs, _position);
     }
 
-    /// <summary>True when these records surely fit below <paramref name="capBytes"/>, with their runs.</summary>
-    /// <param name="records">Whole records.</param>
-    /// <param name="isRun">They are known to make one run.</param>
-    /// <param name="capBytes">Stream bytes of the batch.</param>
+    /// <summary>Whether the records and their runs are sure to fit.</summary>
+    /// <param name="isRun">The records are known to form one run.</param>
+    /// <param name="capBytes">The preferred limit in stream bytes, which the first append may exceed.</param>
     internal bool HasRoom(ReadOnlySpan<byte> records, bool isRun, int capBytes)
     {
         if (!HasRoom(records.Length, Runs.Count + 1, capBytes))
@@ -91,7 +99,7 @@ internal sealed class BatchBuffer : IDisposable
             return false;
         }
 
-        // Counting the runs means a walk: seldom needed, for each record may add one at most.
+        // Each record adds at most one run, so an exact count is rarely needed.
         int runs = Runs.Count + (isRun ? 1 : records.Length / RecordHeader.Bytes);
         if (runs <= LogFormat.RunsMax && HasRoom(records.Length, runs, capBytes))
         {
@@ -102,8 +110,7 @@ internal sealed class BatchBuffer : IDisposable
         return runs <= LogFormat.RunsMax && HasRoom(records.Length, runs, capBytes);
     }
 
-    /// <summary>Copies one or more whole records and tells the index where each stands.</summary>
-    /// <remarks>Room was checked. Records that follow each other without a gap are copied in one go.</remarks>
+    /// <summary>Copies whole records and indexes each. The caller has checked that they fit.</summary>
     internal void Append(ReadOnlySpan<byte> records, LogIndex index)
     {
         Invariant.Holds(!IsFinished);
@@ -123,8 +130,7 @@ internal sealed class BatchBuffer : IDisposable
         EndLsn = Lsn + (ulong)_position;
     }
 
-    /// <summary>The same for entries that make one run: small ones are packed, and what is noted of each is its
-    /// checksum.</summary>
+    /// <summary>Appends consecutive entries of one term, and packs the small ones.</summary>
     internal void AppendRun(ReadOnlySpan<byte> records, LogIndex index)
     {
         Invariant.Holds(!IsFinished);
@@ -159,7 +165,7 @@ internal sealed class BatchBuffer : IDisposable
         EndLsn = Lsn + (ulong)_position;
     }
 
-    /// <summary>Writes run list and header, clears the rest of the last page, seals every page.</summary>
+    /// <summary>Writes the run list and header, zeroes the rest of the last page and seals every page.</summary>
     internal void Finish(ulong durableLsn, BatchFlags flags, long time, in SegmentLife life)
     {
         Invariant.Holds(!IsFinished);
@@ -198,11 +204,13 @@ internal sealed class BatchBuffer : IDisposable
         IsFinished = true;
     }
 
-    /// <summary>Gives the memory back; nothing may be in flight.</summary>
+    /// <summary>Frees the buffer; no write may be in flight.</summary>
     public void Dispose() => _slab.Free();
 
-    /// <summary>Where the record at <paramref name="offset"/> will stand. No header straddles two pages: where one
-    /// would, the rest of the page stays empty, and what comes before it is copied now.</summary>
+    /// <summary>
+    /// Returns the position of the record at <paramref name="offset"/>. If its header would straddle two pages, copies
+    /// the pending records and pads to the next page.
+    /// </summary>
     private int PlaceFor(ReadOnlySpan<byte> records, ref int copied, int offset)
     {
         int position = _position + (offset - copied);
@@ -233,13 +241,13 @@ internal sealed class BatchBuffer : IDisposable
 
     private bool HasRoom(int length, int runs, int capBytes)
     {
-        // Each page may lose less than a header at its end.
+        // Each page may end with padding.
         int waste = WasteMax * ((length / (LogFormat.StreamBytes - WasteMax)) + 2);
         int needed = _position + length + waste + (runs * Run.Bytes);
         return needed <= _streamBytesMax && (_records == 0 || needed <= capBytes);
     }
 
-    /// <summary>What a run keeps of a small record's body: see <see cref="Run.Detail"/>.</summary>
+    /// <summary>Computes <see cref="Run.Detail"/>.</summary>
     private static uint DetailOf(in RecordHeader header, ReadOnlySpan<byte> record) =>
         RunList.IsOnLine(header.Type) || header.BodyLength < sizeof(uint)
             ? 0

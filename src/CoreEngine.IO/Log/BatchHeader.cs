@@ -4,36 +4,28 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>What a batch is beside its records.</summary>
 [Flags]
 internal enum BatchFlags : ushort
 {
     None = 0,
 
-    /// <summary>The log was closed in good order: nothing was in flight.</summary>
+    /// <summary>The log was closed cleanly, with nothing in flight.</summary>
     Seal = 1,
 }
 
-/// <summary>The 64 bytes at the start of a batch, at a page's start.</summary>
+/// <summary>The first 64 bytes of a batch, which always starts a page.</summary>
 /// <remarks>
 /// <c>u32 magic | u32 crc | u32 length | u32 records | u64 lsn | u64 durable | u64 previous lsn | u32 previous crc |
-/// u16 flags |
-/// u16 previous runs | u16 runs | u16 zero | u32 records end | u64 time</c>. Behind it: a copy of the previous batch's
-/// runs, the records, at
-/// <see cref="RecordsEnd"/> the own runs, then zeroes up to the page's end. Any single batch may be lost without losing
-/// what it held.
+/// u16 flags | u16 previous runs | u16 runs | u16 zero | u32 records end | u64 time</c>. It is followed by a copy of
+/// the previous batch's runs, the records, the batch's own runs, and zeroes to the end of the page. The copy identifies
+/// the records of any single lost batch.
 /// </remarks>
-/// <param name="Length">Stream bytes up to the end of the own runs.</param>
-/// <param name="Records">How many records.</param>
-/// <param name="Lsn">Where the batch stands.</param>
+/// <param name="Length">Stream bytes up to the end of the batch's own runs.</param>
 /// <param name="DurableLsn">Everything below was durable when this batch was submitted.</param>
-/// <param name="PreviousLsn">The batch before; zero for none.</param>
-/// <param name="PreviousChecksum">Checksum over the page checksums of the batch before.</param>
-/// <param name="Flags">See <see cref="BatchFlags"/>.</param>
-/// <param name="PreviousRuns">Runs in the copy of the previous batch's list.</param>
-/// <param name="Runs">Runs in the own list.</param>
-/// <param name="RecordsEnd">Stream offset in the batch behind the last record.</param>
-/// <param name="Time">Wall clock of the submission in nanoseconds; for people only.</param>
+/// <param name="PreviousLsn">The previous batch; zero if there is none.</param>
+/// <param name="PreviousChecksum">The checksum over the previous batch's page checksums.</param>
+/// <param name="RecordsEnd">The stream offset in the batch after the last record.</param>
+/// <param name="Time">Wall time of the submission in nanoseconds; diagnostic only.</param>
 internal readonly record struct BatchHeader(
     int Length,
     int Records,
@@ -52,13 +44,11 @@ internal readonly record struct BatchHeader(
     private const uint Magic = 0x54424543;
     internal const int ChecksumOffset = 4;
 
-    /// <summary>Where the first record may stand.</summary>
     internal int RecordsStart => Bytes + (PreviousRuns * Run.Bytes);
 
-    /// <summary>Whole pages that the batch fills.</summary>
     internal int Pages => LogFormat.PagesFor(Length);
 
-    /// <summary>LSN behind the batch.</summary>
+    /// <summary>The LSN after the last page.</summary>
     internal ulong EndLsn => Lsn + ((ulong)Pages * LogFormat.StreamBytes);
 
     internal void Write(Span<byte> target)
@@ -80,7 +70,7 @@ internal readonly record struct BatchHeader(
         BinaryPrimitives.WriteUInt32LittleEndian(target[ChecksumOffset..], Crc32C.Compute(target));
     }
 
-    /// <summary>Reads and checks a header: magic, checksum, and that its lengths agree with each other.</summary>
+    /// <summary>Reads a header and validates its magic number, checksum and lengths.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> source, out BatchHeader header)
     {
         Span<byte> copy = stackalloc byte[Bytes];

@@ -6,27 +6,27 @@ using CoreEngine.Model;
 namespace CoreEngine.IO.Log;
 
 /// <summary>
-/// The last record of each kind that is not on a line (hard state, descriptor, peers, trim marks ...): what must be
-/// written forward before the segment in which it stands is given up.
+/// The newest record of each kind other than entries (hard state, descriptor, peer, trim marker and so on). These are
+/// carried forward, that is, appended again, before their segment is deleted.
 /// </summary>
 /// <remarks>
-/// Shard's thread only. One record per group, kind and, for peers, number: the newest counts, so an older one may go.
-/// Bounded by the groups; a record of the same length overwrites in place, so elections allocate nothing.
+/// Shard's thread only. Holds one record per group and type, or per index for peers, blocks and evidence. Buffers are
+/// reused, so elections allocate nothing.
 /// </remarks>
 internal sealed class CarriedRecords
 {
-    /// <summary>Of a hard state, and of a peer.</summary>
+    /// <summary>The body size of a hard state or peer record.</summary>
     private const int SmallBodyBytes = 16;
 
-    /// <summary>Bit of a doubt's index (<see cref="RecordType.Doubt"/>).</summary>
+    /// <summary>The bit in the index of a <see cref="RecordType.Doubt"/> record for possibly lost entries.</summary>
     private const ulong DoubtOfEntries = 1;
 
     private readonly Dictionary<(uint Group, RecordType Type, ulong Key), Carried> _records = [];
 
-    /// <summary>Takes note of a record at its place in the log.</summary>
+    /// <summary>Remembers a record and its LSN, replacing the previous one of its kind.</summary>
     internal void Note(in RecordHeader header, ReadOnlySpan<byte> record, ulong lsn)
     {
-        // Entries are on their line; what marks a place on it stands behind what it speaks of, and goes with it.
+        // The index tracks entries. These markers follow the entries that they refer to, and are deleted with them.
         if (header.Type is RecordType.Entry or RecordType.Truncate or RecordType.Seal or RecordType.Snapshot
             or RecordType.Repair)
         {
@@ -79,8 +79,10 @@ internal sealed class CarriedRecords
         }
     }
 
-    /// <summary>A hard state is the last one again: a doubt that is written forward, behind it, must not speak of votes
-    /// any more.</summary>
+    /// <summary>
+    /// A new hard state settles the vote. Clears the vote bit of the state-loss record, which may later be carried
+    /// forward past that hard state.
+    /// </summary>
     private void EndVoteDoubt(uint group)
     {
         if (_records.TryGetValue((group, RecordType.Doubt, 0), out Carried? doubt))
@@ -90,13 +92,15 @@ internal sealed class CarriedRecords
         }
     }
 
-    /// <summary>Takes note of records that cannot be read. What a neighbour names of them takes the place of what stood
-    /// before: an older hard state that is written forward, behind them, would count as the last one.</summary>
+    /// <summary>
+    /// Replaces remembered records with the lost ones that run lists describe. Otherwise an older hard state could be
+    /// carried forward past the lost one and count as the newest.
+    /// </summary>
     internal void Lose(LogDamage damage)
     {
         if (damage.Lost is null)
         {
-            // A newer hard state of any group may have stood there. Without one its vote is in doubt, which is safe.
+            // Any group may have lost a newer hard state. Without one its vote counts as possibly lost, which is safe.
             foreach ((uint Group, RecordType Type, ulong Key) key in _records.Keys)
             {
                 _ = key.Type is RecordType.HardState or RecordType.Safety && _records.Remove(key);
@@ -122,8 +126,10 @@ internal sealed class CarriedRecords
         }
     }
 
-    /// <summary>Small bodies say nothing that their run does not: <c>u32 vote | u32 zero | u64 commit</c> of a hard
-    /// state, <c>u32 replica | u32 zero | u64 incarnation</c> of a peer.</summary>
+    /// <summary>
+    /// Rebuilds a body from its run: <c>u32 vote | u32 zero | u64 commit</c> for a hard state, <c>u32 replica | u32
+    /// zero | u64 incarnation</c> for a peer.
+    /// </summary>
     private static void WriteBody(Span<byte> body, in Run run)
     {
         BinaryPrimitives.WriteUInt32LittleEndian(body, run.Detail);
@@ -131,7 +137,7 @@ internal sealed class CarriedRecords
         BinaryPrimitives.WriteUInt64LittleEndian(body[8..], run.Type == RecordType.Peer ? run.Term : run.First);
     }
 
-    /// <summary>Collects what stands before a position.</summary>
+    /// <summary>Collects the records stored before an LSN.</summary>
     internal void AddBefore(ulong lsn, Queue<Carried> found)
     {
         foreach (Carried carried in _records.Values)
@@ -143,7 +149,7 @@ internal sealed class CarriedRecords
         }
     }
 
-    /// <summary>Collects what stands from one position up to another.</summary>
+    /// <summary>Collects the records stored in [lsn, end).</summary>
     internal void AddWithin(ulong lsn, ulong end, Queue<Carried> found)
     {
         foreach (Carried carried in _records.Values)
@@ -155,7 +161,7 @@ internal sealed class CarriedRecords
         }
     }
 
-    /// <summary>A record and where it stands now; both change when a newer one comes.</summary>
+    /// <summary>A record and the LSN of its batch; a newer record overwrites both.</summary>
     internal sealed class Carried
     {
         private byte[] _buffer = [];

@@ -5,13 +5,12 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Sixteen pages of a sealed segment's file, compressed where they stand.</summary>
+/// <summary>Sixteen pages of a sealed segment, compressed in place.</summary>
 /// <remarks>
-/// <c>u64 magic | u32 stored bytes | u32 zero | one LZ4 block</c>, at the place of the first page; what the pages took
-/// beyond that is never written, so the file has a hole there and every page keeps its place. A block tells by itself
-/// that it is one: whoever reads whole blocks need not know which file holds them. It has no checksum, for each of its
-/// pages has one. The first block of a file, with the header pages, and the last one are never compressed, nor are
-/// those that would not become a page shorter.
+/// <c>u64 magic | u32 stored bytes | u32 zero | one LZ4 block</c>, at the first page's offset. The rest is a hole in
+/// the file, so every block keeps its offset. The magic number identifies a block, so a reader of whole blocks need not
+/// know whether the file is compressed. Only the pages have checksums. A file's first and last blocks are never
+/// compressed, nor is a block that would not shrink by a page.
 /// </remarks>
 internal static class CompressedBlock
 {
@@ -22,14 +21,11 @@ internal static class CompressedBlock
     private const ulong Magic = 0x31_4B_4C_42_34_5A_4C_43;
     private const int HeaderBytes = 16;
 
-    /// <summary>Stands in the place of pages that cannot be restored, so that they show as damaged and not as never
-    /// written.</summary>
+    /// <summary>Fills pages that cannot be decompressed, so that they read as corrupt, not as unwritten.</summary>
     private const byte Lost = 0xDB;
 
-    /// <summary>Compresses a whole block.</summary>
-    /// <param name="compressor">Makes the LZ4 block.</param>
-    /// <param name="target">As long as a block; holds anything when nothing is gained.</param>
-    /// <returns>Bytes to be written at the block's place, whole pages; 0: it stays as it is.</returns>
+    /// <param name="target">One block long; undefined if the result is 0.</param>
+    /// <returns>The bytes to write, in whole pages; 0 if the block should stay uncompressed.</returns>
     internal static int Compress(BlockCompressor compressor, ReadOnlySpan<byte> pages, Span<byte> target)
     {
         Invariant.Holds(pages.Length == Bytes);
@@ -48,10 +44,10 @@ internal static class CompressedBlock
         return written;
     }
 
-    /// <summary>Puts the pages back into what was read of a file; blocks that are none stay as they are.</summary>
-    /// <param name="read">Pages, from a block's first one or within the file's first block.</param>
-    /// <param name="offset">Where in the file they stand.</param>
-    /// <param name="scratch">As long as a block; made when it is needed first.</param>
+    /// <summary>Decompresses in place every compressed block in a buffer.</summary>
+    /// <param name="read">Pages that start at a block boundary or within the file's first block.</param>
+    /// <param name="offset">Their file offset.</param>
+    /// <param name="scratch">One block long; allocated on first use.</param>
     internal static void RestoreAll(Span<byte> read, long offset, ref byte[]? scratch)
     {
         int place = (int)((Bytes - (offset % Bytes)) % Bytes);
@@ -66,7 +62,7 @@ internal static class CompressedBlock
         }
     }
 
-    /// <summary>A compressed block begins here.</summary>
+    /// <summary>Whether a compressed block starts at this page.</summary>
     internal static bool IsOne(ReadOnlySpan<byte> page) => BinaryPrimitives.ReadUInt64LittleEndian(page) == Magic;
 
     private static void Restore(Span<byte> block, Span<byte> scratch)
@@ -77,7 +73,7 @@ internal static class CompressedBlock
         block.Slice(HeaderBytes, stored.Length).CopyTo(stored);
         if (!Lz4Block.TryRestore(stored, block))
         {
-            // Pages before the damaged place may be whole: their own checksums tell.
+            // Pages before the corruption may be intact; their checksums decide.
             block.Fill(Lost);
             _ = Lz4Block.TryRestore(stored, block);
         }

@@ -5,8 +5,8 @@ using CoreEngine.Model;
 namespace CoreEngine.IO.Log;
 
 /// <summary>
-/// Remembers during a scan what is needed to name the records of a bad batch: by its own run list, by the next batch's
-/// copy of it, by the gap (CTRL, FAST'18: an entry's identity is kept apart from the entry).
+/// Identifies the records of corrupt batches during a scan: from the batch's own run list, from the next batch's copy
+/// of it, or from index gaps (CTRL, FAST'18: store an entry's identity apart from the entry).
 /// </summary>
 internal sealed class DamageNotes
 {
@@ -14,14 +14,14 @@ internal sealed class DamageNotes
     private readonly SortedDictionary<(uint Group, RecordType Type), (ulong First, ulong Last)> _ranges = [];
     private List<Run> _lost = [];
 
-    /// <summary>Everything from the bad batch up to here is named.</summary>
+    /// <summary>The records from the corrupt batch up to this LSN are identified.</summary>
     private ulong _namedTo;
 
-    /// <summary>Where the last named batch starts; zero for none.</summary>
+    /// <summary>The LSN of the last identified batch; zero if there is none.</summary>
     private ulong _namedBatch;
     private ulong _badFrom;
 
-    /// <summary>Some bad batch waits for a neighbour that names its records.</summary>
+    /// <summary>A corrupt range has begun and has not been reported yet.</summary>
     internal bool IsOpen { get; private set; }
 
     internal ulong Segment { get; private set; }
@@ -41,8 +41,8 @@ internal sealed class DamageNotes
         }
     }
 
-    /// <summary>A batch is bad: its own list may still be readable.</summary>
-    /// <param name="batch">The batch; null when its whole segment is gone.</param>
+    /// <summary>Begins a corrupt range. The batch's own run list may still be readable.</summary>
+    /// <param name="batch">Null if its whole segment is missing.</param>
     internal void Begin(BatchAssembler? batch, ulong segment, long offset, ulong lsn, PageFinding finding)
     {
         Invariant.Holds(!IsOpen);
@@ -64,11 +64,8 @@ internal sealed class DamageNotes
         }
     }
 
-    /// <summary>Names what is lost.</summary>
-    /// <param name="next">
-    /// The next batch whose header can be read, when there is one: its copy of the list before it, and the gap up to
-    /// its first entries.
-    /// </param>
+    /// <summary>Ends the corrupt range and reports what was lost.</summary>
+    /// <param name="next">The next batch with a readable header, if any.</param>
     internal LogDamage Take(BatchAssembler next, bool hasNext)
     {
         Invariant.Holds(IsOpen);
@@ -85,7 +82,7 @@ internal sealed class DamageNotes
             ranges.Add(new DamagedRange(group, type, first, last));
         }
 
-        // Nothing tells what stood here: everything behind the last entry that was read may be missing.
+        // The contents are unknown, so any entry after the last one read may be missing.
         if (ranges.Count == 0 && !isExact)
         {
             foreach ((uint group, ulong last) in _last)
@@ -102,10 +99,10 @@ internal sealed class DamageNotes
         return new LogDamage(Segment, Offset, _badFrom, EndLsn, Finding, ranges) { Lost = isExact ? _lost : null };
     }
 
-    /// <summary>It was no damage.</summary>
+    /// <summary>Discards the range, which turned out to be the end of the log.</summary>
     internal void Drop() => IsOpen = false;
 
-    /// <returns>True when every lost record is named.</returns>
+    /// <returns>True if every lost record is identified.</returns>
     private bool OnNext(BatchAssembler next)
     {
         ulong previous = next.Header.PreviousLsn;
@@ -147,7 +144,7 @@ internal sealed class DamageNotes
         }
     }
 
-    /// <summary>What is lost and known counts as seen: gaps are measured from there.</summary>
+    /// <summary>Counts identified lost entries as seen, so that later gaps are measured from them.</summary>
     private void FollowLost()
     {
         foreach (Run run in _lost)

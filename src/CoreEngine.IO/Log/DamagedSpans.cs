@@ -3,11 +3,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// The parts of the stream that cannot be read: cursors pass over them, since what stood there stands elsewhere by now
-/// or is not asked for.
-/// </summary>
-/// <remarks>Shard's thread only. As many as the medium has bad places.</remarks>
+/// <summary>The corrupt LSN ranges. Cursors skip them: their records are repaired or not requested.</summary>
+/// <remarks>Shard's thread only. Grows by one element per corruption found.</remarks>
 internal sealed class DamagedSpans
 {
     private readonly List<(ulong From, ulong To)> _spans = [];
@@ -20,7 +17,7 @@ internal sealed class DamagedSpans
         _spans.Add((from, to));
     }
 
-    /// <summary>True when some part of [from, to) cannot be read.</summary>
+    /// <summary>Whether any part of [from, to) is corrupt.</summary>
     internal bool Touches(ulong from, ulong to)
     {
         foreach ((ulong start, ulong end) in _spans)
@@ -34,10 +31,10 @@ internal sealed class DamagedSpans
         return false;
     }
 
-    /// <summary>Where reading goes on when a position lies in a bad place; else the position.</summary>
+    /// <summary>Returns the first LSN at or after this one that is outside all corrupt ranges.</summary>
     internal ulong Pass(ulong lsn)
     {
-        // Spans may touch each other, in any order: as many rounds as spans pass all of them.
+        // Ranges are unsorted and may be adjacent; one round per range is enough to skip them all.
         for (int round = 0; round < _spans.Count; round++)
         {
             ulong before = lsn;

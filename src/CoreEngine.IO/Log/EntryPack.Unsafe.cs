@@ -4,20 +4,20 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>The loop over records of one length.</summary>
-/// <remarks>Unsafe: with a check at each word it costs three replicas of a machine a twentieth of all their time. What
-/// is read and written is bounded once, by how many records fit into both spans.</remarks>
+/// <summary>The packing loop for records of equal length.</summary>
+/// <remarks>
+/// Unsafe because bounds checks cost 5% of the CPU time of three replicas on one node. All accesses are bounded once,
+/// by the number of records that fit into both spans.
+/// </remarks>
 internal static partial class EntryPack
 {
-    /// <summary>Up to so many bytes words are quicker than a call.</summary>
+    /// <summary>Up to this many bytes, copying by words is faster than a call.</summary>
     private const int WordsMax = 64;
 
     /// <summary>Packs records that have the first one's length, type, codec and flags.</summary>
-    /// <param name="records">Whole ones.</param>
-    /// <param name="target">Where the first is packed.</param>
-    /// <param name="size">Bytes of the first record, its stamp among them.</param>
-    /// <param name="last">The stamp before; then the last one's.</param>
-    /// <param name="chain">The checksum of the run, to go on.</param>
+    /// <param name="size">The first record's size, including its timestamp.</param>
+    /// <param name="last">The previous timestamp; updated to the last packed one.</param>
+    /// <param name="chain">The run's checksum; updated.</param>
     /// <returns>How many were packed.</returns>
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static unsafe int WriteAlike(

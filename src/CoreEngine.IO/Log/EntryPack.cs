@@ -5,31 +5,31 @@ using CoreEngine.Model;
 namespace CoreEngine.IO.Log;
 
 /// <summary>
-/// Small entries of one run as they stand on the medium: what they have in common is written once. A command of 16
-/// bytes takes 24 instead of 56.
+/// The disk encoding of small consecutive entries, which stores their common fields once. A 16-byte command takes 24
+/// bytes instead of 56.
 /// </summary>
 /// <remarks>
-/// A head of 40 bytes, little endian: <c>u32 length | u8 mark | u8 codec | u16 flags | u32 group | u32 count |
-/// u64 first | u64 term | u64 stamp</c>. Then of each entry <c>u16 body length | u16 rise of the stamp | u32
-/// checksum</c> and its body without the stamp, padded to <see cref="RecordHeader.Alignment"/>. The stamp is the first
-/// eight bytes of a body. The checksums are those of the whole records: they cover what is written once as well, so
-/// that <see cref="PackReader"/> shows either the very records that were appended, or none.
+/// A 40-byte header, little endian: <c>u32 length | u8 mark | u8 codec | u16 flags | u32 group | u32 count | u64 first
+/// | u64 term | u64 timestamp</c>. Each entry follows as <c>u16 body length | u16 timestamp delta | u32 checksum</c>
+/// and its body without the leading 8-byte timestamp, padded to <see cref="RecordHeader.Alignment"/>. The checksums are
+/// those of the original records and so cover the common fields: <see cref="PackReader"/> returns exactly what was
+/// appended, or fails.
 /// </remarks>
 internal static partial class EntryPack
 {
-    /// <summary>Stands where a record has its type, and is none.</summary>
+    /// <summary>Stored at the offset of a record's type; not a valid <see cref="RecordType"/>.</summary>
     internal const byte Mark = 0x40;
 
-    /// <summary>Bytes of the head; <c>length</c> counts what follows it.</summary>
+    /// <summary>The header size, which <c>length</c> does not include.</summary>
     internal const int HeadBytes = 40;
 
     /// <summary>Bytes before each body.</summary>
     internal const int EntryBytes = 8;
 
-    /// <summary>Longer bodies stand as whole records: hardly anything would be saved, and all copied twice.</summary>
+    /// <summary>Longer bodies are not packed: it would save little and copy them twice.</summary>
     internal const int BodyMax = 1024;
 
-    /// <summary>A pack at most: it is put together in the processor's nearest cache.</summary>
+    /// <summary>The largest pack; small enough to be built in the L1 cache.</summary>
     internal const int BytesMax = 8 * 1024;
 
     internal const int StampBytes = sizeof(ulong);
@@ -45,12 +45,12 @@ internal static partial class EntryPack
 
 
     /// <summary>Packs as many entries as fit from the start of <paramref name="records"/>.</summary>
-    /// <param name="records">Whole sound records: entries of one term, without a gap.</param>
-    /// <param name="target">Of <see cref="BytesMax"/>.</param>
-    /// <param name="checksum">Of the run so far; of these entries too, when some were packed.</param>
-    /// <param name="count">How many were packed; 0 when it would not pay.</param>
-    /// <param name="written">Bytes of the pack, never more than the records had.</param>
-    /// <returns>Bytes of the records that were packed.</returns>
+    /// <param name="records">Valid, consecutive entries of one term.</param>
+    /// <param name="target"><see cref="BytesMax"/> bytes.</param>
+    /// <param name="checksum">The run's checksum; updated with the packed entries.</param>
+    /// <param name="count">The number packed; 0 if packing would save nothing.</param>
+    /// <param name="written">The pack's size, never more than that of the records.</param>
+    /// <returns>The bytes consumed from <paramref name="records"/>.</returns>
     internal static int Write(
         ReadOnlySpan<byte> records, Span<byte> target, ref uint checksum, out int count, out int written)
     {
@@ -71,7 +71,7 @@ internal static partial class EntryPack
                 break;
             }
 
-            // Mostly all are as long as the first.
+            // Usually all records have the first one's length.
             int size = RecordHeader.SizeOf(body);
             int alike = WriteAlike(records[at..], target[end..], size, ref last, ref chain);
             if (alike == 0)
@@ -100,10 +100,10 @@ internal static partial class EntryPack
         return at;
     }
 
-    /// <summary>Whether a pack stands here, and no record.</summary>
+    /// <summary>Whether the stream starts with a pack instead of a record.</summary>
     internal static bool IsAt(ReadOnlySpan<byte> stream) => stream.Length >= HeadBytes && stream[MarkOffset] == Mark;
 
-    /// <summary>A body that is shorter has none, and is not packed.</summary>
+    /// <summary>Zero for a body too short to hold a timestamp; such a record is not packed.</summary>
     private static ulong StampOf(ReadOnlySpan<byte> record) => record.Length < RecordHeader.Bytes + StampBytes
         ? 0
         : BinaryPrimitives.ReadUInt64LittleEndian(record[RecordHeader.Bytes..]);

@@ -4,22 +4,19 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>What superblock and segment headers begin with: what the file is, and whose.</summary>
+/// <summary>The common start of the superblock and of segment headers: the file's kind and owner.</summary>
 /// <remarks>
 /// Little endian: <c>u64 magic | u16 version | u16 zero | u32 incompatible | u32 compatible | u32 pageBytes | u32
-/// sectorBytes | u32 shard | 16 B cluster | u64 incarnation | u32 replica</c>; then follows what is the file's own.
+/// sectorBytes | u32 shard | 16 B cluster | u64 incarnation | u32 replica</c>.
 /// </remarks>
 /// <param name="Magic">Eight letters that name the kind of file.</param>
-/// <param name="Shard">The shard whose log it is.</param>
-/// <param name="Identity">The replica whose log it is.</param>
-/// <param name="Features">What a reader must know: bits of <see cref="LogFormat.IncompatibleKnown"/>.</param>
+/// <param name="Features">The feature bits that a reader must support.</param>
 internal readonly record struct FilePrefix(
     ulong Magic, uint Shard, LogIdentity Identity, uint Features = LogFormat.IncompatibleKnown)
 {
-    /// <summary>Bytes of the prefix.</summary>
     internal const int Bytes = 60;
 
-    /// <summary>Writes it with this program's version and geometry.</summary>
+    /// <summary>Writes the prefix with this build's format version and geometry.</summary>
     internal void Write(Span<byte> body)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(body, Magic);
@@ -34,8 +31,8 @@ internal readonly record struct FilePrefix(
         BinaryPrimitives.WriteUInt32LittleEndian(body[56..], Identity.Replica);
     }
 
-    /// <summary>Reads it, whatever version wrote it.</summary>
-    /// <param name="reason">Why this program must not read what follows; empty when it may.</param>
+    /// <summary>Reads a prefix of any version.</summary>
+    /// <param name="reason">Why this build must not read the file; empty if it may.</param>
     internal static FilePrefix Read(ReadOnlySpan<byte> body, out string reason)
     {
         reason = ReasonAgainst(
@@ -53,7 +50,6 @@ internal readonly record struct FilePrefix(
             BinaryPrimitives.ReadUInt32LittleEndian(body[12..]));
     }
 
-    /// <summary>Decides whether this program may read what another version wrote: empty, or why not.</summary>
     private static string ReasonAgainst(ushort version, uint incompatible, uint pageBytes, uint sectorBytes)
     {
         if (version != LogFormat.Version)

@@ -5,19 +5,18 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>What a cursor can do next.</summary>
 internal enum CursorState : byte
 {
     /// <summary>Not positioned, or closed.</summary>
     Idle,
 
-    /// <summary>Ask for the next record.</summary>
+    /// <summary>The next record may be requested.</summary>
     Ready,
 
-    /// <summary>A read is under way: ask again after the next events.</summary>
+    /// <summary>I/O is in flight; retry after the next completions.</summary>
     Pending,
 
-    /// <summary>Everything durable was shown: ask again when more is.</summary>
+    /// <summary>All durable entries were returned; retry when more are durable.</summary>
     AtEnd,
 
     /// <summary>See <see cref="LogCursor.Fault"/>; seek to try elsewhere.</summary>
@@ -25,12 +24,9 @@ internal enum CursorState : byte
 }
 
 /// <summary>An entry that should be in the log cannot be read.</summary>
-/// <param name="Group">The group that was read.</param>
 /// <param name="Index">The entry that was wanted next.</param>
-/// <param name="Segment">Number of the segment.</param>
-/// <param name="Offset">Byte in its file.</param>
-/// <param name="Finding">What was found there.</param>
-/// <param name="Errno">The system's error; zero when the read itself went well.</param>
+/// <param name="Offset">The byte offset in the segment file.</param>
+/// <param name="Errno">Zero if the read itself succeeded.</param>
 internal sealed record CursorFault(uint Group, ulong Index, ulong Segment, long Offset, PageFinding Finding, int Errno)
 {
     public override string ToString() => string.Create(
@@ -39,15 +35,10 @@ internal sealed record CursorFault(uint Group, ulong Index, ulong Segment, long 
         + (Errno == 0 ? string.Empty : $" ({Ring.Errno.Text(Errno)})");
 }
 
-/// <summary>
-/// Reads the entries of one group back from the medium, in the order of their indexes: for catch-up and for a slow
-/// applier.
-/// </summary>
+/// <summary>Reads one group's entries from disk in index order, for catch-up and for a slow applier.</summary>
 /// <remarks>
-/// Shard's thread only; asynchronous: reads go through the ring, nothing blocks, nothing is allocated per record. It
-/// shows only what is
-/// durable and in force: entries that were truncated away are skipped. Every page and record is checked before it is
-/// shown.
+/// Shard's thread only; never blocks, and allocates nothing per record. Returns only durable entries that have not been
+/// truncated, and validates every page and record first.
 /// </remarks>
 internal sealed class LogCursor : IDisposable
 {
@@ -65,31 +56,31 @@ internal sealed class LogCursor : IDisposable
     private uint _group;
     private ulong _wanted;
 
-    /// <summary>What can be read on from here; behind it another place must be found.</summary>
+    /// <summary>The extent being read; the cursor seeks again at its end.</summary>
     private LogPiece _piece;
     private int _repairs;
 
-    /// <summary>The batch that is being put together or shown.</summary>
+    /// <summary>The batch that is being assembled or returned.</summary>
     private ulong _batchLsn;
     private int _offset;
     private bool _isBatchBegun;
     private bool _isBatchReady;
 
-    /// <summary>The segment that <see cref="_batchLsn"/> stands in.</summary>
+    /// <summary>The segment that holds <see cref="_batchLsn"/>.</summary>
     private SegmentEntry _segment;
 
-    /// <summary>The open file and the segment that it holds.</summary>
+    /// <summary>The open file, which belongs to the segment <see cref="_fileSequence"/>.</summary>
     private int _file = NoFile;
     private ulong _fileSequence;
 
-    /// <summary>It holds the pages as they were written, whatever has taken its place since.</summary>
+    /// <summary>The open file is uncompressed, even if a compressed one has since replaced it.</summary>
     private bool _isFilePlain;
 
-    /// <summary>The stream in the window: [from, to).</summary>
+    /// <summary>The LSNs in the window: [from, to).</summary>
     private ulong _windowFrom;
     private ulong _windowTo;
 
-    /// <summary>The stream that is being read into the window, and where its segment begins.</summary>
+    /// <summary>The base of the segment being read, and the LSN range of the read.</summary>
     private ulong _readBase;
     private ulong _readFrom;
     private ulong _readTo;
@@ -118,8 +109,8 @@ internal sealed class LogCursor : IDisposable
     private bool IsCopyInFlight =>
         _piece.CopiesFrom > 0 && _piece.BatchLsn >= _log.DurableEnd && _wanted <= _log.Index.LastOf(_group);
 
-    /// <summary>Turns to an entry of a group. May be called at any time, also while a read is under way.</summary>
-    /// <returns>False when the log does not hold it (any more): the cursor is then idle.</returns>
+    /// <summary>Moves to an entry of a group. Allowed at any time, even with a read in flight.</summary>
+    /// <returns>False if the log does not hold the entry; the cursor is then idle.</returns>
     internal bool Seek(uint group, ulong index)
     {
         Invariant.Holds(!_isClosed);
@@ -140,7 +131,7 @@ internal sealed class LogCursor : IDisposable
         return true;
     }
 
-    /// <summary>Shows the next entry in force (or configuration) of the group.</summary>
+    /// <summary>Returns the group's next entry or configuration.</summary>
     /// <param name="record">Header, body and padding; valid until the next call.</param>
     /// <returns>False: see <see cref="State"/> for why.</returns>
     internal bool TryNext(out RecordHeader header, out ReadOnlySpan<byte> record)
@@ -149,7 +140,7 @@ internal sealed class LogCursor : IDisposable
         record = default;
         while (State is not (CursorState.Idle or CursorState.Faulted))
         {
-            // Copies of damaged entries stand elsewhere in the log.
+            // Repaired and relocated entries are stored elsewhere in the log.
             bool isElsewhere = _wanted > _piece.Until || _repairs != _log.Index.RepairsOf(_group);
             if (isElsewhere && _wanted <= _log.Index.LastOf(_group) && !Seek(_group, _wanted))
             {
@@ -182,7 +173,7 @@ internal sealed class LogCursor : IDisposable
         return false;
     }
 
-    /// <summary>What lies before a position is being given up: a cursor there must seek again.</summary>
+    /// <summary>Makes the cursor idle if it is before an LSN, because those segments are being deleted.</summary>
     internal void DropBelow(ulong lsn)
     {
         if (!_isClosed && State != CursorState.Idle && _batchLsn < lsn)
@@ -191,7 +182,7 @@ internal sealed class LogCursor : IDisposable
         }
     }
 
-    /// <summary>Closes the cursor; its buffers go when the last read under way has ended.</summary>
+    /// <summary>Closes the cursor. Its buffer is freed when no I/O is in flight.</summary>
     public void Dispose()
     {
         if (_isClosed)
@@ -205,7 +196,7 @@ internal sealed class LogCursor : IDisposable
         ReleaseIfDone();
     }
 
-    /// <summary>Frees the memory at the end of the log, when nothing can be in flight any more.</summary>
+    /// <summary>Frees the buffer when the log is disposed and no I/O can be in flight.</summary>
     internal void Free() => _window.Free();
 
     internal void OnEvent(int code, int result)
@@ -236,7 +227,7 @@ internal sealed class LogCursor : IDisposable
         _isOpening = false;
         if (result >= 0)
         {
-            // The segment is marked before its file is replaced: as long as it is not, this is the first one.
+            // A segment is marked before its file is replaced, so an unmarked one has its original file.
             _file = result;
             _isFilePlain = _log.Segments.IsPlain(_fileSequence);
         }
@@ -259,7 +250,7 @@ internal sealed class LogCursor : IDisposable
         }
         else if (!_isClosed && State == CursorState.Pending && _readBase == _segment.Base)
         {
-            // Else it was sent elsewhere meanwhile.
+            // A failure is ignored if the cursor has moved elsewhere meanwhile.
             Fail(PageFinding.Unreadable, _readFrom, result < 0 ? -result : 0);
         }
     }
@@ -303,14 +294,13 @@ internal sealed class LogCursor : IDisposable
         return false;
     }
 
-    /// <summary>Copies and entries in their first place may stand side by side: only those are read that belong to the
-    /// piece.</summary>
+    /// <summary>A batch may hold both copies and originals; only those of the current extent count.</summary>
     private bool IsInPiece(ulong index, ulong lsn) => index <= _piece.Until
         && (_piece.CopiesFrom > 0
             ? lsn > _piece.CopiesFrom
             : _log.Index.IsInForce(_group, index, lsn));
 
-    /// <summary>Goes on putting the batch together; starts a read when its next page is not at hand.</summary>
+    /// <summary>Continues to assemble the batch, and starts a read if its next page is not in the window.</summary>
     private bool TryAssemble()
     {
         if (!_isBatchBegun)
@@ -360,7 +350,7 @@ internal sealed class LogCursor : IDisposable
             return;
         }
 
-        // Page by page where that is possible: one behind a page that cannot be read is read without it.
+        // Start at the wanted page if possible, so that an unreadable earlier page cannot fail the read.
         int wanted = int.Max(_pagesAhead, _batch.PagesWanted);
         ulong pages = (ulong)int.Min(wanted, _log.Options.CursorBytes / LogFormat.PageBytes);
         _pagesAhead = 4 * (int)pages;
@@ -386,7 +376,7 @@ internal sealed class LogCursor : IDisposable
 
     private bool TryOpenFile()
     {
-        // It may have been sealed meanwhile, and then its file may be a compressed one.
+        // The segment may have been sealed and compressed meanwhile.
         _ = _log.Segments.TryFind(_batchLsn, out _segment);
         if (_file != NoFile && _fileSequence == _segment.Sequence)
         {

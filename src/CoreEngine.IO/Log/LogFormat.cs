@@ -7,10 +7,8 @@ namespace CoreEngine.IO.Log;
 
 /// <summary>Sizes and names of the on-disk format, version 1 (little endian, 8-byte aligned).</summary>
 /// <remarks>
-/// The log is one stream of bytes, addressed by LSN, cut into pages of <see cref="StreamBytes"/>. Segments hold
-/// consecutive pages after
-/// two header pages; a batch is a run of whole pages and never spans segments, so an LSN at a batch start is a multiple
-/// of StreamBytes.
+/// The log is one byte stream, addressed by LSN and divided into pages of <see cref="StreamBytes"/>. A segment holds
+/// two header pages and then consecutive pages. A batch consists of whole pages in one segment.
 /// </remarks>
 internal static class LogFormat
 {
@@ -19,25 +17,23 @@ internal static class LogFormat
     internal const int SectorBytes = 512;
     internal const int SectorsPerPage = PageBytes / SectorBytes;
 
-    /// <summary>Bytes of a page's tag.</summary>
+    /// <summary>The size of the tag at the start of each <see cref="Page"/>.</summary>
     internal const int TagBytes = 32;
 
     /// <summary>Bytes of the stream that a page holds.</summary>
     internal const int StreamBytes = PageBytes - TagBytes;
 
-    /// <summary>Pages before the first batch of a segment: page 0, written twice.</summary>
+    /// <summary>A segment's header is one page, stored twice.</summary>
     internal const int HeaderPages = 2;
 
-    /// <summary>LSN of the very first batch; zero means none.</summary>
+    /// <summary>The LSN of the first batch; LSN zero means none.</summary>
     internal const ulong FirstLsn = StreamBytes;
 
-    /// <summary>Number of the first segment.</summary>
     internal const ulong FirstSegment = 1;
 
-    /// <summary>Pages of a batch at most.</summary>
     internal const int BatchPagesMax = Limits.BatchBytesMax / PageBytes;
 
-    /// <summary>Runs that a batch names at most.</summary>
+    /// <summary>The most runs in one batch.</summary>
     internal const int RunsMax = 512;
 
     /// <summary>Smallest segment: every legal batch fits into an empty one.</summary>
@@ -48,17 +44,16 @@ internal static class LogFormat
     internal const string SegmentTemporary = "segment.tmp";
     internal const string CompressionTemporary = "compressed.tmp";
 
-    /// <summary>Segments may stand in files of earlier ones, whose pages lie behind the log's end.</summary>
+    /// <summary>Segment files may be recycled, so stale pages may follow the end of the log.</summary>
     internal const uint RecycledSegments = 1;
 
-    /// <summary>Small entries of a run may stand in an <see cref="EntryPack"/>.</summary>
+    /// <summary>Small entries may be stored in an <see cref="EntryPack"/>.</summary>
     internal const uint PackedEntries = 2;
 
-    /// <summary>Segments may hold a <see cref="CompressedBlock"/> in the place of sixteen pages.</summary>
+    /// <summary>Segments may hold <see cref="CompressedBlock"/>s.</summary>
     internal const uint CompressedSegments = 4;
 
-    /// <summary>Feature bits that a reader must know. A directory has them since this program first opened
-    /// it.</summary>
+    /// <summary>The feature bits that this build sets in every directory that it opens.</summary>
     internal const uint IncompatibleKnown = RecycledSegments | PackedEntries | CompressedSegments;
 
     /// <summary>
@@ -82,17 +77,15 @@ internal static class LogFormat
 
     private const string SegmentPrefix = "seg-";
 
-    /// <summary>Marks the tag of a header page, so that it can never pass for a page of the stream.</summary>
+    /// <summary>Set in a header page's tag, so that it cannot be mistaken for a stream page.</summary>
     private const ulong HeaderMark = 1UL << 63;
 
     /// <summary>The LSN field in the tag of a segment's header pages.</summary>
     internal static ulong HeaderLsn(ulong segment) => HeaderMark | segment;
 
-    /// <summary>Name of a segment's file.</summary>
     internal static string SegmentName(ulong segment) =>
         string.Create(CultureInfo.InvariantCulture, $"{SegmentPrefix}{segment:x16}");
 
-    /// <summary>Reads a segment's number from a file name.</summary>
     internal static bool TryParseSegment(string name, out ulong segment)
     {
         segment = 0;
@@ -105,7 +98,7 @@ internal static class LogFormat
                 out segment);
     }
 
-    /// <summary>Where in its segment's file the page of an LSN stands.</summary>
+    /// <summary>The offset of a page in its segment file.</summary>
     internal static long FileOffset(ulong baseLsn, ulong lsn)
     {
         Invariant.Holds(lsn >= baseLsn);
@@ -113,6 +106,5 @@ internal static class LogFormat
         return ((long)((lsn - baseLsn) / StreamBytes) + HeaderPages) * PageBytes;
     }
 
-    /// <summary>Pages that so many stream bytes need.</summary>
     internal static int PagesFor(int streamBytes) => (streamBytes + StreamBytes - 1) / StreamBytes;
 }

@@ -5,10 +5,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// Makes files of the format, each under a temporary name first: write, sync, rename, sync the directory.
-/// </summary>
-/// <remarks>The superblock comes last: a directory without it is not formatted.</remarks>
+/// <summary>Creates log files under a temporary name: write, fsync, rename, fsync the directory.</summary>
+/// <remarks>The superblock comes last, because it marks the directory as formatted.</remarks>
 internal sealed class LogFormatter(IIoRing ring, LogOptions options)
 {
     private readonly BlockingIo _io = new(ring);
@@ -95,7 +93,7 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
         return result;
     }
 
-    /// <summary>A salt from the seeded source; never zero.</summary>
+    /// <summary>Draws a nonzero salt.</summary>
     internal static uint SaltFrom(Prng salts)
     {
         uint salt = (uint)(salts.Next() >> 32);

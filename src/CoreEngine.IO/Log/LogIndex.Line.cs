@@ -4,45 +4,57 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Where one group's entries stand.</summary>
 internal sealed partial class LogIndex
 {
-    /// <summary>The points of one group, rising in index and in LSN.</summary>
+    /// <summary>One group's log state: a sparse map from entry index to LSN, and the part that is needed.</summary>
     internal sealed class Line(uint group)
     {
+        /// <summary>Ascending in both index and LSN.</summary>
         private Point[] _points = new Point[PointsFirst];
+
+        /// <summary>The number of valid elements in <see cref="_points"/>.</summary>
         private int _count;
+
+        /// <summary>The LSN distance after which an entry gets a new point. Doubles at each thinning.</summary>
         private ulong _spacing = SpacingFirst;
+
+        /// <summary>The next entry must get a point that thinning keeps.</summary>
         private bool _breaks;
 
         internal uint Group => group;
 
+        /// <summary>The group's last log index, durable or not. Its entry may be trimmed or lost.</summary>
         internal ulong Last { get; private set; }
 
         internal ulong NewestPoint => _count > 0 ? _points[_count - 1].Lsn : 0;
 
         /// <summary>The newest copy of each repaired or relocated entry; null until there is one.</summary>
         private RangeMap<Copies>? _copies;
+
+        /// <summary>The append that <see cref="_copiesLeft"/> counts down; not null while that is positive.</summary>
         private Copies? _newestCopies;
 
-        /// <summary>The batch of the first needed entry that is still read from its original position.</summary>
+        /// <summary>The LSN from which original entries are needed; <see cref="ulong.MaxValue"/> if none are.</summary>
         private ulong _needed = ulong.MaxValue;
 
-        /// <summary>Record bytes of all original entries so far.</summary>
+        /// <summary>Record bytes of all original entries added so far, including truncated ones.</summary>
         private long _bytes;
 
-        /// <summary>The index of a trim marker whose snapshot is lost; the marker may still be carried forward.
+        /// <summary>
+        /// The index of a trim marker to ignore because its snapshot is lost (the marker may still be carried forward);
+        /// <see cref="ulong.MaxValue"/> if there is none.
         /// </summary>
         private ulong _voidTrim = ulong.MaxValue;
 
-        /// <summary>Entries that follow as copies: they stand for others and end nothing.</summary>
+        /// <summary>How many of the next entries are copies, which neither extend nor truncate the log.</summary>
         private ulong _copiesLeft;
 
-        /// <summary>How many repairs were noted, ever.</summary>
+        /// <summary>Counts appends of repaired entries; a change makes cursors seek again.</summary>
         internal int Repairs { get; private set; }
 
-        /// <summary>The batch of the first entry that is not trimmed; <see cref="ulong.MaxValue"/>: no entry is
-        /// needed.</summary>
+        /// <summary>
+        /// The oldest LSN that untrimmed entries or their copies need; the maximum if there are none.
+        /// </summary>
         internal ulong Needed
         {
             get
@@ -63,7 +75,9 @@ internal sealed partial class LogIndex
         /// <summary>Some untrimmed entries are read from copies.</summary>
         internal bool HasCopies => !CopiesFrom(Trimmed + 1).IsEmpty;
 
-        /// <summary>Changes whenever entries are removed at either end.</summary>
+        /// <summary>
+        /// Increases on a truncation, a restart or a change of the trim index; that ends a relocation.
+        /// </summary>
         internal long Version { get; private set; }
 
         /// <summary>The next copies are relocated entries: cursors may keep reading the originals.</summary>
@@ -122,10 +136,10 @@ internal sealed partial class LogIndex
             Version++;
         }
 
-        /// <summary>Nothing from this position on may be given up while the line needs entries.</summary>
+        /// <summary>Keeps the log from this LSN on, until the group's entries there are released.</summary>
         internal void Need(ulong lsn) => _needed = ulong.Min(_needed, lsn);
 
-        /// <summary>The entry that comes next gets a point of its own.</summary>
+        /// <summary>Gives the next entry its own point.</summary>
         internal void Break() => _breaks = true;
 
         internal void Lose(ulong first, ulong last)
@@ -197,7 +211,7 @@ internal sealed partial class LogIndex
             }
         }
 
-        /// <summary>The newest copy of an entry counts, before its place on the line.</summary>
+        /// <summary>Finds where to read an entry. Its newest copy takes precedence over the original.</summary>
         internal bool TryFindPiece(ulong index, out LogPiece piece)
         {
             bool found = TryFind(index, out ulong batchLsn);
@@ -212,7 +226,7 @@ internal sealed partial class LogIndex
             return found;
         }
 
-        /// <summary>The line goes on behind an index that is not in the log.</summary>
+        /// <summary>Discards all entries and continues after an index, as after installing a snapshot.</summary>
         internal void Restart(ulong index)
         {
             _copies = null;
@@ -226,7 +240,7 @@ internal sealed partial class LogIndex
             _breaks = true;
         }
 
-        /// <summary>Entries up to an index are of no use any more.</summary>
+        /// <summary>Marks the entries up to an index as no longer needed.</summary>
         internal void Trim(ulong index)
         {
             if (index == _voidTrim)
@@ -239,7 +253,7 @@ internal sealed partial class LogIndex
                 NeedAll();
             }
 
-            // The points stay as long as their segments: a snapshot may turn out to be damaged at the next opening.
+            // Points stay as long as their segments, because the snapshot may prove corrupt at the next opening.
             _count = index > Last ? 0 : _count;
             Version += index == Trimmed ? 0 : 1;
             (Trimmed, _voidTrim) = (index, ulong.MaxValue);
@@ -247,14 +261,14 @@ internal sealed partial class LogIndex
             ReleaseOriginals(index);
         }
 
-        /// <summary>What was trimmed is needed after all, as far as it is there.</summary>
+        /// <summary>Lowers the trim index after a snapshot was lost; all stored entries are needed again.</summary>
         internal void Untrim(ulong index)
         {
             (_voidTrim, Trimmed) = (Trimmed, index);
             NeedAll();
         }
 
-        /// <summary>The log begins at this position from now on.</summary>
+        /// <summary>Forgets the points and copies in deleted segments.</summary>
         internal void DropBelow(ulong lsn)
         {
             int gone = FirstPointFrom(lsn);
@@ -297,7 +311,7 @@ internal sealed partial class LogIndex
         {
             for (int i = 0; i < _count; i++)
             {
-                // An entry so far behind its point would have one of its own.
+                // An entry beyond this distance would have its own point.
                 bool isLast = i + 1 == _count;
                 ulong reach = _points[i].Lsn + _spacing;
                 ulong until = isLast ? reach : ulong.Min(reach, _points[i + 1].Lsn);
@@ -378,7 +392,7 @@ internal sealed partial class LogIndex
             // Thinning cannot remove breaks, so a group with many of them exceeds its share.
             if (_count < share || (_count < PointsMax && Breaks() > _count / 4))
             {
-                // A group that has filled so many is busy: it gets all at once, and allocates nothing from then on.
+                // A group with this many points is busy. It gets its whole share now, to avoid later allocations.
                 int wanted = _count < PointsQuiet ? _count * 2 : int.Max(share, _count * 2);
                 Array.Resize(ref _points, int.Min(wanted, PointsMax));
                 return;
@@ -393,7 +407,7 @@ internal sealed partial class LogIndex
                 }
             }
 
-            // Nothing but breaks: forget the oldest half. What lies below is then not found, which is safe.
+            // All points are breaks: drop the older half. Lookups of those entries then fail, which is safe.
             if (kept == _count)
             {
                 kept = _count / 2;

@@ -3,27 +3,20 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Where entries can be read on, one after another.</summary>
-/// <param name="BatchLsn">The batch to begin with.</param>
-/// <param name="CopiesFrom">They are copies of damaged ones, behind this position; 0 for entries in their first
-/// place.</param>
-/// <param name="Until">Last entry that can be read on from there.</param>
+/// <summary>A part of the log from which consecutive entries of a group can be read.</summary>
+/// <param name="BatchLsn">The first batch to read.</param>
+/// <param name="CopiesFrom">For repaired or relocated copies, the LSN of their marker; 0 for originals.</param>
+/// <param name="Until">The last entry index that can be read from here.</param>
 internal readonly record struct LogPiece(ulong BatchLsn, ulong CopiesFrom, ulong Until);
 
-/// <summary>
-/// Where the entries of each group stand: a sparse map from index to LSN, kept in memory and rebuilt by the scan at
-/// open.
-/// </summary>
+/// <summary>A sparse in-memory map from each group's entry indexes to LSNs, rebuilt at opening.</summary>
 /// <remarks>
-/// Shard's thread only. Bounded: a point for at most every <c>spacing</c> bytes of the log, at most
-/// <see cref="PointsMax"/> per group (then the
-/// spacing doubles). A truncate marker drops the points above it, and the entry that follows gets a point of its own,
-/// so that an entry
-/// that was overwritten is never taken for the one in force.
+/// Shard's thread only. A group has at most <see cref="PointsMax"/> points; when it runs out, every other point is
+/// dropped. A truncation drops the points above it and gives the next entry its own point, so an overwritten entry is
+/// never mistaken for the current one.
 /// </remarks>
 internal sealed partial class LogIndex
 {
-    /// <summary>Points of one group at most.</summary>
     internal const int PointsMax = 4096;
 
     /// <summary>Many groups share this many points, but each may have <see cref="PointsMin"/>.</summary>
@@ -34,21 +27,23 @@ internal sealed partial class LogIndex
     private const ulong SpacingFirst = 64 * 1024;
 
     private readonly Dictionary<uint, Line> _lines = [];
+
+    /// <summary>Caches the last lookup; null or an element of <see cref="_lines"/>.</summary>
     private Line? _recent;
 
-    /// <summary>The first place where records are lost of which not even the groups are known.</summary>
+    /// <summary>The lowest LSN of lost records whose groups are unknown; the maximum if there are none.</summary>
     private ulong _unknownAt = ulong.MaxValue;
 
     /// <summary>The groups that the log holds, open or not.</summary>
     internal Dictionary<uint, Line>.ValueCollection Lines => _lines.Values;
 
-    /// <summary>Takes note of a record at its place in the log. Records come in the order of the log.</summary>
+    /// <summary>Indexes a record. Records must be added in log order.</summary>
     internal void Add(in RecordHeader header, ulong batchLsn, ulong lsn)
     {
         switch (header.Type)
         {
             case RecordType.Entry or RecordType.Configuration when header.Index == 0:
-                // A descriptor stands on no line; after damage it is written again.
+                // A descriptor is not an entry. It is written again after corruption.
                 break;
             case RecordType.Entry or RecordType.Configuration:
                 LineOf(header.Group).Add(
@@ -80,16 +75,13 @@ internal sealed partial class LogIndex
         }
     }
 
-    /// <summary>Takes note of entries that follow the one added last without a gap, in the same batch.</summary>
-    /// <param name="group">Theirs.</param>
-    /// <param name="last">The last of them.</param>
-    /// <param name="bytes">Their record bytes.</param>
+    /// <summary>Adds entries that directly follow the group's last one in the same batch.</summary>
     internal void Extend(uint group, ulong last, int bytes) => LineOf(group).Extend(last, bytes);
 
-    /// <summary>Takes note of records that cannot be read: what follows them has a place of its own.</summary>
+    /// <summary>Accounts for unreadable records, and gives each group's next entry its own point.</summary>
     /// <remarks>
-    /// The damaged place stays needed while its entries are not trimmed, also when copies of them stand further on:
-    /// recovery reads in order, and meets there what the copies stand for.
+    /// The corrupt range stays needed until its entries are trimmed, even if they have been repaired: recovery reads in
+    /// order, and learns there which entries the copies replace.
     /// </remarks>
     internal void AddDamage(LogDamage damage)
     {
@@ -132,7 +124,7 @@ internal sealed partial class LogIndex
         }
     }
 
-    /// <summary>Everything before this position is of no use to any group's line.</summary>
+    /// <summary>The oldest LSN that any group needs; <see cref="ulong.MaxValue"/> if none needs any.</summary>
     internal ulong Needed()
     {
         ulong needed = ulong.MaxValue;
@@ -144,8 +136,7 @@ internal sealed partial class LogIndex
         return needed;
     }
 
-    /// <summary>A group goes on from its first entry in the log, whatever was trimmed: no snapshot stands for
-    /// it.</summary>
+    /// <summary>Makes a group's trimmed entries needed again, because no snapshot covers them.</summary>
     internal void Untrim(uint group, ulong baseIndex = 0)
     {
         if (_lines.TryGetValue(group, out Line? line))
@@ -154,7 +145,7 @@ internal sealed partial class LogIndex
         }
     }
 
-    /// <summary>Segments were given up: the log begins at this position.</summary>
+    /// <summary>Forgets everything before an LSN, after its segments were deleted.</summary>
     internal void DropBelow(ulong lsn)
     {
         foreach (Line line in _lines.Values)
@@ -163,9 +154,7 @@ internal sealed partial class LogIndex
         }
     }
 
-    /// <summary>
-    /// The last index that stands at least so many bytes of the log before another one; 0 when none is known to.
-    /// </summary>
+    /// <summary>The last index stored at least this many log bytes before another; 0 if none is known.</summary>
     internal ulong IndexBefore(uint group, ulong index, ulong bytes) =>
         _lines.TryGetValue(group, out Line? line) ? line.IndexBefore(index, bytes) : 0;
 
@@ -173,37 +162,31 @@ internal sealed partial class LogIndex
     internal long BytesBetween(uint group, ulong after, ulong last) =>
         _lines.TryGetValue(group, out Line? line) ? long.Max(0, line.BytesAfter(after) - line.BytesAfter(last)) : 0;
 
-    /// <summary>Where the group's newest point is; 0 if it has none.</summary>
+    /// <summary>The LSN of the group's newest point; 0 if it has none.</summary>
     internal ulong NewestPointOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.NewestPoint : 0;
 
-    /// <summary>Index of the last entry in force; zero when the group has none.</summary>
+    /// <summary>The group's last log index; 0 if it has none.</summary>
     internal ulong LastOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.Last : 0;
 
-    /// <summary>Finds where to start reading so that <paramref name="index"/> is met.</summary>
-    /// <returns>False when the log holds no such entry, or none that the map still reaches.</returns>
+    /// <summary>Finds the batch from which to scan for an original entry; false if it is not indexed.</summary>
     internal bool TryFind(uint group, ulong index, out ulong batchLsn)
     {
         batchLsn = 0;
         return _lines.TryGetValue(group, out Line? line) && line.TryFind(index, out batchLsn);
     }
 
-    /// <summary>
-    /// True when the entry at <paramref name="lsn"/> is in force: not truncated away, not overwritten since.
-    /// </summary>
+    /// <summary>Whether the entry at an LSN is current, that is, neither truncated nor overwritten.</summary>
     internal bool IsInForce(uint group, ulong index, ulong lsn) =>
         _lines.TryGetValue(group, out Line? line) && line.IsInForce(index, lsn);
 
-    /// <summary>Where to read an entry, and up to which index the entries can be read on from there.</summary>
-    /// <returns>False when the log holds no such entry, or none that the map still reaches.</returns>
+    /// <summary>Finds where to read an entry or its newest copy; false if it is not indexed.</summary>
     internal bool TryFind(uint group, ulong index, out LogPiece piece)
     {
         piece = default;
         return _lines.TryGetValue(group, out Line? line) && line.TryFindPiece(index, out piece);
     }
 
-    /// <summary>
-    /// The entries in force that may stand between two positions: at most a point's spacing too many on either side.
-    /// </summary>
+    /// <summary>Collects the entries that may be in an LSN range, with up to one spacing extra per side.</summary>
     internal void AddWithin(ulong lsn, ulong end, List<(uint Group, ulong First, ulong Last)> found)
     {
         foreach (Line line in _lines.Values)
@@ -212,8 +195,8 @@ internal sealed partial class LogIndex
         }
     }
 
-    /// <summary>Whether a damaged place may be where an entry is read from.</summary>
-    /// <param name="until">The same holds for the entries up to here.</param>
+    /// <summary>Whether an entry may be read from a corrupt range.</summary>
+    /// <param name="until">The last index for which the result holds.</param>
     internal bool MayStandWithin(uint group, ulong index, LogDamage damage, out ulong until)
     {
         until = ulong.MaxValue;
@@ -222,13 +205,13 @@ internal sealed partial class LogIndex
             return true;
         }
 
-        // An entry that was written again behind the place, or is read as a copy elsewhere, has lost nothing there.
+        // An entry is unaffected if it was rewritten after the range, or is read from a copy outside it.
         until = piece.Until;
         bool isCopied = piece.CopiesFrom > 0;
         return piece.BatchLsn < damage.EndLsn && (!isCopied || piece.BatchLsn >= damage.Lsn);
     }
 
-    /// <summary>Changes whenever entries of a group can be read elsewhere than before.</summary>
+    /// <summary>Changes whenever some of a group's entries are repaired.</summary>
     internal int RepairsOf(uint group) => _lines.TryGetValue(group, out Line? line) ? line.Repairs : 0;
 
     private void Remove(uint group)
@@ -259,11 +242,11 @@ internal sealed partial class LogIndex
         return line;
     }
 
-    /// <param name="First">Index of the entry.</param>
-    /// <param name="Lsn">Where the entry stands.</param>
-    /// <param name="BatchLsn">Where its batch starts.</param>
-    /// <param name="BytesBefore">Record bytes of the group's entries before it.</param>
-    /// <param name="IsBreak">The entry does not continue the one before it in the log: the point must stay.</param>
+    /// <param name="First">The entry's index.</param>
+    /// <param name="Lsn">The entry's LSN.</param>
+    /// <param name="BatchLsn">The LSN of its batch.</param>
+    /// <param name="BytesBefore">Record bytes of the group's earlier entries.</param>
+    /// <param name="IsBreak">Thinning must keep this point: a scan from the previous one may miss the entry.</param>
     private readonly record struct Point(ulong First, ulong Lsn, ulong BatchLsn, long BytesBefore, bool IsBreak);
 
     /// <summary>The position and size of one append of repaired or relocated entries.</summary>

@@ -7,13 +7,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// Prints what a directory holds, for people: superblock copies, segments, batches, records. Changes nothing and needs
-/// no lock.
-/// </summary>
+/// <summary>Prints a directory's superblock, segments, batches and records. Read-only; needs no lock.</summary>
 internal static class LogInspector
 {
-    /// <summary>Dumps a directory.</summary>
+    /// <summary><exception cref="IOException">The directory is missing.</exception></summary>
     /// <returns>What a verification says of it.</returns>
     /// <exception cref="IOException">The directory is missing.</exception>
     internal static LogVerdict Dump(string directory, TextWriter writer)
@@ -22,7 +19,6 @@ internal static class LogInspector
         return Dump(ring, writer);
     }
 
-    /// <summary>Dumps the directory of a ring.</summary>
     internal static LogVerdict Dump(IIoRing ring, TextWriter writer)
     {
         LogVerdict verdict = LogWalk.Run(
@@ -117,12 +113,9 @@ internal static class LogInspector
     }
 }
 
-/// <summary>What a read-only walk over a directory came to.</summary>
-/// <param name="Status">Opened: nothing acknowledged is damaged; else as opening it would end.</param>
-/// <param name="Message">In words.</param>
-/// <param name="Report">Counts; whether an unfinished write stands at the end.</param>
-/// <param name="Damages">Each damaged place.</param>
-/// <param name="Spares">Segments that stand ready.</param>
+/// <summary>The result of a read-only scan of a log directory.</summary>
+/// <param name="Status">Opened if no acknowledged data is corrupt; otherwise the kind of failure.</param>
+/// <param name="Spares">The sequence numbers of the spare segments.</param>
 internal sealed record LogVerdict(
     LogOpenStatus Status,
     string Message,
@@ -130,22 +123,19 @@ internal sealed record LogVerdict(
     IReadOnlyList<LogDamage> Damages,
     IReadOnlyList<ulong> Spares)
 {
-    /// <summary>Nothing that was acknowledged is damaged; a torn tail was not.</summary>
+    /// <summary>No acknowledged data is corrupt. A torn tail is allowed: it was never acknowledged.</summary>
     internal bool IsSound => Status == LogOpenStatus.Opened;
 
-    /// <summary>
-    /// Batches at the end that were never completed: 0 or 1, what lies behind the tear is not told apart.
-    /// </summary>
+    /// <summary>1 if the log ends in a torn write, else 0. Batches after the tear are not counted.</summary>
     internal int Torn => Report.IsTailCut ? 1 : 0;
 
-    /// <summary>0 when sound, else 1.</summary>
     internal int ExitCode => IsSound ? 0 : 1;
 }
 
 /// <summary>Checks every checksum of a directory. Changes nothing and needs no lock.</summary>
 internal static class LogVerifier
 {
-    /// <summary>Verifies a directory.</summary>
+    /// <summary><exception cref="IOException">The directory is missing.</exception></summary>
     /// <exception cref="IOException">The directory is missing.</exception>
     internal static LogVerdict Verify(string directory)
     {
@@ -153,7 +143,6 @@ internal static class LogVerifier
         return Verify(ring);
     }
 
-    /// <summary>Verifies the directory of a ring.</summary>
     internal static LogVerdict Verify(IIoRing ring) => LogWalk.Run(ring, new SilentObserver(), static _ => { });
 
     private sealed class SilentObserver : ILogScanObserver
@@ -176,7 +165,7 @@ internal static class LogVerifier
     }
 }
 
-/// <summary>The read-only walk that inspector and verifier share: the scan of recovery without its writes.</summary>
+/// <summary>Recovery's scan without its writes, shared by the inspector and the verifier.</summary>
 internal static class LogWalk
 {
     internal static LogVerdict Run(IIoRing ring, ILogScanObserver observer, Action<SuperblockReading> onSuperblock)

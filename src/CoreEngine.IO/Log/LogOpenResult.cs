@@ -5,47 +5,43 @@ namespace CoreEngine.IO.Log;
 /// <summary>How opening or formatting a log ended.</summary>
 internal enum LogOpenStatus : byte
 {
-    /// <summary>The log is open.</summary>
     Opened,
 
-    /// <summary>Format made the directory ready.</summary>
     Formatted,
 
-    /// <summary>Format refuses: the directory holds a log.</summary>
+    /// <summary>Formatting was refused because the directory holds a log.</summary>
     AlreadyFormatted,
 
     /// <summary>No superblock: never formatted, or wiped.</summary>
     Unformatted,
 
-    /// <summary>The directory is another cluster's.</summary>
+    /// <summary>The directory belongs to another cluster.</summary>
     ForeignCluster,
 
-    /// <summary>The directory is another replica's or another shard's.</summary>
+    /// <summary>The directory belongs to another replica or shard.</summary>
     OtherReplica,
 
-    /// <summary>Another version or geometry: reading it could misread it.</summary>
+    /// <summary>The format version, features or page geometry are unsupported.</summary>
     NewerFormat,
 
-    /// <summary>Bytes that were or may have been acknowledged are damaged.</summary>
+    /// <summary>The superblock or every segment header is corrupt; for a verifier, any corruption.</summary>
     Damaged,
 
-    /// <summary>The system refused an operation.</summary>
     IoFailed,
 }
 
-/// <summary>The result of opening a log: the log, or why not and what to do.</summary>
-/// <param name="Status">What happened.</param>
-/// <param name="Message">Cause and remedy in words.</param>
+/// <summary>The result of opening or formatting a log.</summary>
+/// <param name="Message">The cause and remedy, for the user.</param>
 internal sealed record LogOpenResult(LogOpenStatus Status, string Message)
 {
     /// <summary>The open log; null unless the status is Opened.</summary>
     internal SegmentedLog? Log { get; init; }
 
-    /// <summary>Whose directory it is, as far as the superblock could be read.</summary>
+    /// <summary>The directory's owner, if the superblock could be read.</summary>
     internal LogIdentity Identity { get; init; }
 
     internal RecoveryReport Report { get; init; } = new();
 
-    /// <summary>Each damaged place with what is lost there.</summary>
+    /// <summary>Each corrupt range, with the records lost in it.</summary>
     internal IReadOnlyList<LogDamage> Damages { get; init; } = [];
 }

@@ -5,15 +5,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// Opens a log step by step: superblock, identity, syncs, headers, walk, end, fresh segment where one is due.
-/// </summary>
+/// <summary>Recovers a log: checks the superblock, fsyncs, scans the segments and prepares for appending.</summary>
 internal sealed class LogOpener : IDisposable
 {
     private const string NothingLeft = "No log segment has a readable header: this replica has "
         + "nothing to recover from. Remove it from its group and add it again with an empty directory.";
 
-    /// <summary>Of a segment that is gone: no page of it is ever read.</summary>
+    /// <summary>A placeholder for missing segments, whose pages are never read.</summary>
     private static readonly SegmentLife NoLife = new(1);
 
     private readonly IIoRing _ring;
@@ -39,7 +37,7 @@ internal sealed class LogOpener : IDisposable
         _formatter = new LogFormatter(ring, options);
     }
 
-    /// <summary>Set when the log may open.</summary>
+    /// <summary>Null unless recovery succeeded.</summary>
     internal SegmentedLog.OpenState? State { get; private set; }
 
     internal SuperblockWriter? SuperblockWriter { get; private set; }
@@ -141,7 +139,10 @@ internal sealed class LogOpener : IDisposable
                 $"The log belongs to shard {superblock.Shard}, not to {_options.Shard}. Check the path.");
     }
 
-    /// <summary>What a crash left in caches must not vanish after it was read (TigerBeetle does the same).</summary>
+    /// <summary>
+    /// Fsyncs all log files, so that data a crash left in a cache cannot vanish after recovery has read it (as in
+    /// TigerBeetle).
+    /// </summary>
     private int SyncAll(IReadOnlyList<string> files)
     {
         foreach (string name in files)
@@ -168,9 +169,7 @@ internal sealed class LogOpener : IDisposable
         return _io.Run(new IoOp(IoKind.SyncDirectory, IoFlags.None, 0, 0, 0, 0));
     }
 
-    /// <summary>
-    /// The log is sound: clears away what is of no use, finds the place to append, makes the state of the open log.
-    /// </summary>
+    /// <summary>After the scan: deletes leftover files, opens the segment to append to and builds the state.</summary>
     private LogOpenResult Prepare(SegmentMap map, IReadOnlyList<string> files)
     {
         Superblock superblock = _superblock.Chosen;
@@ -184,7 +183,7 @@ internal sealed class LogOpener : IDisposable
             bool isPlain = isKnown && !live.Header.IsCompressed && _newestBytes == superblock.SegmentBytes;
             segments.Add(live.Header.Sequence, live.Header.BaseLsn, live.Life, isPlain);
 
-            // A salt is drawn per life of a segment: no seed may bring back one that is in use.
+            // Skip one salt per segment, so that the same seed does not repeat those in use.
             _ = _salts.Next();
         }
 
@@ -248,7 +247,7 @@ internal sealed class LogOpener : IDisposable
         : $"Opened with corruption: {string.Join("; ", _scanner.Damages)}. The affected entries "
             + "will be fetched from the other replicas.";
 
-    /// <summary>Segments that are gone keep their numbers: nobody may take them for unused ones.</summary>
+    /// <summary>Adds placeholders for missing segments, so that their sequence numbers are not reused.</summary>
     private static void AddLost(SegmentTable segments, ulong next, ulong baseLsn)
     {
         while (segments.Count > 0 && segments.Newest.Sequence + 1 < next)
@@ -257,9 +256,7 @@ internal sealed class LogOpener : IDisposable
         }
     }
 
-    /// <summary>
-    /// Removes half-made files, and segments whose header never became whole with all spares behind them.
-    /// </summary>
+    /// <summary>Deletes temporary files, trimmed segments, segments with a torn header and unusable spares.</summary>
     private int ClearAway(SegmentMap map, IReadOnlyList<string> files, ulong newest)
     {
         var names = new List<string>();
@@ -318,7 +315,7 @@ internal sealed class LogOpener : IDisposable
                 break;
             }
 
-            // A file that ends early would grow under the log's writes: complete it with zeroes first.
+            // Zero a short file to its full size, or it would grow under the log's writes.
             int read = _io.Run(new IoOp(
                 IoKind.Read,
                 IoFlags.None,
@@ -345,8 +342,7 @@ internal sealed class LogOpener : IDisposable
         return result;
     }
 
-    /// <summary>What a spare's pages hold is told by the first of them; where that cannot be read they are zeroed.
-    /// </summary>
+    /// <summary>Reads a spare's previous generation from its first data page; zeroes the file if it cannot.</summary>
     private int ReadUse(AlignedSlab slab, int file, long segmentBytes, out SegmentUse before)
     {
         const int Offset = LogFormat.HeaderPages * LogFormat.PageBytes;
@@ -380,7 +376,7 @@ internal sealed class LogOpener : IDisposable
         return result < 0 ? result : _io.Run(new IoOp(IoKind.Sync, IoFlags.None, file, 0, 0, 0));
     }
 
-    /// <summary>Nothing is ever appended behind a tear: the next segment's header voids what lies there.</summary>
+    /// <summary>Starts a new segment, whose header voids a torn tail. Nothing is ever appended after a tear.</summary>
     private int StartFresh(SegmentTable segments, in Superblock superblock)
     {
         ulong sequence = segments.Newest.Sequence + 1;
@@ -444,8 +440,7 @@ internal sealed class LogOpener : IDisposable
         DurableLsn = newest == superblock.NewestSegment ? superblock.DurableLsn : _scanner.Report.EndLsn,
     };
 
-    /// <summary>Brings all four copies to one version: when they differ, when a segment was added, and when a
-    /// program that knew less wrote them.</summary>
+    /// <summary>Rewrites all four copies if they differ, or if the newest segment or the features changed.</summary>
     private int UpdateSuperblock(in Superblock superblock, ulong newest)
     {
         int file = _io.Run(new IoOp(IoKind.Open, IoFlags.Direct, 0, 0, 0, 0, LogFormat.SuperblockFile));
@@ -459,7 +454,7 @@ internal sealed class LogOpener : IDisposable
         return now == superblock ? 0 : SuperblockReading.WriteBoth(_io, file, in now, _superblock.Agreeing);
     }
 
-    /// <summary>Builds the index and passes on records and damage.</summary>
+    /// <summary>Builds the index and forwards records and corruption to the visitor.</summary>
     private sealed class RecoveryObserver(ILogVisitor visitor) : ILogScanObserver
     {
         internal LogIndex Index { get; } = new();

@@ -12,60 +12,51 @@ internal delegate int BlockCompressor(ReadOnlySpan<byte> raw, Span<byte> target)
 /// <summary>How a log is laid out and written.</summary>
 internal sealed record LogOptions
 {
-    /// <summary>
-    /// Bytes of a segment's file; a multiple of 4 KiB. Taken at format, read from the superblock later.
-    /// </summary>
+    /// <summary>The segment file size, a multiple of 4 KiB. Used only to format; the superblock keeps it.</summary>
     internal long SegmentBytes { get; init; } = 64 * 1024 * 1024;
 
-    /// <summary>Number of this log among those of the directory.</summary>
+    /// <summary>The index of this log's shard.</summary>
     internal uint Shard { get; init; }
 
-    /// <summary>So many logs the directory holds; kept in the superblock, and does not change.</summary>
+    /// <summary>The number of shards; fixed at formatting.</summary>
     internal uint Shards { get; init; } = 1;
 
     /// <summary>
-    /// Stream bytes of a batch; one record above it still gets a batch of its own, up to
-    /// <see cref="Limits.BatchBytesMax"/>.
+    /// The batch size in stream bytes. A larger append gets its own batch, up to <see cref="Limits.BatchBytesMax"/>.
     /// </summary>
     internal int BatchBytes { get; init; } = 256 * 1024;
 
-    /// <summary>
-    /// With a write in flight another one starts only when so many bytes wait (small writes cut the load
-    /// into crumbs).
-    /// </summary>
+    /// <summary>While a write is in flight, the next batch waits until it has this many bytes or is full.</summary>
     internal int SubmitBytesMin { get; init; } = 64 * 1024;
 
-    /// <summary>Writes in flight at most; between the two as many as pay (<see cref="WriteDepth"/>).</summary>
+    /// <summary>The upper bound for the adaptive limit on writes in flight (<see cref="WriteDepth"/>).</summary>
     internal int InFlightMax { get; init; } = SegmentedLog.InFlightLimit;
 
-    /// <summary>Writes that may be in flight whatever they pay.</summary>
+    /// <summary>The lower bound for that limit.</summary>
     internal int InFlightMin { get; init; } = 1;
 
-    /// <summary>Segments kept ready; of used files up to <see cref="SpareSegments.ReadyMax"/>.</summary>
+    /// <summary>Spare segments to keep ready; recycling may add up to <see cref="SpareSegments.ReadyMax"/>.</summary>
     internal int SparesWanted { get; init; } = 2;
 
-    /// <summary>Bytes of zeroes written at once to a segment that is made ready; a multiple of 4 KiB.</summary>
+    /// <summary>The size of each write that zeroes a spare; a multiple of 4 KiB.</summary>
     internal int ZeroBytes { get; init; } = 64 * 1024;
 
-    /// <summary>Bytes that a cursor reads at once, and of a sealed segment a block at least; a multiple of 4
-    /// KiB.</summary>
+    /// <summary>A cursor's read size, a multiple of 4 KiB. Sealed segments may need a whole block instead.</summary>
     internal int CursorBytes { get; init; } = 256 * 1024;
 
-    /// <summary>Bytes that opening reads at once, with the next ones under way; a multiple of a
-    /// <see cref="CompressedBlock"/>.</summary>
+    /// <summary>Recovery's read size; a multiple of <see cref="CompressedBlock.Bytes"/>.</summary>
     internal int ScanBytes { get; init; } = 1024 * 1024;
 
-    /// <summary>The newest part of the log that stays as it was written: sealed segments before it are
-    /// compressed.</summary>
+    /// <summary>Sealed segments are compressed once this many durable bytes follow them.</summary>
     internal long UncompressedBytes { get; init; } = long.MaxValue;
 
-    /// <summary>Bytes per second that are read to be compressed.</summary>
+    /// <summary>The rate limit of compression, in uncompressed bytes.</summary>
     internal long CompressionBytesPerSecond { get; init; } = 16 * 1024 * 1024;
 
-    /// <summary>Makes LZ4 blocks. Another one than the library's only where a run must not depend on it.</summary>
+    /// <summary>The LZ4 compressor. Replaced only if a run must not depend on the library's output.</summary>
     internal BlockCompressor Compressor { get; init; } = Lz4Block.Compress;
 
-    /// <summary>Where the memory of batches, windows and cursors comes from; null: the system.</summary>
+    /// <summary>The pool for batch and read buffers; null allocates from the system.</summary>
     internal SlabPool? Slabs { get; init; }
 
     /// <summary>Seed of the segments' salts: random in production, fixed in a simulation.</summary>

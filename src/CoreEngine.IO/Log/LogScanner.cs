@@ -5,7 +5,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Is told what a scan meets, in the order of the log.</summary>
+/// <summary>Receives what a scan finds, in log order.</summary>
 internal interface ILogScanObserver
 {
     void OnSegment(in SegmentHeader header, in SegmentLife life);
@@ -18,33 +18,28 @@ internal interface ILogScanObserver
     void OnDamage(LogDamage damage);
 }
 
-/// <summary>A segment as its header tells it.</summary>
+/// <summary>A segment's header, and the state of its two header pages.</summary>
 internal readonly record struct LiveSegment(
     SegmentHeader Header, SegmentLife Life, PageFinding First, PageFinding Second);
 
-/// <summary>What the headers of a directory's segments tell.</summary>
+/// <summary>A directory's segments, classified by their headers.</summary>
 internal sealed class SegmentMap
 {
-    /// <summary>Segments with data, rising by one.</summary>
+    /// <summary>Segments in use, in ascending order.</summary>
     internal List<LiveSegment> Live { get; } = [];
 
-    /// <summary>Ready, without a header, rising.</summary>
+    /// <summary>Spare segments, which have no header, in ascending order.</summary>
     internal List<ulong> Spares { get; } = [];
 
-    /// <summary>The write of their header never completed: they hold nothing.</summary>
+    /// <summary>Segments with a torn header, which hold no data.</summary>
     internal List<ulong> Void { get; } = [];
 }
 
-/// <summary>
-/// Walks a log from its oldest segment and finds its end, by the recovery table of docs/internals/storage-format.md.
-/// Reads only.
-/// </summary>
+/// <summary>Scans a log and finds its end, as docs/internals/storage-format.md specifies. Read-only.</summary>
 /// <remarks>
-/// V is the greatest LSN below which everything is known to have been durable. A bad page below V is damage. At or
-/// above V a batch with a
-/// sector that no write reached was never acknowledged, so the log ends there; one whose sectors were all reached may
-/// have been acknowledged,
-/// and counts as damage. After damage the walk goes on at the next sound batch, to name what is lost.
+/// A bad batch below the highest LSN known to have been durable is corruption. At or above that LSN, a batch with an
+/// unwritten sector was never acknowledged, so the log ends there. If all its sectors were written it may have been
+/// acknowledged, and counts as corruption. The scan then resumes at the next intact batch.
 /// </remarks>
 internal sealed class LogScanner : IDisposable
 {
@@ -68,20 +63,20 @@ internal sealed class LogScanner : IDisposable
 
     internal List<LogDamage> Damages { get; } = [];
 
-    /// <summary>The last sound batch; zero for none.</summary>
+    /// <summary>The LSN of the last intact batch; zero if there is none.</summary>
     internal ulong PreviousLsn { get; private set; }
 
     internal uint PreviousChecksum { get; private set; }
 
-    /// <summary>Runs of the last sound batch.</summary>
+    /// <summary>The runs of that batch.</summary>
     internal RunList PreviousRuns => _previousRuns;
 
-    /// <summary>A file could not be opened: nothing can be said.</summary>
+    /// <summary>The errno if a file could not be opened; the scan's results are then invalid.</summary>
     internal int Error { get; private set; }
 
     internal string ErrorFile { get; private set; } = string.Empty;
 
-    /// <summary>Reads both header pages of each segment and sorts the segments.</summary>
+    /// <summary>Reads both header pages of each segment and classifies it.</summary>
     internal SegmentMap ReadHeaders(IReadOnlyList<string> files, in Superblock superblock, out string foreign)
     {
         var map = new SegmentMap();
@@ -119,7 +114,7 @@ internal sealed class LogScanner : IDisposable
         Report.EndLsn = LogFormat.FirstLsn;
         if (map.Live.Count > 0)
         {
-            // What stood before the oldest segment is gone on purpose; its header tells where the chain goes on.
+            // Earlier segments were deleted. The oldest header continues the checksum chain.
             SegmentHeader first = map.Live[0].Header;
             Report.EndLsn = first.BaseLsn;
             PreviousLsn = first.PreviousBatch;
@@ -157,7 +152,7 @@ internal sealed class LogScanner : IDisposable
         }
     }
 
-    /// <summary>The number of the newest segment of which there is any sign.</summary>
+    /// <summary>The highest sequence number among segments with two corrupt header pages; zero if none.</summary>
     internal ulong NewestKnown { get; private set; }
 
     public void Dispose() => _reader.Dispose();
@@ -226,10 +221,12 @@ internal sealed class LogScanner : IDisposable
         }
     }
 
-    /// <summary>Both header pages are bad: the first batch knows salt, start and predecessor as well.</summary>
+    /// <summary>
+    /// Rebuilds a corrupt header from the first batch, which also has the salt, base and predecessor.
+    /// </summary>
     private bool TryReconstruct(ulong sequence, int file, in Superblock superblock, SegmentMap map)
     {
-        // Where no batch was written yet, a page of the file's life before may stand.
+        // If no batch has been written yet, the page may be left from the file's previous generation.
         ulong lowest = map.Live.Count > 0 ? map.Live[^1].Header.BaseLsn : LogFormat.FirstLsn;
         lowest = sequence >= superblock.NewestSegment ? Math.Max(lowest, superblock.DurableLsn) : lowest;
         ReadOnlySpan<byte> page = _reader.Read(LogFormat.HeaderPages);
@@ -259,8 +256,7 @@ internal sealed class LogScanner : IDisposable
         return true;
     }
 
-    /// <summary>The first page that the file's life before left behind the log's end tells how the others
-    /// look.</summary>
+    /// <summary>Derives the file's previous generation from the first stale page after the end of the log.</summary>
     private SegmentLife FindLife(int file, in SegmentUse use, long segmentBytes)
     {
         _reader.Attach(file, segmentBytes);
@@ -279,7 +275,7 @@ internal sealed class LogScanner : IDisposable
 
     private static bool IsUnreached(PageFinding finding) => finding is PageFinding.Torn or PageFinding.Unwritten;
 
-    /// <summary>Some segments before this one are gone: whatever they held is lost.</summary>
+    /// <summary>Reports the segments that are missing before this one as corruption.</summary>
     private void MeetGap(SegmentMap map, int place)
     {
         SegmentHeader header = map.Live[place].Header;
@@ -306,7 +302,7 @@ internal sealed class LogScanner : IDisposable
         Report.IsFreshSegment = false;
     }
 
-    /// <summary>The newest segments are gone: where the log ended is unknown, and what it ended with.</summary>
+    /// <summary>Reports that the newest segments are missing, so the end of the log is unknown.</summary>
     private void MeetLostEnd(in Superblock superblock)
     {
         if (!_notes.IsOpen)
@@ -359,8 +355,8 @@ internal sealed class LogScanner : IDisposable
         Report.DurableLsn = Math.Max(Report.DurableLsn, end ?? 0);
     }
 
-    /// <summary>Meets a bad batch: the end of the log, or damage behind which the walk goes on.</summary>
-    /// <returns>False when nothing more of this segment can be read.</returns>
+    /// <summary>Handles a bad batch: either the end of the log, or corruption to skip.</summary>
+    /// <returns>False if nothing more can be read from this segment.</returns>
     private bool TryPass(ref ulong lsn, ulong? end, PageFinding finding)
     {
         ulong badLsn = _batch.Finding == PageFinding.Inconsistent ? lsn : _batch.BadLsn;
@@ -378,7 +374,7 @@ internal sealed class LogScanner : IDisposable
 
         if (next == 0)
         {
-            // The next segment may name what is lost. Nothing is appended here: the place must be found again.
+            // The next segment may identify the lost records. Never append here: later scans must find this too.
             lsn = end ?? Math.Max(_notes.EndLsn, dirtyEnd);
             _notes.EndLsn = lsn;
             Report.IsFreshSegment = true;
@@ -390,7 +386,7 @@ internal sealed class LogScanner : IDisposable
         return true;
     }
 
-    /// <summary>LSN behind the segment's last page.</summary>
+    /// <summary>The LSN after the segment's last page.</summary>
     private ulong CapacityEnd()
     {
         long pages = (_segment.Header.SegmentBytes / LogFormat.PageBytes) - LogFormat.HeaderPages;
@@ -415,7 +411,7 @@ internal sealed class LogScanner : IDisposable
     private ReadOnlySpan<byte> ReadPage(ulong lsn) =>
         _reader.Read((int)(LogFormat.FileOffset(_segment.Header.BaseLsn, lsn) / LogFormat.PageBytes));
 
-    /// <summary>Shows a sound batch and its records, unless it does not follow what came before.</summary>
+    /// <summary>Reports an intact batch and its records, unless it breaks the checksum chain.</summary>
     private void Accept(ulong lsn, bool checkChain)
     {
         ref readonly BatchHeader header = ref _batch.Header;
@@ -452,9 +448,9 @@ internal sealed class LogScanner : IDisposable
     }
 
     /// <summary>
-    /// Looks behind a bad batch: for the next sound one, for proof of what was durable, for anything that is not zero.
+    /// Searches after a bad batch for the next header, for proof of durability and for written pages.
     /// </summary>
-    /// <returns>The next batch whose header can be read; zero for none.</returns>
+    /// <returns>The LSN of the next batch with a readable header; zero if there is none.</returns>
     private ulong Resync(ulong lsn, ulong? end, out ulong dirtyEnd)
     {
         dirtyEnd = 0;
@@ -471,7 +467,7 @@ internal sealed class LogScanner : IDisposable
                 continue;
             }
 
-            // The header ends before the first sector does: no stamp stands in it.
+            // The header ends before the first sector tag, so it can be read directly.
             page.Slice(LogFormat.TagBytes, BatchHeader.Bytes).CopyTo(stream);
             if (!BatchHeader.TryRead(stream, out BatchHeader header) || header.Lsn != at)
             {

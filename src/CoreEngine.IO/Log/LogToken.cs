@@ -18,7 +18,7 @@ internal enum LogTokenKind : byte
 /// <summary>Tokens of the log's operations: top byte the owner, then the kind, then a value of 48 bits.</summary>
 internal static class LogToken
 {
-    /// <summary>Top byte of every token of the log; nobody else on the ring may use it.</summary>
+    /// <summary>The top byte of the log's tokens; no other user of the ring may use it.</summary>
     internal const byte Owner = 0x4C;
 
     private const ulong ValueMask = (1UL << 48) - 1;

@@ -4,33 +4,30 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Makes the records of an <see cref="EntryPack"/> again, one after the other.</summary>
-/// <remarks>Holds one record's memory. Not thread-safe.</remarks>
+/// <summary>Rebuilds the records of an <see cref="EntryPack"/> one at a time. Not thread-safe.</summary>
 internal sealed class PackReader
 {
-    /// <summary>The record that is shown. Its header's common part stays from one to the next.</summary>
+    /// <summary>The current record. The common header fields are written once per pack.</summary>
     private readonly byte[] _record = new byte[RecordHeader.SizeOf(EntryPack.BodyMax)];
 
-    /// <summary>The first eight bytes of each record, but for its length.</summary>
+    /// <summary>The first eight bytes of each record, with a zero length.</summary>
     private ulong _kind;
     private ulong _index;
     private ulong _stamp;
     private int _left;
     private int _end;
 
-    /// <summary>Where the pack stands: the place of all its entries.</summary>
+    /// <summary>The pack's stream offset, which also serves as the position of all its entries.</summary>
     internal int Position { get; private set; }
 
-    /// <summary>Entries are still to be shown.</summary>
+    /// <summary>The pack has unread entries.</summary>
     internal bool IsOpen => _left > 0;
 
-    /// <summary>Leaves the pack.</summary>
     internal void Close() => _left = 0;
 
-    /// <summary>Turns to the pack at a position.</summary>
-    /// <param name="stream">Ends with the batch's records.</param>
-    /// <param name="offset">Here <see cref="EntryPack.IsAt"/> holds; then where its first entry stands.</param>
-    /// <returns>False when it makes no sense.</returns>
+    /// <summary>Opens a pack; false if its header is invalid.</summary>
+    /// <param name="stream">The batch up to the end of its records.</param>
+    /// <param name="offset">The pack's offset; advanced to its first entry.</param>
     internal bool TryOpen(ReadOnlySpan<byte> stream, ref int offset)
     {
         ReadOnlySpan<byte> head = stream.Slice(offset, EntryPack.HeadBytes);
@@ -53,12 +50,8 @@ internal sealed class PackReader
         return true;
     }
 
-    /// <summary>Shows the next record.</summary>
-    /// <param name="stream">The same as before.</param>
-    /// <param name="offset">Where it is packed; then where the next one is, or what follows the pack.</param>
-    /// <param name="header">Of the record.</param>
+    /// <summary>Rebuilds the next record and advances the offset; false if the record is corrupt.</summary>
     /// <param name="record">Header, body and padding; valid until the next call.</param>
-    /// <returns>False when it is not what was appended.</returns>
     internal bool TryNext(
         ReadOnlySpan<byte> stream, ref int offset, out RecordHeader header, out ReadOnlySpan<byte> record)
     {

@@ -4,40 +4,38 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>What a look at a page, or at a batch of pages, found.</summary>
+/// <summary>The result of validating a page or a batch. The names appear in messages.</summary>
 internal enum PageFinding : byte
 {
-    /// <summary>Tag, stamps and checksum are right.</summary>
+    /// <summary>Intact: the page tag, sector tags and checksum are correct.</summary>
     Sound,
 
-    /// <summary>All zero, or a page of the file's life before: no write ever reached it.</summary>
+    /// <summary>All zero, or left from the file's previous generation.</summary>
     Unwritten,
 
-    /// <summary>At least one sector was never reached by the write: the write did not complete.</summary>
+    /// <summary>The write did not complete: at least one sector is unwritten.</summary>
     Torn,
 
-    /// <summary>Every sector was reached, and the content is wrong.</summary>
+    /// <summary>Corrupt: every sector was written, but the checksum is wrong.</summary>
     Damaged,
 
-    /// <summary>A sound page of another place or another life of the segment.</summary>
+    /// <summary>An intact page with the wrong LSN or salt.</summary>
     Misdirected,
 
-    /// <summary>The medium refuses to read it.</summary>
+    /// <summary>The disk returned a read error.</summary>
     Unreadable,
 
-    /// <summary>Sound pages that do not make a batch, or a batch that does not follow its predecessor.</summary>
+    /// <summary>Intact pages that form no valid batch, or a batch that does not follow its predecessor.</summary>
     Inconsistent,
 }
 
 /// <summary>
-/// The tag of a 4 KiB page: <c>u32 crc of the rest | u32 salt | u64 lsn | 16 B saved sector ends</c>, and the sector
-/// stamps.
+/// A 4 KiB page, which starts with the tag <c>u32 crc of the rest | u32 salt | u64 lsn | 16 B saved sector ends</c>.
 /// </summary>
 /// <remarks>
-/// The last two bytes of each sector hold a stamp derived from salt and LSN (the update sequence of NTFS); the true
-/// bytes stand in the tag.
-/// A sector without any stamp, or with that of the file's life before, was never written; all stamps and a wrong
-/// checksum mean damage. Recovery's verdict hangs on that difference.
+/// The last two bytes of each sector hold a sector tag derived from the salt and LSN (like the NTFS update sequence);
+/// the displaced bytes are saved in the page tag. A sector that is all zero or has the previous generation's tag was
+/// never written. This is how recovery distinguishes a torn write from corruption.
 /// </remarks>
 internal static class Page
 {
@@ -46,8 +44,7 @@ internal static class Page
     private const int EndsOffset = 16;
     private const int StampBytes = 2;
 
-    /// <summary>Makes a page of the stream bytes that stand in it already: stamps, tag, checksum.</summary>
-    /// <returns>The page's checksum.</returns>
+    /// <summary>Adds the sector tags and page tag to a filled page, and returns its checksum.</summary>
     internal static uint Seal(Span<byte> page, in SegmentLife life, ulong lsn)
     {
         Invariant.Holds(page.Length == LogFormat.PageBytes);
@@ -67,7 +64,7 @@ internal static class Page
         return checksum;
     }
 
-    /// <summary>Judges a page that was read from the place of <paramref name="lsn"/>.</summary>
+    /// <summary>Validates a page that was read from the position of <paramref name="lsn"/>.</summary>
     internal static PageFinding Check(ReadOnlySpan<byte> page, in SegmentLife life, ulong lsn)
     {
         if (page.IsEmpty)
@@ -77,7 +74,7 @@ internal static class Page
 
         Invariant.Holds(page.Length == LogFormat.PageBytes);
 
-        // The common case behind a log's end. The checksum of zeroes is not zero, so nothing else is judged otherwise.
+        // A shortcut for pages after the end of the log. A zero page never has a valid checksum.
         if (BinaryPrimitives.ReadUInt64LittleEndian(page) == 0 && IsZero(page))
         {
             return PageFinding.Unwritten;
@@ -108,17 +105,16 @@ internal static class Page
         };
     }
 
-    /// <summary>
-    /// Checks a page whose salt is not known yet (a segment's header): the salt is taken from its own tag.
-    /// </summary>
+    /// <summary>Validates a segment header page, using the salt in its own tag.</summary>
     internal static PageFinding CheckHeader(ReadOnlySpan<byte> page, ulong lsn, out uint salt)
     {
         salt = page.IsEmpty ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(page[SaltOffset..]);
         return Check(page, new SegmentLife(salt), lsn);
     }
 
-    /// <summary>Reads from a page that stands where a file's first batch does in which life it was written.</summary>
-    /// <returns>False when the page is not sound by itself, or none of the stream.</returns>
+    /// <summary>
+    /// Reads a file's generation from its first data page; false unless that is an intact stream page.
+    /// </summary>
     internal static bool TryReadUse(ReadOnlySpan<byte> page, out SegmentUse use)
     {
         use = default;
@@ -132,7 +128,7 @@ internal static class Page
         return salt != 0 && lsn > 0 && lsn % LogFormat.StreamBytes == 0;
     }
 
-    /// <summary>Salt and LSN as the tag tells them, unjudged.</summary>
+    /// <summary>The salt and LSN in the tag, not validated.</summary>
     internal static (uint Salt, ulong Lsn) OriginOf(ReadOnlySpan<byte> page) => (
         BinaryPrimitives.ReadUInt32LittleEndian(page[SaltOffset..]),
         BinaryPrimitives.ReadUInt64LittleEndian(page[LsnOffset..]));
@@ -140,7 +136,7 @@ internal static class Page
     /// <summary>The stored checksum.</summary>
     internal static uint ChecksumOf(ReadOnlySpan<byte> page) => BinaryPrimitives.ReadUInt32LittleEndian(page);
 
-    /// <summary>Copies the stream bytes of a sound page and puts the true sector ends back.</summary>
+    /// <summary>Copies an intact page's stream bytes and restores the bytes under the sector tags.</summary>
     /// <param name="target">At least <see cref="LogFormat.StreamBytes"/> bytes.</param>
     internal static void CopyStream(ReadOnlySpan<byte> page, Span<byte> target)
     {
@@ -152,7 +148,6 @@ internal static class Page
         }
     }
 
-    /// <summary>True when every byte is zero.</summary>
     internal static bool IsZero(ReadOnlySpan<byte> bytes) => bytes.IndexOfAnyExcept((byte)0) < 0;
 
     private static int SectorEnd(int sector) => ((sector + 1) * LogFormat.SectorBytes) - StampBytes;

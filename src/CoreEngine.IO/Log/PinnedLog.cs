@@ -11,7 +11,7 @@ namespace CoreEngine.IO.Log;
 /// <param name="bounds">Names the first and last segment and the LSN at which the prefix ends.</param>
 internal sealed class PinnedLog(Superblock bounds)
 {
-    /// <summary>Shows the visitor all corruption and the records of some groups, as a restart would. Blocks.</summary>
+    /// <summary>Replays all corruption and the wanted groups' records, as a restart would. Blocks.</summary>
     /// <exception cref="IOException">A segment cannot be opened.</exception>
     internal void Replay(IIoRing ring, ILogVisitor visitor, Func<uint, bool> isWanted, CancellationToken stop)
     {

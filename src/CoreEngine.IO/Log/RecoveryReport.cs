@@ -5,11 +5,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Records of one group that cannot be read any more.</summary>
-/// <param name="Group">Their group.</param>
-/// <param name="Type">Entry for entries and configurations.</param>
-/// <param name="First">First index; for other types than entries without meaning.</param>
-/// <param name="Last">Last index; <see cref="ulong.MaxValue"/> when the end is not known.</param>
+/// <summary>Unreadable records of one group.</summary>
+/// <param name="Type">Entry for both entries and configurations.</param>
+/// <param name="First">The first index; meaningful only for entries.</param>
+/// <param name="Last">The last index; <see cref="ulong.MaxValue"/> if unknown.</param>
 internal readonly record struct DamagedRange(uint Group, RecordType Type, ulong First, ulong Last)
 {
     public override string ToString()
@@ -25,17 +24,15 @@ internal readonly record struct DamagedRange(uint Group, RecordType Type, ulong 
     }
 }
 
-/// <summary>A place where acknowledged or possibly acknowledged bytes are not what was written.</summary>
-/// <param name="Segment">Number of the segment.</param>
-/// <param name="Offset">Byte in its file of the first bad page.</param>
-/// <param name="Lsn">Where in the stream the first bad batch starts.</param>
-/// <param name="EndLsn">Where what is readable goes on.</param>
-/// <param name="Finding">What was found.</param>
-/// <param name="Ranges">What is lost, as neighbours tell it; for people.</param>
+/// <summary>A corrupt range of the log whose data was or may have been acknowledged.</summary>
+/// <param name="Offset">The byte offset of the corruption in the segment file.</param>
+/// <param name="Lsn">The LSN of the first bad batch.</param>
+/// <param name="EndLsn">The LSN at which readable data resumes.</param>
+/// <param name="Ranges">A summary of the lost records, for messages.</param>
 internal sealed record LogDamage(
     ulong Segment, long Offset, ulong Lsn, ulong EndLsn, PageFinding Finding, IReadOnlyList<DamagedRange> Ranges)
 {
-    /// <summary>The lost records in their order, where neighbours tell all of them; null when they do not.</summary>
+    /// <summary>The lost records in log order; null unless run lists identify all of them.</summary>
     internal IReadOnlyList<Run>? Lost { get; init; }
 
     public override string ToString()
@@ -60,22 +57,22 @@ internal sealed record RecoveryReport
     /// <summary>Bytes of pages that were checked.</summary>
     internal long Bytes { get; set; }
 
-    /// <summary>Writes that never completed were cut off the end: nothing of it had been acknowledged.</summary>
+    /// <summary>A torn write, which was never acknowledged, was truncated from the end.</summary>
     internal bool IsTailCut { get; set; }
 
     /// <summary>Where the log ends; new batches start here.</summary>
     internal ulong EndLsn { get; set; }
 
-    /// <summary>Everything below was durable as far as any whole batch or header tells.</summary>
+    /// <summary>Everything below was durable, according to the intact batches and headers.</summary>
     internal ulong DurableLsn { get; set; }
 
     /// <summary>The last batch is the seal of a clean close.</summary>
     internal bool IsSealed { get; set; }
 
-    /// <summary>Appending goes on in a fresh segment.</summary>
+    /// <summary>Appending must continue in a new segment.</summary>
     internal bool IsFreshSegment { get; set; }
 
-    /// <summary>Damage that redundancy made good: a bad copy of a superblock or header page.</summary>
+    /// <summary>Describes bad superblock copies and header pages.</summary>
     internal List<string> Notes { get; } = [];
 
     public override string ToString() => string.Create(

@@ -6,20 +6,18 @@ using CoreEngine.Model;
 namespace CoreEngine.IO.Log;
 
 /// <summary>
-/// Consecutive records of one group and kind in one batch: what they were, even when they cannot be read any more.
+/// Describes consecutive records of one group and type in a batch, to identify them if they are lost.
 /// </summary>
-/// <param name="Group">Their group.</param>
-/// <param name="Type">Entry and configuration share one kind, Entry: both stand on the group's line.</param>
-/// <param name="Count">How many.</param>
-/// <param name="First">Index of the first; for hard states of the last.</param>
-/// <param name="Term">Term of the first; for other kinds than entries of the last.</param>
-/// <param name="Checksum">Checksum over the checksums of the records, in order.</param>
-/// <param name="Detail">The first four bytes of a small record's body: the vote of a hard state. 0 for entries.</param>
+/// <param name="Type">Entry for both entries and configurations.</param>
+/// <param name="First">The first record's index; for hard states, the last one's.</param>
+/// <param name="Term">The entries' term; for other types, the last record's.</param>
+/// <param name="Checksum">The checksum over the records' checksums, in order.</param>
+/// <param name="Detail">The first four body bytes, such as a hard state's vote; 0 for entries.</param>
 internal readonly record struct Run(
     uint Group, RecordType Type, int Count, ulong First, ulong Term, uint Checksum = 0, uint Detail = 0)
 {
     /// <summary>
-    /// Bytes on the disk: <c>u32 group | u24 count, u8 type | u64 first | u64 term | u32 checksum | u32 detail</c>.
+    /// On disk: <c>u32 group | u24 count, u8 type | u64 first | u64 term | u32 checksum | u32 detail</c>.
     /// </summary>
     internal const int Bytes = 32;
 
@@ -57,27 +55,27 @@ internal sealed class RunList
 
     private const int PlacesFirst = 16;
 
-    /// <summary>Grows to the most that a batch had, and stays.</summary>
+    /// <summary>Grows as needed and never shrinks.</summary>
     private Run[] _runs = new Run[PlacesFirst];
     private int _count;
 
-    /// <summary>Copies of damaged entries that follow their marker.</summary>
+    /// <summary>How many of the next entries are copies that a repair marker has announced.</summary>
     private ulong _repairsLeft;
 
     internal int Count => _count;
 
-    /// <summary>Bytes that the list takes on the disk.</summary>
+    /// <summary>The list's size on disk.</summary>
     internal int Bytes => _count * Run.Bytes;
 
-    /// <summary>The checksum of the run that was added to last, without that record; 0 when it began a run.</summary>
+    /// <summary>The checksum of the last added record's run before that record; 0 if it began the run.</summary>
     internal uint ChecksumBefore { get; private set; }
 
     internal ReadOnlySpan<Run> Runs => _runs.AsSpan(0, _count);
 
-    /// <summary>True when a record of a line stands on it by its index.</summary>
+    /// <summary>Whether records of this type occupy an index in the group's log.</summary>
     internal static bool IsOnLine(RecordType type) => type is RecordType.Entry or RecordType.Configuration;
 
-    /// <summary>Runs that whole records make at most.</summary>
+    /// <summary>An upper bound on the runs that these records add.</summary>
     internal static int CountAtMost(ReadOnlySpan<byte> records)
     {
         int runs = 0;
@@ -108,7 +106,6 @@ internal sealed class RunList
         _count = other._count;
     }
 
-    /// <summary>Takes the list from its place on the disk.</summary>
     internal void Load(ReadOnlySpan<byte> source, int count)
     {
         Invariant.Holds(count <= LogFormat.RunsMax);
@@ -121,16 +118,14 @@ internal sealed class RunList
         _count = count;
     }
 
-    /// <summary>Adds a record: lengthens a recent run or begins another.</summary>
-    /// <param name="header">Of the record.</param>
-    /// <param name="detail">The first four bytes of its body when it is not on a line; else 0.</param>
-    /// <returns>False when the list is full.</returns>
+    /// <summary>Adds a record to a recent run or a new one; false if the list is full.</summary>
+    /// <param name="detail">See <see cref="Run.Detail"/>.</param>
     internal bool TryAdd(in RecordHeader header, uint detail)
     {
         bool isOnLine = IsOnLine(header.Type);
         if (isOnLine && _repairsLeft > 0)
         {
-            // Named by the marker before them: they are not the group's next entries.
+            // The marker's run describes these copies. They do not extend the group's log.
             _repairsLeft--;
             return true;
         }
@@ -170,11 +165,8 @@ internal sealed class RunList
         return true;
     }
 
-    /// <summary>Adds entries that follow <paramref name="first"/> without a gap, in its term: as one call of <see
-    /// cref="TryAdd"/> for each.</summary>
-    /// <param name="first">Has just been added.</param>
-    /// <param name="count">How many follow it.</param>
-    /// <param name="checksum">The run's, with theirs.</param>
+    /// <summary>Adds consecutive entries after <paramref name="first"/>, which has just been added.</summary>
+    /// <param name="checksum">The run's checksum, including the new entries.</param>
     internal void Extend(in RecordHeader first, int count, uint checksum)
     {
         ref Run run = ref _runs[RunOf(first)];
@@ -194,7 +186,7 @@ internal sealed class RunList
         return place;
     }
 
-    /// <param name="isLast">No run before this one may be lengthened: the order of the two matters.</param>
+    /// <param name="isLast">No earlier run may be extended, because that would reorder dependent records.</param>
     private static bool TryLengthen(
         ref Run run, in RecordHeader header, RecordType type, uint detail, out bool isLast)
     {

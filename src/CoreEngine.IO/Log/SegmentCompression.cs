@@ -4,29 +4,28 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Compresses the files of sealed segments that are still needed though much was written after them.</summary>
+/// <summary>Compresses old sealed segments that are still needed.</summary>
 /// <remarks>
-/// Shard's thread only; one operation under way at a time, a block at a time, at a byte rate. A copy is written under
-/// another name, synced, and renamed over the segment: at any point of a crash one whole file stands there, with the
-/// same pages (<see cref="CompressedBlock"/>), and whoever has the old one open reads on in it. A segment with a page
-/// that is not sound stays as it is, and so does one that gains little, or for whose copy the disk has no room.
-/// Compressed files do not serve again as later segments: they are removed.
+/// Shard's thread only; one operation in flight, rate-limited. A copy is written under a temporary name, fsynced and
+/// renamed over the segment, so a crash leaves one complete file with the same pages, and open readers keep the old
+/// file. A segment stays uncompressed if it has a bad page, shrinks too little, or the disk has no space for the copy.
+/// Compressed files are never recycled.
 /// </remarks>
 internal sealed class SegmentCompression(SegmentedLog log)
 {
     private const long NsPerSecond = 1_000_000_000;
     private const int NoFile = -1;
 
-    /// <summary>After a full disk.</summary>
+    /// <summary>The delay after the disk was full.</summary>
     private const long PauseNs = 60 * NsPerSecond;
 
-    /// <summary>Blocks after which a segment that gains little is given up.</summary>
+    /// <summary>The gain is first checked after this many blocks.</summary>
     private const int TrialBlocks = 32;
 
-    /// <summary>A segment must lose one part of so many.</summary>
+    /// <summary>A segment must shrink by at least 1/GainMin.</summary>
     private const int GainMin = 8;
 
-    /// <summary>The block as it is, as it is written, and restored again to be compared.</summary>
+    /// <summary>Three blocks: the original, the compressed form, and a decompressed copy for comparison.</summary>
     private AlignedSlab? _slab;
     private byte[]? _scratch;
     private SegmentEntry _segment;
@@ -37,27 +36,26 @@ internal sealed class SegmentCompression(SegmentedLog log)
     private int _source = NoFile;
     private int _target = NoFile;
 
-    /// <summary>The block that is being copied, and the end of the last one.</summary>
+    /// <summary>The file offsets of the current block and of the end of the data.</summary>
     private long _offset;
     private long _end;
 
-    /// <summary>What is written of the block, and what was of those before it.</summary>
+    /// <summary>The stored bytes of the current block, and of all earlier ones.</summary>
     private int _written;
     private long _total;
 
-    /// <summary>The disk was full when the copy was begun: then it makes room.</summary>
+    /// <summary>The disk was already full when the copy began, so it continues in order to free space.</summary>
     private bool _wasFull;
 
-    /// <summary>The copy is of no use.</summary>
     private bool _isGivenUp;
 
-    /// <summary>Segments up to this one were looked at.</summary>
+    /// <summary>Segments up to this sequence number are not tried again.</summary>
     private ulong _passed;
 
-    /// <summary>The newest segment when nothing was found to do.</summary>
+    /// <summary>The newest segment when the last search found nothing to compress.</summary>
     private ulong _lookedAt;
 
-    /// <summary>The next block is due; and after a full disk, the next segment.</summary>
+    /// <summary>When the next block is due and, after a full disk, the next segment.</summary>
     private long _nextBlockNs;
     private long _nextSegmentNs;
 
@@ -79,10 +77,10 @@ internal sealed class SegmentCompression(SegmentedLog log)
     /// <summary>Files that were replaced since the log was opened.</summary>
     internal ulong Segments { get; private set; }
 
-    /// <summary>Bytes of the medium that this gave back.</summary>
+    /// <summary>Disk bytes freed since opening.</summary>
     internal long BytesSaved { get; private set; }
 
-    /// <summary>When <see cref="Turn"/> has something to do; what is under way announces itself.</summary>
+    /// <summary>When <see cref="Turn"/> next has work; never while an operation is in flight.</summary>
     internal long NextDeadline => _isUnderWay ? long.MaxValue
         : _hasResult ? 0
         : _step switch
@@ -101,10 +99,10 @@ internal sealed class SegmentCompression(SegmentedLog log)
 
     private int BlockBytes => (int)long.Min(CompressedBlock.Bytes, _end - _offset);
 
-    /// <summary>The segment's file is being replaced: nobody else may rename or remove it now.</summary>
+    /// <summary>Whether a rename over the segment's file is in flight; it must not be deleted meanwhile.</summary>
     internal bool IsReplacing(ulong sequence) => _step == Step.Rename && _isUnderWay && _segment.Sequence == sequence;
 
-    /// <summary>Goes on by one step. Returns true when something was done.</summary>
+    /// <summary>Advances by one step. Returns true if it made progress.</summary>
     internal bool Turn()
     {
         if (log.Now < NextDeadline || log.Fault is not null)
@@ -126,13 +124,13 @@ internal sealed class SegmentCompression(SegmentedLog log)
 
         if (_step is Step.Read or Step.Write && log.IsOutOfSpace && !_wasFull)
         {
-            // It may have taken the room of the next segment.
+            // The copy may have taken the space that the next segment needs.
             GiveUp(isFull: true);
         }
 
         if (_step == Step.Rename && !log.Segments.TryReplace(_segment.Sequence))
         {
-            // Given up meanwhile.
+            // The segment was deleted meanwhile.
             _step = Step.Delete;
         }
 
@@ -140,7 +138,6 @@ internal sealed class SegmentCompression(SegmentedLog log)
         return _isUnderWay;
     }
 
-    /// <summary>Takes a step's result.</summary>
     /// <returns>Zero, or the errno of a failure that must stop the log.</returns>
     internal int OnEvent(int result)
     {
@@ -149,7 +146,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         _hasResult = true;
         _result = result;
 
-        // A medium that fails to write is not to be trusted with the log either.
+        // A disk that fails a write or fsync here cannot be trusted with the log either.
         bool isWrite = _step is Step.Write or Step.Sync or Step.Rename or Step.SyncDirectory;
 
         // Windows can refuse to replace a segment that is open. It then stays uncompressed.
@@ -157,7 +154,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         return isWrite && !isInUse && result < 0 && !Errno.IsOutOfSpace(-result) ? -result : 0;
     }
 
-    /// <summary>Frees the memory, when nothing can be under way any more.</summary>
+    /// <summary>Frees the buffers; nothing may be in flight.</summary>
     internal void Free()
     {
         _slab?.Free();
@@ -254,8 +251,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         GiveUp(isFull: Errno.IsOutOfSpace(-result));
     }
 
-    /// <summary>The segment stays as it is.</summary>
-    /// <param name="isFull">For want of room: it is tried again.</param>
+    /// <summary>Abandons the copy. The segment is retried later only if the disk was full.</summary>
     private void GiveUp(bool isFull = false)
     {
         _isGivenUp = true;
@@ -268,7 +264,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
     {
         if (result != _written)
         {
-            // A short write is how a disk becomes full.
+            // A short write means that the disk is full.
             GiveUp(isFull: result >= 0 || Errno.IsOutOfSpace(-result));
             return;
         }
@@ -288,8 +284,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         _step = isEnd ? Step.Sync : Step.Read;
     }
 
-    /// <summary>Makes of the block that was read the one that is written.</summary>
-    /// <returns>False when not all of it is sound.</returns>
+    /// <summary>Prepares the block that was read for writing; false if any of it is corrupt.</summary>
     private bool TryCopy()
     {
         Span<byte> raw = Raw[..BlockBytes];
@@ -299,12 +294,12 @@ internal sealed class SegmentCompression(SegmentedLog log)
             return false;
         }
 
-        // The last block stays, and with it the length of the file.
+        // The last block stays uncompressed, so that the file extends to the end of the data.
         bool isInside = _offset > 0 && _offset + CompressedBlock.Bytes < _end;
         _written = isInside ? CompressedBlock.Compress(log.Options.Compressor, raw, Stored) : 0;
         if (_written > 0)
         {
-            // The original is about to go: what takes its place must be the same.
+            // Verify the round trip, because the original will be deleted.
             Stored[.._written].CopyTo(Restored);
             CompressedBlock.RestoreAll(Restored, CompressedBlock.Bytes, ref _scratch);
             return Restored.SequenceEqual(raw);
@@ -331,7 +326,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         return true;
     }
 
-    /// <summary>The copy's header says what it is.</summary>
+    /// <summary>Sets the compressed flag in the copy's header.</summary>
     private bool TryMark(Span<byte> raw)
     {
         Span<byte> pages = raw[..(LogFormat.HeaderPages * LogFormat.PageBytes)];

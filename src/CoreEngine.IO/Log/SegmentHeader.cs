@@ -4,26 +4,19 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Names a replica's directory, written once by format.</summary>
-/// <param name="Cluster">The cluster that the replica belongs to.</param>
-/// <param name="Replica">The replica's number in the cluster.</param>
-/// <param name="Incarnation">Random at format: a wiped and formatted directory is another incarnation.</param>
+/// <summary>Identifies a replica's data directory; written once, at formatting.</summary>
+/// <param name="Incarnation">Chosen at random, so a reformatted directory has a different one.</param>
 internal readonly record struct LogIdentity(ClusterId Cluster, uint Replica, ulong Incarnation);
 
-/// <summary>Page 0 of a segment, written twice: which segment this is and where its predecessor ends.</summary>
-/// <remarks>
-/// It is written only when the predecessor is wholly durable; what lies behind <see cref="PreviousEnd"/> there is void
-/// from then on.
-/// </remarks>
-/// <param name="Identity">Whose segment.</param>
-/// <param name="Shard">Number of the shard's log in the directory.</param>
-/// <param name="Sequence">Number of the segment; rises by one.</param>
-/// <param name="BaseLsn">LSN of the first batch's page; equals <see cref="PreviousEnd"/>.</param>
-/// <param name="PreviousEnd">LSN behind the last valid batch of the predecessor.</param>
-/// <param name="PreviousBatch">LSN of that batch; zero for none.</param>
-/// <param name="PreviousChecksum">Its checksum.</param>
-/// <param name="SegmentBytes">Bytes of the segment's file, as long as it is written to.</param>
-/// <param name="IsCompressed">The file holds compressed blocks (<see cref="CompressedBlock"/>).</param>
+/// <summary>A segment's first page, stored twice: its identity and where its predecessor ends.</summary>
+/// <remarks>Written only once the predecessor is durable. It voids any data after <see cref="PreviousEnd"/>.</remarks>
+/// <param name="Sequence">One more than the predecessor's.</param>
+/// <param name="BaseLsn">The LSN of the first batch; equals <see cref="PreviousEnd"/>.</param>
+/// <param name="PreviousEnd">The LSN after the predecessor's last valid batch.</param>
+/// <param name="PreviousBatch">That batch's LSN; zero if there is none.</param>
+/// <param name="PreviousChecksum">That batch's checksum.</param>
+/// <param name="SegmentBytes">The file size before any compression.</param>
+/// <param name="IsCompressed">The file may hold <see cref="CompressedBlock"/>s.</param>
 internal readonly record struct SegmentHeader(
     LogIdentity Identity,
     uint Shard,
@@ -38,8 +31,6 @@ internal readonly record struct SegmentHeader(
     private const ulong Magic = 0x31_54_4D_47_45_53_45_43;
 
     /// <summary>Fills and seals both header pages.</summary>
-    /// <param name="pages">Two pages.</param>
-    /// <param name="life">The life of the file that begins with them.</param>
     internal void Write(Span<byte> pages, in SegmentLife life)
     {
         Invariant.Holds(pages.Length == LogFormat.HeaderPages * LogFormat.PageBytes);
@@ -58,17 +49,14 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(body[112..], life.Distance);
         BinaryPrimitives.WriteUInt32LittleEndian(body[120..], IsCompressed ? 1u : 0u);
 
-        // The header's own place was zeroed: its stamps are those of a first life.
+        // Recycling zeroes the header pages, so they use the sector tags of a first generation.
         var own = new SegmentLife(life.Salt);
         pages[..LogFormat.PageBytes].CopyTo(pages[LogFormat.PageBytes..]);
         _ = Page.Seal(pages[..LogFormat.PageBytes], own, LogFormat.HeaderLsn(Sequence));
         _ = Page.Seal(pages[LogFormat.PageBytes..], own, LogFormat.HeaderLsn(Sequence));
     }
 
-    /// <summary>Reads one sound header page.</summary>
-    /// <returns>
-    /// False when it is no segment header or of a version that this code must not read: see <paramref name="reason"/>.
-    /// </returns>
+    /// <summary>Parses an intact page; false, with a reason, if it is not a supported segment header.</summary>
     internal static bool TryRead(
         ReadOnlySpan<byte> page, out SegmentHeader header, out SegmentLife life, out string reason)
     {

@@ -4,14 +4,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// Reads the pages of one file after another, in order, with the next window already under way: for open and
-/// inspection.
-/// </summary>
-/// <remarks>
-/// Blocking. Compressed pages show as they were written. A page that the medium refuses shows as an empty span; what
-/// lies behind the file's end shows as zeroes.
-/// </remarks>
+/// <summary>Reads a segment's pages with one window of read-ahead, for recovery and inspection. Blocks.</summary>
+/// <remarks>Decompresses blocks. An unreadable page is empty, and pages missing from a short file are zero.</remarks>
 internal sealed class SegmentReader : IDisposable
 {
     private const int None = -1;
@@ -25,7 +19,7 @@ internal sealed class SegmentReader : IDisposable
     private int _file = None;
     private int _pages;
 
-    /// <summary>Window that can be looked at, and its slab.</summary>
+    /// <summary>The loaded window, and the index of its slab.</summary>
     private int _window = None;
     private int _current;
 
@@ -33,7 +27,7 @@ internal sealed class SegmentReader : IDisposable
     private int _ahead = None;
 
     /// <param name="windowBytes">Bytes that are read at once; a multiple of a <see cref="CompressedBlock"/>.</param>
-    /// <param name="slabs">Where the two windows come from; null: the system.</param>
+    /// <param name="slabs">The pool for the two windows; null allocates from the system.</param>
     internal SegmentReader(BlockingIo io, int windowBytes, SlabPool? slabs)
     {
         _io = io;
@@ -47,10 +41,9 @@ internal sealed class SegmentReader : IDisposable
         _bad = new bool[_windowPages];
     }
 
-    /// <summary>The file ended before its nominal length: it is not to be appended to.</summary>
+    /// <summary>The file is shorter than its nominal size and must not be appended to.</summary>
     internal bool IsShort { get; private set; }
 
-    /// <summary>Turns to another file.</summary>
     internal void Attach(int file, long bytes)
     {
         Detach();
@@ -58,7 +51,7 @@ internal sealed class SegmentReader : IDisposable
         _pages = (int)(bytes / LogFormat.PageBytes);
     }
 
-    /// <summary>Waits for what is under way and forgets the file.</summary>
+    /// <summary>Waits for the read in flight and forgets the file.</summary>
     internal void Detach()
     {
         if (_ahead != None)
@@ -135,8 +128,7 @@ internal sealed class SegmentReader : IDisposable
     private int WindowBytesOf(int window) =>
         Math.Min(_windowPages, _pages - (window * _windowPages)) * LogFormat.PageBytes;
 
-    /// <summary>Restored pages are judged by their checksums, though one of those that held them cannot be
-    /// read.</summary>
+    /// <summary>Clears read errors in compressed blocks; checksums decide which pages survived.</summary>
     private void ForgetBadBlocks()
     {
         for (int place = 0; place < _windowPages; place += CompressedBlock.Pages)
@@ -149,9 +141,7 @@ internal sealed class SegmentReader : IDisposable
         }
     }
 
-    /// <summary>
-    /// Clears what the file did not hold; after a read error finds out page by page what can be read.
-    /// </summary>
+    /// <summary>Zeroes the window after the end of the file. After a read error, retries page by page.</summary>
     private void Settle(int result)
     {
         Array.Clear(_bad);
@@ -176,7 +166,7 @@ internal sealed class SegmentReader : IDisposable
             _bad[place] = one < 0;
             if (one < 0)
             {
-                // What an earlier window left there must not pass for a compressed block.
+                // Stale bytes of an earlier window must not look like a compressed block.
                 _slabs[_current].Slice(start, LogFormat.PageBytes).Clear();
             }
 

@@ -5,19 +5,17 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>A segment that holds data. Its stream is [Base, End).</summary>
-/// <param name="Sequence">Its number.</param>
-/// <param name="Base">LSN of its first batch.</param>
-/// <param name="End">LSN behind the last one; the greatest there is while the segment is written to.</param>
-/// <param name="Life">What its pages are sealed with.</param>
-/// <param name="IsPlain">Its file holds the pages as they were written, and may serve again: it is neither compressed
-/// (<see cref="SegmentCompression"/>) nor unknown to be so.</param>
+/// <summary>A segment in use, which holds the LSNs [Base, End).</summary>
+/// <param name="Sequence">The number in its file name.</param>
+/// <param name="Base">The LSN of its first batch; a multiple of <see cref="LogFormat.StreamBytes"/>.</param>
+/// <param name="End">The next segment's base; <see cref="ulong.MaxValue"/> for the newest segment.</param>
+/// <param name="Life">The generation that its pages are sealed with.</param>
+/// <param name="IsPlain">The file is known to be full-size and uncompressed, so it may be recycled.</param>
 internal readonly record struct SegmentEntry(ulong Sequence, ulong Base, ulong End, SegmentLife Life, bool IsPlain)
 {
-    /// <summary>What to read to see the page of an LSN where blocks may be compressed: whole ones, but for those of
-    /// the segment that is written to.</summary>
-    /// <param name="bytes">At most, but never less than one block; a multiple of 4 KiB.</param>
-    /// <returns>The stream [From, To), which may reach behind the segment's end.</returns>
+    /// <summary>The LSN range to read for one page: whole compressed blocks, except in the newest segment.</summary>
+    /// <param name="bytes">The size limit, a multiple of 4 KiB; an older segment gets at least one block.</param>
+    /// <returns>[From, To), which may extend past the segment's end.</returns>
     internal (ulong From, ulong To) WindowAt(ulong lsn, int bytes)
     {
         long pages = bytes / LogFormat.PageBytes;
@@ -37,11 +35,13 @@ internal readonly record struct SegmentEntry(ulong Sequence, ulong Base, ulong E
     private ulong LsnOf(long page) => Base + ((ulong)(page - LogFormat.HeaderPages) * LogFormat.StreamBytes);
 }
 
-/// <summary>
-/// Which segment holds which part of the stream. Shard's thread only; the last entry is the one that is written to.
-/// </summary>
+/// <summary>Maps LSNs to segments. Shard's thread only.</summary>
 internal sealed class SegmentTable
 {
+    /// <summary>
+    /// Sequence numbers are consecutive, even across lost files, and each segment ends at the next one's base. Only the
+    /// last is written to, and it is never removed.
+    /// </summary>
     private readonly List<SegmentEntry> _segments = new(64);
 
     internal int Count => _segments.Count;
@@ -53,7 +53,7 @@ internal sealed class SegmentTable
     /// <summary>From the oldest to the newest; valid until the table changes.</summary>
     internal ReadOnlySpan<SegmentEntry> All => CollectionsMarshal.AsSpan(_segments);
 
-    /// <summary>Adds the next segment; the one before ends where it begins.</summary>
+    /// <summary>Adds the next segment and ends the previous one at its base.</summary>
     internal void Add(ulong sequence, ulong baseLsn, in SegmentLife life, bool isPlain = true)
     {
         if (_segments.Count > 0)
@@ -66,12 +66,11 @@ internal sealed class SegmentTable
         _segments.Add(new SegmentEntry(sequence, baseLsn, ulong.MaxValue, life, isPlain));
     }
 
-    /// <summary>A segment is there, and its file holds the pages as they were written.</summary>
+    /// <summary>Whether the segment is in the table and <see cref="SegmentEntry.IsPlain"/>.</summary>
     internal bool IsPlain(ulong sequence) =>
         _segments.Exists(segment => segment.Sequence == sequence && segment.IsPlain);
 
-    /// <summary>A segment's file is about to be replaced by one that must not serve again.</summary>
-    /// <returns>False when the segment was given up.</returns>
+    /// <summary>Marks a segment before a compressed file replaces it. False if it has been deleted.</summary>
     internal bool TryReplace(ulong sequence)
     {
         int place = _segments.FindIndex(segment => segment.Sequence == sequence);
@@ -83,8 +82,7 @@ internal sealed class SegmentTable
         return place >= 0;
     }
 
-    /// <summary>Finds the oldest segment that is still needed, when older ones are not.</summary>
-    /// <param name="needed">Nobody needs what lies before it.</param>
+    /// <summary>Finds the first segment that ends after an LSN. False if that is already the oldest.</summary>
     internal bool TryFindNeeded(ulong needed, out SegmentEntry oldest)
     {
         int place = 0;
@@ -97,8 +95,7 @@ internal sealed class SegmentTable
         return place > 0;
     }
 
-    /// <summary>Forgets the segments before one.</summary>
-    /// <param name="dropped">Is given them.</param>
+    /// <summary>Moves the segments before a sequence number from the table to a queue.</summary>
     internal void DropBelow(ulong sequence, Queue<SegmentEntry> dropped)
     {
         int gone = 0;
@@ -111,7 +108,6 @@ internal sealed class SegmentTable
         _segments.RemoveRange(0, gone);
     }
 
-    /// <summary>Finds the segment that holds an LSN.</summary>
     internal bool TryFind(ulong lsn, out SegmentEntry segment)
     {
         for (int i = _segments.Count - 1; i >= 0; i--)

@@ -2,16 +2,16 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>The cursors of a log: who owns which slot, and where their events go.</summary>
+/// <summary>Allocates cursor slots and routes completions to them.</summary>
 internal sealed partial class SegmentedLog
 {
-    /// <summary>Cursors at a time; one more is reserved for relocation.</summary>
+    /// <summary>The limit on open cursors; one more is reserved for relocation.</summary>
     internal const int CursorsMax = 16;
 
+    /// <summary>Indexed by slot; null if free. A closed cursor keeps its slot until its I/O completes.</summary>
     private readonly LogCursor?[] _cursors;
 
-    /// <summary>Makes a cursor; it keeps its buffers until it is closed.</summary>
-    /// <returns>Null when all are taken.</returns>
+    /// <summary>Opens a cursor, which holds its buffers until it is closed. Null if no slot is free.</summary>
     internal LogCursor? TryOpenCursor(bool isForRelocation = false)
     {
         Invariant.Holds(!_isClosed);
@@ -28,7 +28,7 @@ internal sealed partial class SegmentedLog
         return null;
     }
 
-    /// <summary>Forgets a cursor that has nothing in flight any more.</summary>
+    /// <summary>Frees the slot of a closed cursor that has nothing in flight.</summary>
     internal void Forget(int slot) => _cursors[slot] = null;
 
     private void OnCursor(ulong value, int result)

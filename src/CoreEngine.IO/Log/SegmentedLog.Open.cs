@@ -5,25 +5,18 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Formatting, opening and closing. Blocking: they drive the ring themselves, before and after anybody else
-/// uses it.</summary>
+/// <summary>Formatting, opening and closing. These block, and need exclusive use of the ring.</summary>
 internal sealed partial class SegmentedLog
 {
-    /// <summary>
-    /// Makes a directory a replica's own: superblock and first segment, durable when the call returns.
-    /// </summary>
+    /// <summary>Creates the superblock and the first segment, durably.</summary>
     /// <returns>Formatted, AlreadyFormatted or IoFailed.</returns>
     internal static LogOpenResult Format(IIoRing ring, in LogIdentity identity, LogOptions options) =>
         new LogFormatter(ring, options).Format(in identity);
 
-    /// <summary>
-    /// Opens the log of a directory: makes what is there durable, walks it, shows every sound record, finds its end.
-    /// </summary>
-    /// <param name="replica">Whose directory it must be.</param>
-    /// <param name="cluster">Which cluster's it must be; null: any.</param>
-    /// <param name="visitor">
-    /// Is shown the records in order, and what is damaged at its place.
-    /// </param>
+    /// <summary>Opens a log: fsyncs its files, replays every intact record and finds the end.</summary>
+    /// <param name="replica">The expected replica ID.</param>
+    /// <param name="cluster">The expected cluster; null accepts any.</param>
+    /// <param name="visitor">Receives the records and any corruption in log order.</param>
     internal static LogOpenResult Open(
         IIoRing ring, LogOptions options, uint replica, ClusterId? cluster, ILogVisitor visitor)
     {
@@ -34,13 +27,8 @@ internal sealed partial class SegmentedLog
             : result;
     }
 
-    /// <summary>
-    /// Closes in good order: writes what is staged, waits for it, writes the seal. Blocking; drives the ring itself.
-    /// </summary>
-    /// <returns>
-    /// False when the log had or met a fault, or the disk is full: nothing more was acknowledged than
-    /// <see cref="DurableEnd"/> says.
-    /// </returns>
+    /// <summary>Closes cleanly: writes the staged batch, waits for it, then writes the seal. Blocks.</summary>
+    /// <returns>False after a fault or on a full disk; only data below <see cref="DurableEnd"/> is durable.</returns>
     internal bool Seal()
     {
         if (_isClosed)
@@ -60,7 +48,7 @@ internal sealed partial class SegmentedLog
                     break;
                 }
 
-                // False also while a roll makes room for the seal.
+                // Stays false if a new segment must be started first.
                 isSealing = SubmitStaged(BatchFlags.Seal) && !_isRolling;
             }
             else

@@ -2,15 +2,15 @@ using System.Collections.Generic;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>What a running log does about a place that cannot be read any more: what memory holds is written
-/// again.</summary>
+/// <summary>Handles corruption that is found while the log is open.</summary>
 internal sealed partial class SegmentedLog
 {
+    /// <summary>Carried records whose stored copy is corrupt and must be appended again from memory.</summary>
     private readonly Queue<CarriedRecords.Carried> _toRewrite = new();
 
     /// <summary>
-    /// A place below <see cref="DurableEnd"/> is damaged: cursors pass over it, and the hard states, descriptors and
-    /// marks that stood there are written again at the log's end. Entries are the groups' affair.
+    /// Records corruption below <see cref="DurableEnd"/>. Cursors skip the range, and the hard states, descriptors and
+    /// markers in it are appended again. Each group repairs its own entries.
     /// </summary>
     internal void NoteDamage(LogDamage damage)
     {
@@ -22,7 +22,7 @@ internal sealed partial class SegmentedLog
     {
         while (_toRewrite.TryPeek(out CarriedRecords.Carried? record))
         {
-            // A newer one may stand elsewhere by now.
+            // A newer record may have replaced it meanwhile.
             bool isDamaged = Damaged.Pass(record.Lsn) != record.Lsn;
             if (isDamaged && !TryAppend(record.Bytes))
             {

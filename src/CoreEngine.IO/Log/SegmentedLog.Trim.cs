@@ -4,26 +4,35 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// Gives up the oldest segments once no group needs an entry in them: what else stands there is written forward first.
-/// </summary>
+/// <summary>Segment deletion; <see cref="PumpTrim"/> states the rule.</summary>
 /// <remarks>
 /// The order makes a crash harmless at any point: the carried records are durable further on, then the superblock says
 /// that the segments are gone on purpose, then their files go, or become later segments (<see cref="SpareSegments"/>).
 /// </remarks>
 internal sealed partial class SegmentedLog
 {
+    /// <summary>The newest record of each kind that must outlive its segment.</summary>
     private readonly CarriedRecords _carried;
+
+    /// <summary>Records that the current trim has yet to append again.</summary>
     private readonly Queue<CarriedRecords.Carried> _toCarry = new();
+
+    /// <summary>At most one trim runs at a time.</summary>
     private TrimStep _trimStep;
+
+    /// <summary>A segment may have become deletable since the last check.</summary>
     private bool _isTrimDue = true;
+
+    /// <summary>Another thread reads the segment files, so no trim may begin.</summary>
     private bool _isPinned;
 
-    /// <summary>The oldest segment that stays, while older ones are being given up.</summary>
+    /// <summary>The oldest segment that the current trim keeps.</summary>
     private SegmentEntry _trimTo;
+
+    /// <summary>The LSN that must be durable before the current trim updates the superblock.</summary>
     private ulong _trimFence;
 
-    /// <summary>Given up, and their files still stand under their names.</summary>
+    /// <summary>Segments that left the table and whose files await deletion or recycling, oldest first.</summary>
     private readonly Queue<SegmentEntry> _dropped = new();
 
     private enum TrimStep
@@ -36,16 +45,16 @@ internal sealed partial class SegmentedLog
         Deleting,
     }
 
-    /// <summary>Segments that were given up since the log was opened.</summary>
+    /// <summary>Segments that were deleted or recycled since opening.</summary>
     internal ulong SegmentsDropped { get; private set; }
 
     /// <summary>Bytes between the oldest record and the newest, page tags not counted.</summary>
     internal ulong HeldBytes => StagedEnd - _segments.Oldest.Base;
 
-    /// <summary>Nothing is given up: something that stands in a segment must be said further on first.</summary>
+    /// <summary>No trim may begin, because a state-loss record has yet to be appended.</summary>
     internal bool KeepsAll { get; set; }
 
-    /// <summary>A trim mark was appended: segments may have become useless.</summary>
+    /// <summary>Requests a check for deletable segments, for example after a trim marker.</summary>
     internal void NoteTrim() => _isTrimDue = true;
 
     /// <summary>Stages the record that deletes a group, once older builds refuse the directory.</summary>
@@ -77,6 +86,20 @@ internal sealed partial class SegmentedLog
 
     internal void Unpin() => _isPinned = false;
 
+    /// <summary>
+    /// Decides when a log segment is deleted or recycled. Segments go oldest first, and never the newest. A segment is
+    /// deleted once it ends at or before both <see cref="DurableEnd"/> and <see cref="LogIndex.Needed"/>, the oldest
+    /// LSN that any group, open or not, needs for an untrimmed entry. No deletion begins while the log is pinned
+    /// (<see cref="TryPin"/>) or <see cref="KeepsAll"/> is set. The file is recycled as a spare instead if another
+    /// spare is wanted and the file is full-size, uncompressed and without known corruption (<see cref="MayRecycle"/>).
+    /// </summary>
+    /// <remarks>
+    /// The order makes a crash harmless at any point:
+    /// 1. Append the segment's <see cref="CarriedRecords"/> again.
+    /// 2. Wait until everything appended so far is durable.
+    /// 3. Make the new oldest segment durable in all four superblock copies.
+    /// 4. Delete or recycle the file. After a crash, <see cref="LogOpener"/> deletes what is left.
+    /// </remarks>
     private void PumpTrim()
     {
         switch (_trimStep)
@@ -179,7 +202,7 @@ internal sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>A file with a damaged place is not trusted with another life.</summary>
+    /// <summary>A file with known corruption is not trusted with new data.</summary>
     private bool MayRecycle(in SegmentEntry old) =>
         _spares.HasRoom
         && old.IsPlain
@@ -190,7 +213,7 @@ internal sealed partial class SegmentedLog
     {
         Invariant.Holds(_trimStep == TrimStep.Deleting);
 
-        // A segment that was lost has no file any more.
+        // The file of a lost segment is already missing.
         int errno = result is >= 0 or -Errno.NoEntry ? 0 : -result;
         if (!FailOn(errno, LogFormat.SegmentName(sequence), 0, "removal"))
         {
@@ -200,7 +223,7 @@ internal sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>Whoever reads what is being given up is too late: it asks again, and hears of the boundary.</summary>
+    /// <summary>Stops the cursors in deleted segments; their owners seek again and find the entries trimmed.</summary>
     private void DropCursors()
     {
         foreach (LogCursor? cursor in _cursors)

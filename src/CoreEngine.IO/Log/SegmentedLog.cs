@@ -5,53 +5,82 @@ using CoreEngine.Model;
 namespace CoreEngine.IO.Log;
 
 /// <summary>
-/// The log of a shard: one stream of records for all its groups, in zeroed segments, written in batches of whole pages.
+/// A shard's write-ahead log: one record stream for all its groups, written in batches of whole pages to preallocated
+/// segment files. An LSN (log sequence number) is a byte position in that stream.
 /// </summary>
 /// <remarks>
-/// Shard's thread only, nothing allocated per record or batch. Several batches may be in flight; they are acknowledged
-/// in order. The
-/// first failed or short write stops the log for good (<see cref="Fault"/>): <see cref="DurableEnd"/> never moves
-/// again, nothing is
-/// retried (ATC'20: after a failed sync the page cache lies). Positions are LSNs: they rise, and have no other meaning
-/// to the caller.
+/// Shard's thread only; allocates nothing per record or batch. <see cref="OnBatch"/> decides when a batch is durable,
+/// and <see cref="PumpTrim"/> when a segment is deleted. The first failed or short write stops the log
+/// (<see cref="Fault"/>). It is not retried, because the page cache cannot be trusted after a failed fsync (ATC'20).
 /// </remarks>
 internal sealed partial class SegmentedLog : IDisposable
 {
-    /// <summary>Writes in flight at most, whatever the medium: each has its buffer.</summary>
+    /// <summary>The upper bound on concurrent batch writes; each needs its own buffer.</summary>
     internal const int InFlightLimit = 8;
 
     private const int RecordTypeOffset = 4;
 
     private readonly IIoRing _ring;
     private readonly LogOptions _options;
+
+    /// <summary>The superblock as of opening. Its segment range and durable LSN are not kept current.</summary>
     private readonly Superblock _superblock;
+
+    /// <summary>Prepared files; the first has the sequence number after the newest segment's.</summary>
     private readonly SpareSegments _spares;
+
+    /// <summary>Holds the current superblock.</summary>
     private readonly SuperblockWriter _superblockWriter;
+
+    /// <summary>The segments that are not deleted. Never empty.</summary>
     private readonly SegmentTable _segments;
+
+    /// <summary>Covers all appended records, including those that are not durable yet.</summary>
     private readonly LogIndex _index;
+
+    /// <summary>Yields one salt per new segment.</summary>
     private readonly Prng _salts;
+
+    /// <summary>The write buffer of a new segment's header; in use while <see cref="_isRolling"/>.</summary>
     private readonly AlignedSlab _headerPages = new(LogFormat.HeaderPages * LogFormat.PageBytes);
+
+    /// <summary>Batch n uses buffer n modulo the length: one per write in flight, and one for staging.</summary>
     private readonly BatchBuffer[] _buffers;
+
+    /// <summary>The adaptive limit on writes in flight.</summary>
     private readonly WriteDepth _depth;
+
+    /// <summary>The runs of the last recovered batch; used only to begin the first new batch.</summary>
     private readonly RunList _previousRuns = new();
 
-    /// <summary>
-    /// Numbers the batches since the log was opened; those in [_firstInFlight, _staged) are in flight, _staged is being
-    /// filled.
-    /// </summary>
+    /// <summary>The oldest batch that is not durable. Batches count from zero at opening.</summary>
     private ulong _firstInFlight;
+
+    /// <summary>The batch being filled. Batches in [_firstInFlight, _staged) are in flight.</summary>
     private ulong _staged;
 
-    /// <summary>The segment that is written to, open.</summary>
+    /// <summary>The open file of the newest segment.</summary>
     private int _file;
+
+    /// <summary>The spare that becomes the newest segment; valid while <see cref="_isRolling"/>.</summary>
     private SpareSegments.Spare _rolling;
+
+    /// <summary>The LSN of the batch before the staged one; zero if there is none.</summary>
     private ulong _previousLsn;
+
+    /// <summary>That batch's checksum, which chains the next batch or segment header to it.</summary>
     private uint _previousChecksum;
+
+    /// <summary>The generation of <see cref="_rolling"/>.</summary>
     private SegmentLife _rollingLife;
+
+    /// <summary>A new segment's header is being written. No batch is in flight meanwhile.</summary>
     private bool _isRolling;
 
-    /// <summary>An append was refused for lack of room: the staged batch may leave below the threshold.</summary>
+    /// <summary>The staged batch has refused an append, so it may be submitted below the size threshold.</summary>
     private bool _isRefused;
+
+    /// <summary>Sealed or disposed: no more appends or cursors.</summary>
     private bool _isClosed;
 
     private SegmentedLog(
@@ -91,57 +120,51 @@ internal sealed partial class SegmentedLog : IDisposable
         Staging.Begin(DurableEnd, _previousLsn, _previousChecksum, _previousRuns);
     }
 
-    /// <summary>
-    /// Position behind what was staged: once <see cref="DurableEnd"/> has reached it, the records are durable.
-    /// </summary>
+    /// <summary>The LSN after the last appended record; never below <see cref="DurableEnd"/>.</summary>
     internal ulong StagedEnd => Staging.EndLsn;
 
-    /// <summary>Everything before this position is on the medium, in order. Never falls.</summary>
+    /// <summary>Everything before this LSN has been fsynced (<see cref="OnBatch"/>). Never decreases.</summary>
     internal ulong DurableEnd { get; private set; }
 
-    /// <summary>Stream bytes that wait for a write; zero when there are none.</summary>
+    /// <summary>Stream bytes of the staged batch; zero if it has no records.</summary>
     internal int StagedBytes => Staging.StagedBytes;
 
-    /// <summary>Writes in flight that something waits for; each ends in an event.</summary>
+    /// <summary>Batches that are submitted but not yet durable, plus a segment header write.</summary>
     internal int InFlight => (int)(_staged - _firstInFlight) + (_isRolling ? 1 : 0);
 
-    /// <summary>Segments that stand ready.</summary>
     internal int SpareSegmentCount => _spares.Count;
 
-    /// <summary>Files of given-up segments that were made ready again since the log was opened.</summary>
+    /// <summary>Files of deleted segments that were recycled as spares since opening.</summary>
     internal ulong SegmentsRecycled => _spares.Recycled;
 
-    /// <summary>New files that were filled with zeroes since then.</summary>
+    /// <summary>New files that were zeroed as spares since opening.</summary>
     internal ulong SegmentsZeroed => _spares.Zeroed;
 
-    /// <summary>Why the log stopped; null while it works. Sticky.</summary>
+    /// <summary>Why the log stopped; null while it works. Never cleared.</summary>
     internal LogFault? Fault { get; private set; }
 
-    /// <summary>Whose log this is.</summary>
     internal LogIdentity Identity => _superblock.Identity;
 
-    /// <summary>
-    /// Wall clock for the next batch's header in nanoseconds, for people only. The loop sets it once per turn.
-    /// </summary>
+    /// <summary>Wall time in nanoseconds for batch headers; diagnostic only. Set once per turn.</summary>
     internal long WallClockNs { get; set; }
 
-    /// <summary>The loop's clock in nanoseconds, once per turn: tells how fast writes end.</summary>
+    /// <summary>Monotonic time in nanoseconds, for write rates and pacing. Set once per turn.</summary>
     internal long Now { get; set; }
 
-    /// <summary>Writes in flight that pay at present.</summary>
+    /// <summary>The current adaptive limit on writes in flight.</summary>
     internal int Depth => _depth.Limit;
 
-    /// <summary>Batches written and acknowledged since the log was opened.</summary>
+    /// <summary>Batches that became durable since opening.</summary>
     internal ulong BatchesDurable => _firstInFlight;
 
     internal LogIndex Index => _index;
 
-    /// <summary>What cannot be read, and is known to be so.</summary>
+    /// <summary>The LSN ranges that are known to be corrupt.</summary>
     internal DamagedSpans Damaged { get; } = new();
 
     internal SegmentTable Segments => _segments;
 
-    /// <summary>Compresses old segments; whoever turns the log turns it too.</summary>
+    /// <summary>Compresses old segments; the log's owner steps it.</summary>
     internal SegmentCompression Compression { get; }
 
     internal IIoRing Ring => _ring;
@@ -156,12 +179,11 @@ internal sealed partial class SegmentedLog : IDisposable
 
     /// <summary>Copies one or more whole encoded records into the batch being staged.</summary>
     /// <param name="records">
-    /// Checked, padded records, at most <see cref="Limits.AppendBytesMax"/> bytes, in at most
-    /// <see cref="LogFormat.RunsMax"/> runs of one group. Entries and other kinds do not mix.
-    /// All are taken or none.
+    /// Valid, padded records: at most <see cref="Limits.AppendBytesMax"/> bytes in at most
+    /// <see cref="LogFormat.RunsMax"/> runs of one group, either all entries or none. The append is atomic.
     /// </param>
-    /// <param name="isRun">The caller knows them to be entries of one term, without a gap.</param>
-    /// <returns>False when there is no room now: submit, reap, then try again. Always false after a fault.</returns>
+    /// <param name="isRun">The records are consecutive entries of one term.</param>
+    /// <returns>False if the batch is full (submit, reap and retry), and always after a fault.</returns>
     internal bool TryAppend(ReadOnlySpan<byte> records, bool isRun = false)
     {
         Invariant.Holds(!_isClosed);
@@ -176,7 +198,7 @@ internal sealed partial class SegmentedLog : IDisposable
         BatchBuffer staging = Staging;
         if (staging.IsFinished || !staging.HasRoom(records, isRun, _options.BatchBytes))
         {
-            // An empty batch has room for every legal call: otherwise it would never be taken.
+            // An empty batch must fit every legal append, or the caller would retry forever.
             Invariant.Holds(staging.Records > 0);
             _isRefused = true;
             return false;
@@ -197,17 +219,18 @@ internal sealed partial class SegmentedLog : IDisposable
         return true;
     }
 
-    /// <summary>Writes in flight at most, below the options' bound: few where somebody waits behind the writes of
-    /// others, many where one writer shall have all that the medium gives.</summary>
+    /// <summary>
+    /// The loop's limit on writes in flight: low while groups wait behind each other's writes, unlimited while one
+    /// group may use the whole disk.
+    /// </summary>
     internal int InFlightCredit { get; set; } = int.MaxValue;
 
     /// <summary>
-    /// Group commit: starts the staged batch when nothing is in flight, or when enough waits and a write is free.
+    /// Group commit: submits the staged batch if no write is in flight, or if the batch is large enough and the limit
+    /// allows another write.
     /// </summary>
-    /// <remarks>
-    /// Starting a second small write cuts the load into crumbs; this rule gives 2 to 4 times the throughput.
-    /// </remarks>
-    /// <returns>True when a write was queued on the ring.</returns>
+    /// <remarks>Holding back small batches gives 2 to 4 times the throughput.</remarks>
+    /// <returns>True if a write was queued on the ring.</returns>
     internal bool TrySubmit()
     {
         if (Fault is not null || _isClosed)
@@ -233,7 +256,7 @@ internal sealed partial class SegmentedLog : IDisposable
             _depth.Held();
             if (_isRefused && HasPlace(Staging))
             {
-                // Full, and it can only wait: its checksums are done by the time a write ends.
+                // The batch is full and must wait, so compute its checksums in the meantime.
                 Finish(BatchFlags.None);
             }
 
@@ -248,8 +271,7 @@ internal sealed partial class SegmentedLog : IDisposable
         return isSubmitted;
     }
 
-    /// <summary>Takes an event of the ring if it is one of the log's.</summary>
-    /// <returns>False when the token belongs to somebody else.</returns>
+    /// <summary>Handles a completion; returns false if its token is not the log's.</summary>
     internal bool OnEvent(in IoEvent ended)
     {
         if (!LogToken.IsOwn(ended.Token))
@@ -291,9 +313,7 @@ internal sealed partial class SegmentedLog : IDisposable
         return true;
     }
 
-    /// <summary>
-    /// Frees the memory. Seal first, and dispose the ring before: the kernel may still write into a cursor's buffer.
-    /// </summary>
+    /// <summary>Frees the buffers. Seal and dispose the ring first: the kernel may still write to them.</summary>
     public void Dispose()
     {
         _isClosed = true;
@@ -340,7 +360,7 @@ internal sealed partial class SegmentedLog : IDisposable
         return true;
     }
 
-    /// <summary>False when the segment ends before the batch would.</summary>
+    /// <summary>Whether the batch fits into the rest of the newest segment.</summary>
     private bool HasPlace(BatchBuffer staging) =>
         NextOffset + ((long)staging.Pages * LogFormat.PageBytes) <= _newestBytes;
 
@@ -354,9 +374,8 @@ internal sealed partial class SegmentedLog : IDisposable
     }
 
     /// <summary>
-    /// Turns to the next segment. Its header says where this one ends, so everything here must be durable before; and
-    /// its batches wait
-    /// for the header, so that a segment without a whole header holds nothing.
+    /// Starts the next segment. Its header records where this one ends, so all writes here must be durable first. Its
+    /// batches wait for the header, so a segment without a complete header holds no data.
     /// </summary>
     private bool TryRoll()
     {
@@ -410,6 +429,14 @@ internal sealed partial class SegmentedLog : IDisposable
         _spares.Pump();
     }
 
+    /// <summary>
+    /// Decides when a log write counts as durable. Only this method advances <see cref="DurableEnd"/>.
+    /// </summary>
+    /// <remarks>
+    /// Each batch is one <see cref="IoFlags.Durable"/> write, whose completion includes the fsync (RWF_DSYNC, or a
+    /// write and then an fsync). A batch is durable once that write has completed at full length, all earlier batches
+    /// are durable, and the log has no <see cref="Fault"/>. Writes may complete in any order.
+    /// </remarks>
     private void OnBatch(ulong batch, int result)
     {
         Invariant.Holds(batch >= _firstInFlight);
@@ -437,7 +464,7 @@ internal sealed partial class SegmentedLog : IDisposable
 
     private static int ErrnoOf(int result, int wanted) => result < 0 ? -result : result == wanted ? 0 : Errno.Io;
 
-    /// <summary>The first error is kept, and after it nothing counts as done.</summary>
+    /// <summary>Records the first error. Returns true if the log has faulted, now or earlier.</summary>
     private bool FailOn(int errno, string file, long offset, string operation)
     {
         if (errno != 0 && Fault is null)

@@ -4,31 +4,28 @@ using CoreEngine.Model;
 namespace CoreEngine.IO.Log;
 
 /// <summary>
-/// Keeps segments ready: files of given-up ones under a new name, and where there are none new files full of zeroes.
-/// All in the background: open, write zeroes, sync, rename, sync the directory.
+/// Prepares spare segments in the background, from recycled files or new ones: open, write zeroes, fsync, rename, fsync
+/// the directory.
 /// </summary>
 /// <remarks>
-/// Shard's thread only; one step under way at a time. Overwriting what was written before is what makes durable writes
-/// fast and even. Of a used file only the header is zeroed and what lies behind the last batch, so that
-/// every page is either zero or the life's before, which the next header names (<see cref="SegmentLife"/>).
-/// A medium that takes zeroes as fast as it can makes small writes wait twenty times as long. So they are written in
-/// pieces: while the log writes, four bytes for each of its own; else one after the other; and as fast as it goes when
-/// no segment stands ready. A crash in between leaves a file that the superblock knows to be given up. A full disk
-/// shows here first, long before a batch meets it: the half-made file is removed and the log keeps what it has.
+/// Shard's thread only; one operation in flight. Overwriting existing blocks keeps durable writes fast and steady. In a
+/// recycled file only the header and the part after the last batch are zeroed, so every page is zero or from the
+/// previous generation (<see cref="SegmentLife"/>). A crash meanwhile leaves a file that the superblock already
+/// excludes.
+/// Zeroing at full speed makes small writes 20 times slower, so it is paced: four bytes per log byte while the log is
+/// busy, one chunk at a time while it is idle, and large chunks if no spare is ready. A full disk shows here long
+/// before a batch needs the space; the partial file is then deleted.
 /// </remarks>
-/// <param name="ring">Of the log.</param>
-/// <param name="segmentBytes">Of a segment's file.</param>
-/// <param name="wanted">New segments are made until so many stand ready.</param>
-/// <param name="pieceBytes">Bytes of zeroes written at once.</param>
+/// <param name="wanted">New files are created until this many spares are ready.</param>
+/// <param name="pieceBytes">The size of each write of zeroes.</param>
 internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted, int pieceBytes)
 {
-    /// <summary>Segments that may stand ready.</summary>
     internal const int ReadyMax = 8;
 
-    /// <summary>A segment is full of zeroes when a quarter of the one before it is written.</summary>
+    /// <summary>A spare is fully zeroed by the time a quarter of a segment has been written.</summary>
     private const int ZeroesPerByte = 4;
 
-    /// <summary>Where the log would have to wait for them, zeroes are written in pieces that much larger.</summary>
+    /// <summary>With no spare ready, chunks of zeroes are this many times larger.</summary>
     private const int HurryFactor = 16;
 
     private const int HeaderBytes = LogFormat.HeaderPages * LogFormat.PageBytes;
@@ -46,21 +43,21 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     private int _count;
     private ulong _next;
 
-    /// <summary>The file that is being made ready, and the name that it will have.</summary>
+    /// <summary>The current name of the file being prepared, and its final name.</summary>
     private string _source = string.Empty;
     private string _name = string.Empty;
 
-    /// <summary>Of the stretch that is being zeroed: what is done, and what is under way.</summary>
+    /// <summary>Bytes of the current range that are zeroed, and bytes in flight.</summary>
     private long _zeroed;
     private int _zeroing;
 
-    /// <summary>Zeroes that may be written beside the log's own writes.</summary>
+    /// <summary>Bytes that may be zeroed while the log is busy.</summary>
     private long _credit;
 
-    /// <summary>The given-up segment whose file is being made ready; null: it is a new file.</summary>
+    /// <summary>The segment whose file is being recycled; null for a new file.</summary>
     private Used? _used;
 
-    /// <summary>A given-up segment that comes next.</summary>
+    /// <summary>The next segment to recycle.</summary>
     private Used? _waiting;
     private SegmentUse _before;
 
@@ -70,31 +67,27 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         Open,
         Zero,
 
-        /// <summary>Of a used file: what lies behind its last batch.</summary>
+        /// <summary>Zeroes a recycled file after its last batch.</summary>
         ZeroRest,
         Sync,
         Rename,
         SyncDirectory,
 
-        /// <summary>Out of space: give back what the half-made file took.</summary>
+        /// <summary>Deletes a partial file or a released spare, to free space.</summary>
         GiveUpClose,
         GiveUpDelete,
     }
 
-    /// <summary>A ready segment: open for direct writes.</summary>
-    /// <param name="Sequence">Its number.</param>
-    /// <param name="File">Its file.</param>
-    /// <param name="Before">What its pages hold; default when they are zeroed.</param>
-    /// <param name="Bytes">The size of the file.</param>
+    /// <summary>A ready segment, open for direct writes.</summary>
+    /// <param name="Before">The generation of its stale pages; default if the file is zeroed.</param>
+    /// <param name="Bytes">The file size.</param>
     internal readonly record struct Spare(ulong Sequence, int File, SegmentUse Before, long Bytes);
 
-    /// <summary>A segment that was given up.</summary>
-    /// <param name="Sequence">Its number.</param>
-    /// <param name="End">Byte in its file behind the last batch.</param>
-    /// <param name="Use">What its pages hold.</param>
+    /// <summary>A trimmed segment whose file can be recycled.</summary>
+    /// <param name="End">The file offset after its last batch.</param>
     internal readonly record struct Used(ulong Sequence, long End, SegmentUse Use);
 
-    /// <summary>Segments that stand ready.</summary>
+    /// <summary>The number of ready spares.</summary>
     internal int Count => _count;
 
     /// <summary>Their total size. Only the first can be a short one.</summary>
@@ -104,29 +97,29 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// old segments cannot be deleted without writing a few records first.</summary>
     internal bool IsUrgent { get; set; }
 
-    /// <summary>Another used file is of use: on a full disk only as many as are wanted anyway.</summary>
+    /// <summary>Whether another file can be recycled. On a full disk, only up to the wanted number.</summary>
     internal bool HasRoom => _count + (_step == Step.Idle ? 0 : 1) + (_waiting is null ? 0 : 1)
         < (IsOutOfSpace ? wanted : ReadyMax);
 
-    /// <summary>The disk is full: no more are made until <see cref="Retry"/>.</summary>
+    /// <summary>The disk is full: no new full-size file is created until <see cref="Retry"/>.</summary>
     internal bool IsOutOfSpace { get; private set; }
 
-    /// <summary>An operation is under way.</summary>
+    /// <summary>An operation is in flight.</summary>
     internal bool IsRunning => _isRunning;
 
-    /// <summary>Used files that were made ready since the log was opened.</summary>
+    /// <summary>Files recycled since opening.</summary>
     internal ulong Recycled { get; private set; }
 
-    /// <summary>New files that were filled with zeroes since then.</summary>
+    /// <summary>New files zeroed since opening.</summary>
     internal ulong Zeroed { get; private set; }
 
-    /// <summary>Name the fault of a failed step refers to.</summary>
+    /// <summary>The file to name if the current step fails.</summary>
     internal string FileName => _step is Step.Rename or Step.SyncDirectory ? _name : _source;
 
-    /// <summary>Sets the number of the next segment to make.</summary>
+    /// <summary>Sets the sequence number of the next spare.</summary>
     internal void Begin(ulong next) => _next = next;
 
-    /// <summary>Takes over a segment that was ready before the log was opened.</summary>
+    /// <summary>Adds a spare that recovery found.</summary>
     internal void Adopt(in Spare spare)
     {
         Invariant.Holds(spare.Sequence == _next);
@@ -135,8 +128,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         _next++;
     }
 
-    /// <summary>Takes over the file of a segment that the superblock no longer counts.</summary>
-    /// <returns>False while another one waits to be made ready.</returns>
+    /// <summary>Queues the file of a segment that the superblock excludes; false if one is already queued.</summary>
     internal bool TryRecycle(in Used used)
     {
         Invariant.Holds(used.End >= HeaderBytes);
@@ -151,7 +143,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         return true;
     }
 
-    /// <summary>Tries to make segments again after the disk was full.</summary>
+    /// <summary>Allows another attempt after the disk was full.</summary>
     internal void Retry() => _isRetryDue = IsOutOfSpace && _step == Step.Idle;
 
     /// <summary>Deletes the last ready segment after the current file is finished.</summary>
@@ -175,13 +167,13 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         return true;
     }
 
-    /// <summary>The log writes, or is about to.</summary>
+    /// <summary>The log has a batch in flight or staged.</summary>
     internal bool IsLogBusy { get; set; }
 
-    /// <summary>The log has written so many bytes.</summary>
+    /// <summary>Grants zeroing credit for bytes that the log has written.</summary>
     internal void LogWrote(int bytes) => _credit = long.Min(_credit + (ZeroesPerByte * (long)bytes), segmentBytes);
 
-    /// <summary>Starts the next step when none is under way and one is due.</summary>
+    /// <summary>Starts the next step if one is due and none is in flight.</summary>
     internal void Pump()
     {
         if (!_isRunning && (_step != Step.Idle || TryBeginRelease() || TryBegin()) && TryPace())
@@ -190,7 +182,6 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         }
     }
 
-    /// <summary>Takes a step's result.</summary>
     /// <returns>Zero, or the errno of a failure that must stop the log.</returns>
     internal int OnEvent(int result)
     {
@@ -234,7 +225,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
                 End();
                 break;
             default:
-                // The others follow each other as they are listed.
+                // These steps run in declaration order.
                 Invariant.Holds(_step is Step.ZeroRest or Step.Sync or Step.Rename or Step.GiveUpClose);
                 _step++;
                 break;
@@ -260,7 +251,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         return isDue;
     }
 
-    /// <summary>Used files come first: they need not be written twice.</summary>
+    /// <summary>Prefers recycled files, which need little zeroing.</summary>
     private bool TryBegin()
     {
         _used = _waiting;
@@ -299,7 +290,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     {
         if (_step == Step.Open && _used is not null && errno == Errno.NoEntry)
         {
-            // Lost long ago: nobody needs it any more.
+            // The segment's file was lost earlier, so there is nothing to recycle.
             End();
             Pump();
             return 0;
@@ -326,8 +317,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         return 0;
     }
 
-    /// <summary>Before a step that zeroes: chooses the next piece.</summary>
-    /// <returns>False while it must wait for the log's writes.</returns>
+    /// <summary>Sizes the next chunk of zeroes; false while zeroing must wait for credit.</summary>
     private bool TryPace()
     {
         if (_step is not (Step.Zero or Step.ZeroRest))
@@ -347,8 +337,9 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         return true;
     }
 
-    /// <summary>What a step zeroes of the file: all of a new one; of a used one the header, then what lies behind its
-    /// last batch.</summary>
+    /// <summary>
+    /// The range that a step zeroes: all of a new file, or a recycled file's header and then its tail.
+    /// </summary>
     private (long From, long Length) StretchOf(Step step) =>
         _used is not { } used ? (0, _fileBytes)
         : step == Step.Zero ? (0, HeaderBytes)

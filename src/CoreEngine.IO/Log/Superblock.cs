@@ -5,24 +5,18 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// The small file beside the segments: who the directory belongs to and which segments live. Four copies, one page
-/// each.
-/// </summary>
+/// <summary>The file that names a log's owner and its live segments. It holds four copies of one page.</summary>
 /// <remarks>
-/// Two equal copies make it valid (2 of 4). An update writes copies 0 and 1, waits until they are durable, then 2 and
-/// 3: at any moment
-/// two whole copies of one version stand on the medium.
+/// A version is valid if two copies agree. An update makes copies 0 and 1 durable before it writes 2 and 3, so the disk
+/// always has two intact copies of one version.
 /// </remarks>
-/// <param name="Version">Rises by one with each update.</param>
-/// <param name="Identity">Whose directory.</param>
-/// <param name="Shard">Number of the shard's log in the directory.</param>
-/// <param name="Shards">So many shards the directory was formatted for.</param>
-/// <param name="SegmentBytes">Bytes of each segment's file.</param>
-/// <param name="OldestSegment">Segments below are gone on purpose.</param>
-/// <param name="NewestSegment">A segment at least this new has existed; rises some time after a roll.</param>
+/// <param name="Version">Increases by one with each update.</param>
+/// <param name="Shards">The number of shards that the directory was formatted for.</param>
+/// <param name="SegmentBytes">The size of a full segment file.</param>
+/// <param name="OldestSegment">Earlier segments were deleted, not lost.</param>
+/// <param name="NewestSegment">A lower bound on the newest segment; updated after a new one starts.</param>
 /// <param name="DurableLsn">Everything below was durable at the update.</param>
-/// <param name="Features">What a program must know to read the directory.</param>
+/// <param name="Features">The feature bits that a reader must support.</param>
 internal readonly record struct Superblock(
     ulong Version,
     LogIdentity Identity,
@@ -62,12 +56,12 @@ internal readonly record struct Superblock(
         }
     }
 
-    /// <summary>Makes a page a sound copy, whatever it says.</summary>
+    /// <summary>Adds valid tags and a checksum to a copy, without checking its contents.</summary>
     internal static void SealCopy(Span<byte> page, int copy) =>
         Page.Seal(page, new SegmentLife(Salt), CopyMark + (ulong)copy);
 
-    /// <summary>Judges one copy.</summary>
-    /// <param name="reason">Set when the copy is sound and yet of a version that this code must not read.</param>
+    /// <summary>Validates and parses one copy.</summary>
+    /// <param name="reason">Set if the copy is intact but its format is unsupported.</param>
     internal static PageFinding ReadCopy(
         ReadOnlySpan<byte> page, int copy, out Superblock superblock, out string reason)
     {
@@ -100,10 +94,9 @@ internal readonly record struct Superblock(
         return PageFinding.Sound;
     }
 
-    /// <summary>Takes the newest version of which two copies agree.</summary>
-    /// <param name="agreeing">Bit per copy of that version.</param>
-    /// <param name="reason">Set when the version must not be read by this code.</param>
-    /// <returns>False when no two copies agree.</returns>
+    /// <summary>Chooses the newest version on which two copies agree; false if there is none.</summary>
+    /// <param name="agreeing">A bit mask of the copies with that version.</param>
+    /// <param name="reason">Set if its format is unsupported.</param>
     internal static bool TryChoose(
         ReadOnlySpan<byte> file, out Superblock chosen, out uint agreeing, out string reason)
     {

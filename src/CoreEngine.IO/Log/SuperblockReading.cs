@@ -3,7 +3,7 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Reads the superblock of a directory and judges it; writes it whole when recovery has to.</summary>
+/// <summary>Reads and validates a directory's superblock, and rewrites it during recovery.</summary>
 internal sealed class SuperblockReading
 {
     /// <summary>Why the directory cannot be used; null when it can.</summary>
@@ -11,19 +11,18 @@ internal sealed class SuperblockReading
 
     internal Superblock Chosen { get; private init; }
 
-    /// <summary>Bit per copy that holds the chosen version.</summary>
+    /// <summary>A bit mask of the copies with the chosen version.</summary>
     internal uint Agreeing { get; private init; }
 
-    /// <summary>All four copies are of one version.</summary>
+    /// <summary>All four copies agree.</summary>
     internal bool IsWhole => Agreeing == (1u << Superblock.Copies) - 1;
 
     /// <summary>A line per copy that is not the chosen version.</summary>
     internal List<string> Notes { get; } = [];
 
-    /// <summary>What each copy is.</summary>
     internal List<(PageFinding Finding, Superblock Superblock)> Copies { get; } = [];
 
-    /// <summary>Syncs the file (unless read only), reads it, chooses.</summary>
+    /// <summary>Fsyncs the file unless read-only, reads it and chooses a version.</summary>
     internal static SuperblockReading Read(BlockingIo io, IReadOnlyList<string> files, bool isReadOnly)
     {
         if (!Contains(files, LogFormat.SuperblockFile))
@@ -59,8 +58,8 @@ internal sealed class SuperblockReading
         return reading;
     }
 
-    /// <summary>Writes a version so that two whole copies stand at any moment: the bad copies first.</summary>
-    /// <param name="agreeing">Bit per copy that is whole now: at least two.</param>
+    /// <summary>Writes all copies one by one, the bad ones first, so that two always agree.</summary>
+    /// <param name="agreeing">A bit mask of the current good copies; at least two.</param>
     /// <returns>Zero, or a negative errno.</returns>
     internal static int WriteBoth(BlockingIo io, int file, in Superblock superblock, uint agreeing)
     {

@@ -4,32 +4,37 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>Writes new versions of the superblock beside the log's work: copies 0 and 1, then 2 and 3.</summary>
-/// <remarks>Shard's thread only; one write under way at a time, the newest wish wins.</remarks>
+/// <summary>Writes new superblock versions asynchronously: copies 0 and 1, then 2 and 3.</summary>
+/// <remarks>Shard's thread only; one write in flight. Pending changes are merged into the next version.</remarks>
 internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock current) : IDisposable
 {
     private const int HalfBytes = Superblock.FileBytes / 2;
 
     private readonly AlignedSlab _slab = new(Superblock.FileBytes);
+
+    /// <summary>The last version whose write has started.</summary>
     private Superblock _written = current;
+
+    /// <summary>That version plus the changes requested since.</summary>
     private Superblock _wanted = current;
+
     private bool _isRunning;
 
-    /// <summary>The half under way or due next: 0 or 1.</summary>
+    /// <summary>The half that is in flight or due next: 0 or 1.</summary>
     private int _half;
 
-    /// <summary>A version is being written: its second half is still due.</summary>
+    /// <summary>A version has been started, and its second half is not durable yet.</summary>
     private bool _isBetween;
 
     internal bool IsRunning => _isRunning;
 
-    /// <summary>The oldest segment, as all four copies on the medium name it.</summary>
+    /// <summary>The oldest segment according to all four durable copies.</summary>
     internal ulong DurableOldest { get; private set; } = current.OldestSegment;
 
     /// <summary>The feature bits that all four copies have.</summary>
     internal uint DurableFeatures { get; private set; } = current.Features;
 
-    /// <summary>Wants it to be known that segments before this one are gone on purpose.</summary>
+    /// <summary>Requests a version that marks the segments before this one as deleted.</summary>
     internal void UpdateOldest(ulong oldestSegment)
     {
         Invariant.Holds(oldestSegment >= _wanted.OldestSegment);
@@ -37,7 +42,7 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
         _wanted = _wanted with { OldestSegment = oldestSegment };
     }
 
-    /// <summary>Wants the newest segment and what is durable to be known.</summary>
+    /// <summary>Requests a version with a newer last segment and durable LSN.</summary>
     internal void Update(ulong newestSegment, ulong durableLsn)
     {
         Invariant.Holds(newestSegment >= _wanted.NewestSegment);
@@ -87,6 +92,6 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
         return 0;
     }
 
-    /// <summary>Gives the memory back; nothing may be in flight.</summary>
+    /// <summary>Frees the buffer; no write may be in flight.</summary>
     public void Dispose() => _slab.Free();
 }

@@ -2,13 +2,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Log;
 
-/// <summary>
-/// Finds how many writes in flight pay on this medium, now: the fewest that move nearly as many bytes as any number.
-/// </summary>
+/// <summary>Adapts the limit on writes in flight to the smallest that gives nearly the best throughput.</summary>
 /// <remarks>
-/// Shard's thread only. A window of batches counts where the limit held others back; elsewhere the limit is of no
-/// consequence, and nothing is learnt. Writes that run together end together, and behind them stands one batch that
-/// waited for all. From time to time a neighbour is tried: media get slower and faster.
+/// Shard's thread only. A window of batches is measured only if the limit often delayed a batch; otherwise throughput
+/// does not depend on it. Concurrent writes tend to complete together, with one batch waiting for all of them. Adjacent
+/// limits are probed periodically, because disk speed changes.
 /// </remarks>
 internal sealed class WriteDepth
 {
@@ -17,13 +15,13 @@ internal sealed class WriteDepth
     private const int WindowBatches = 64;
     private const int WindowsPerTrial = 8;
 
-    /// <summary>Another write in flight must move a sixteenth more.</summary>
+    /// <summary>A higher limit must gain a sixteenth in throughput.</summary>
     private const int PaysShift = 4;
 
     private readonly int _min;
     private readonly int _max;
 
-    /// <summary>Bytes per millisecond by depth, smoothed; zero where nothing is known.</summary>
+    /// <summary>Smoothed bytes per millisecond, indexed by limit; zero if not measured.</summary>
     private readonly long[] _rates;
     private int _best;
     private int _batches;
@@ -43,17 +41,16 @@ internal sealed class WriteDepth
         Limit = _best;
     }
 
-    /// <summary>Writes in flight at most.</summary>
     internal int Limit { get; private set; }
 
-    /// <summary>A batch that was ready to leave waits for a write to end.</summary>
+    /// <summary>Records that the limit delays a ready batch.</summary>
     internal void Held() => _isHeld = true;
 
-    /// <summary>A batch has left: whether the next one has to wait is not known yet.</summary>
+    /// <summary>Records that a batch was submitted.</summary>
     internal void Started() => _isHeld = false;
 
-    /// <summary>A batch has become durable.</summary>
-    /// <param name="now">Any clock that does not go back, in nanoseconds; standing still, it teaches nothing.</param>
+    /// <summary>Records that a batch became durable.</summary>
+    /// <param name="now">Monotonic nanoseconds. A window in which no time passes is ignored.</param>
     internal void Ended(int bytes, long now)
     {
         if (_min == _max)

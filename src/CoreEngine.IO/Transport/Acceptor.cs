@@ -7,19 +7,17 @@ using CoreEngine.IO.Transport.Tls;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Listens, hears who dials and for which shard, and hands the connection to that shard's
-/// <see cref="Doorway"/>.</summary>
+/// <summary>Accepts connections, reads each hello, and passes the port to its shard's <see cref="Doorway"/>.</summary>
 /// <remarks>
-/// Connections that have not said hello are limited in number and in time. A shard that stops closes its door; the
-/// others are served on.
-/// A thread accepts, not a ring: 30.6 and 32.1 us of CPU for a connection, of 1,547 with its hello (`CoreEngine.Load
-/// sockets`); a ring per shard would save nothing, and could not tell for which shard a connection is.
+/// Handshakes are limited in number and duration. Stopping one shard does not affect the others. Accepting on a thread
+/// or on io_uring costs about the same (30.6 and 32.1 us of CPU, of 1,547 us with the hello), and a shard's ring could
+/// not know which shard a new connection is for.
 /// </remarks>
 internal sealed class Acceptor : IDisposable
 {
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long, and for how many bytes, a refused side is listened to that it may hear the refusal.</summary>
+    /// <summary>How long a refused peer's input is drained, so that the peer can read the TLS alert.</summary>
     private static readonly TimeSpan LingerTime = TimeSpan.FromMilliseconds(500);
     private const int LingerBytes = 16 * 1024;
     private const int LingerRounds = 8;
@@ -29,10 +27,8 @@ internal sealed class Acceptor : IDisposable
     private readonly Doorway?[] _doors;
     private int _handshakes;
 
-    /// <summary>Binds exactly the address that the options name; accepts nobody yet.</summary>
-    /// <param name="state">Whose threads accept and hear hellos.</param>
-    /// <exception cref="InvalidOperationException">The address cannot be bound; the message names it and the
-    /// remedy.</exception>
+    /// <summary>Binds the listen address, without accepting yet.</summary>
+    /// <exception cref="InvalidOperationException">The address cannot be bound.</exception>
     internal Acceptor(TransportState state)
     {
         _state = state;
@@ -52,13 +48,13 @@ internal sealed class Acceptor : IDisposable
         }
     }
 
-    /// <summary>Where peers reach this replica; the port is the real one.</summary>
+    /// <summary>The listen address, with the actual port.</summary>
     internal IPEndPoint BoundEndpoint { get; }
 
-    /// <summary>Connections refused before it was known for which shard they are. Any thread.</summary>
+    /// <summary>Connections refused before they reached a shard. Any thread.</summary>
     internal long Refused => _state.Counters.RefusedHellosInAll;
 
-    /// <summary>From now on connections are accepted.</summary>
+    /// <summary>Starts the accept thread.</summary>
     /// <exception cref="InvalidOperationException">The process cannot create a thread.</exception>
     internal void Start()
     {
@@ -69,10 +65,10 @@ internal sealed class Acceptor : IDisposable
         }
     }
 
-    /// <summary>A shard's transport has started. Any thread.</summary>
+    /// <summary>Registers a shard's handler for new connections. Any thread.</summary>
     internal void Open(Doorway door) => Volatile.Write(ref _doors[door.State.Options.Shard], door);
 
-    /// <summary>A shard's transport stops: whoever dials it is refused. Any thread.</summary>
+    /// <summary>Unregisters a shard, whose new connections are then refused. Any thread.</summary>
     internal void Close(byte shard) => Volatile.Write(ref _doors[shard], null);
 
     /// <summary>Stops listening; the accepting thread ends.</summary>
@@ -156,7 +152,7 @@ internal sealed class Acceptor : IDisposable
         }
     }
 
-    /// <summary>One accepted connection's thread, until its hello is heard.</summary>
+    /// <summary>The thread of one accepted connection, until its hello has been received.</summary>
     private void Serve(Socket socket, string remote)
     {
 #pragma warning disable CA2000 // Disposed below, unless a shard's doorway has taken it over.
@@ -188,7 +184,7 @@ internal sealed class Acceptor : IDisposable
         }
     }
 
-    /// <summary>Receives the dialer's hello, after the proof of who it is where that is asked for.</summary>
+    /// <summary>Performs the TLS handshake, if configured, and receives the dialer's hello.</summary>
     /// <exception cref="SocketException">The socket broke at once.</exception>
     private bool TryHear(SocketPort port, string remote, out Hello hello)
     {
@@ -245,8 +241,7 @@ internal sealed class Acceptor : IDisposable
         }
     }
 
-    /// <summary>Lets the other side read why: closed with its bytes unread, the socket would take our alert
-    /// back.</summary>
+    /// <summary>Drains input briefly: closing with unread bytes would reset the socket and discard the alert.</summary>
     private static void Linger(SocketPort port)
     {
         port.EndSending();
@@ -262,7 +257,7 @@ internal sealed class Acceptor : IDisposable
         }
     }
 
-    /// <summary>The shard that is meant takes the connection; who means none of ours is told so.</summary>
+    /// <summary>Passes the port to the requested shard, or replies with a refusal if that is unavailable.</summary>
     private bool TryHandOver(SocketPort port, in Hello hello, string remote)
     {
         bool isAlike = hello.Shards == _doors.Length && hello.Shard < hello.Shards;

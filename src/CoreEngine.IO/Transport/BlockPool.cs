@@ -7,19 +7,15 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>
-/// Blocks of one size for one pipe, cut from one slab that is allocated with the pool.
-/// </summary>
+/// <summary>Fixed-size blocks for one pipe, carved from a slab that is allocated with the pool.</summary>
 /// <remarks>
-/// Every pipe has its own pool, and both die with their connection: a late reader of a closed connection can never see
-/// bytes of another peer. The last block returned is the next one rented, so an idle pipe touches one or two blocks and
-/// the rest of the slab never becomes resident. Thread-safe; taken once per block, not per frame.
+/// Each pipe has its own pool, so a late reader never sees another pipe's bytes. Blocks are reused last in, first out,
+/// so an idle pipe touches one or two and the rest of the slab never becomes resident. Thread-safe; the lock is taken
+/// per block, not per frame.
 /// </remarks>
 internal sealed class BlockPool : MemoryPool<byte>
 {
-    /// <summary>
-    /// A partly read block at the head, a partly written one at the tail, one just taken for a receive.
-    /// </summary>
+    /// <summary>A partly read block, a partly written one, and one just rented for a receive.</summary>
     private const int SpareBlocks = 3;
 
     private readonly Lock _gate = new();
@@ -46,8 +42,9 @@ internal sealed class BlockPool : MemoryPool<byte>
     /// <inheritdoc/>
     public override int MaxBufferSize => _blockBytes;
 
-    /// <summary>A pipe whose ends run inline, with a pool of its own that holds the pipe's greatest content.</summary>
-    /// <param name="bytesMax">Greatest content.</param>
+    /// <summary>
+    /// Creates a pipe with inline schedulers and its own pool, sized for <paramref name="bytesMax"/>.
+    /// </summary>
     /// <param name="pauseAt">Unread bytes at which a flush waits; 0: never.</param>
     internal static Pipe NewPipe(int blockBytes, int bytesMax, int pauseAt)
     {

@@ -4,21 +4,17 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Who is at the other end, as the hellos agreed.</summary>
-/// <param name="Replica">The peer.</param>
-/// <param name="Incarnation">The peer's incarnation.</param>
-/// <param name="Session">The dialer's number for this life of the link.</param>
-/// <param name="Moves">The peer can move a standing connection to another socket.</param>
+/// <summary>The peer and session of a connection, as agreed in the hellos.</summary>
+/// <param name="Session">The dialer's ID for this session of the link.</param>
+/// <param name="Moves">Whether the peer can move an established connection to another socket.</param>
 internal readonly record struct ConnectionIdentity(
     uint Replica, Lane Lane, ulong Incarnation, ulong Session, bool Moves = false);
 
-/// <summary>One established connection: one lane to one peer, from hello to end. Never reused.</summary>
+/// <summary>The portable <see cref="IConnection"/>, built on blocking threads and pipes.</summary>
 /// <remarks>
-/// The thread that made it calls <see cref="Run"/> and stays until the end; a second thread waits for the case that
-/// the socket is
-/// full. Pipes and blocks belong to this connection until both have left and the shard has let go, which may still read
-/// bytes of a connection that has ended.
-/// When credentials change it moves to another socket (<see cref="PortHandover"/>); link and shard notice nothing.
+/// The creating thread receives in <see cref="Run"/>; a second thread sends when the socket is full. The connection
+/// keeps its pipes until both threads have ended and the shard, which may still be reading, has released it. When
+/// credentials change, it moves to a new socket (<see cref="PortHandover"/>) without affecting link or shard.
 /// </remarks>
 internal sealed class Connection : IConnection
 {
@@ -29,9 +25,10 @@ internal sealed class Connection : IConnection
     private readonly Inbound _inbound;
     private readonly PortHandover _ports;
     private int _closed;
+
+    /// <summary>The outstanding <see cref="LetGo"/> calls; zero returns the pipes to their pool.</summary>
     private int _users = 2;
 
-    /// <summary>Takes over a port whose hellos are done.</summary>
     internal Connection(TransportState state, PeerLink link, SocketPort port, ConnectionIdentity identity)
     {
         _state = state;
@@ -89,7 +86,7 @@ internal sealed class Connection : IConnection
 
         if (_ports.IsOutdated)
         {
-            // They changed between the handshake and the moment at which this connection could be found.
+            // The credentials changed after the handshake, but before the renewal could find this connection.
             Close("the credentials were renewed");
         }
 
@@ -105,8 +102,7 @@ internal sealed class Connection : IConnection
         }
         catch (Exception error)
         {
-            // The outermost frame of the thread: a fault of one connection, or of the host's callback, ends that
-            // connection only.
+            // A failure here or in the application's callback must end only this connection.
             _state.LogFailure("receive thread", error);
             Close("receive failed");
         }
@@ -148,7 +144,7 @@ internal sealed class Connection : IConnection
     /// <inheritdoc/>
     public bool TryMoveTo(SocketPort port, Func<bool>? answer) => _ports.TryMoveTo(port, answer);
 
-    /// <summary>The socket has ended: for good, or since the other side goes on at the next.</summary>
+    /// <summary>Continues on the next socket after the current one has ended; false if no valid move follows.</summary>
     private bool TryFollow()
     {
         SocketPort old = _ports.Port;

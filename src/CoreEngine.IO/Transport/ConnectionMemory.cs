@@ -4,31 +4,29 @@ using CoreEngine.IO.Pools;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>What is dear about a connection, some 13 MiB of pinned memory for a bulk lane: the next one goes on with
-/// what the last one leaves.</summary>
+/// <summary>Pools connection buffers, which are costly: about 13 MiB of pinned memory for a bulk lane.</summary>
 /// <remarks>
-/// Thread-safe. Given back when the connection's threads, the ring and the shard are through with it, so a late reader
-/// cannot see bytes of another peer. TLS sessions are not here: they are never resumed, see
-/// <see cref="Tls.TlsHandshake"/>.
+/// Thread-safe. Buffers return only after the connection's threads, the ring and the shard have finished with them, so
+/// a late reader cannot see another peer's bytes.
 /// </remarks>
 internal sealed class ConnectionMemory(TransportOptions options) : IDisposable
 {
-    /// <summary>By lane.</summary>
+    /// <summary>Indexed by lane.</summary>
     internal ColdPool<LanePipes>[] Pipes { get; } = ForLanes(
         options, lane => new LanePipes(options, lane), static pipes => pipes.TryReset());
 
-    /// <summary>By lane.</summary>
+    /// <summary>Indexed by lane.</summary>
     internal ColdPool<RingOutbound>[] Queues { get; } = ForLanes(
         options, lane => new RingOutbound(options.QueueBytesMax(lane)), static queue => queue.TryReset());
 
-    /// <summary>Asserts that everything is back.</summary>
+    /// <summary>Asserts that all buffers have been returned.</summary>
     public void Dispose()
     {
         Array.ForEach(Pipes, static pool => pool.Dispose());
         Array.ForEach(Queues, static pool => pool.Dispose());
     }
 
-    /// <summary>As many wait as there are peers: no more than was in use.</summary>
+    /// <summary>Creates one pool per lane, each keeping at most one idle item per peer.</summary>
     private static ColdPool<T>[] ForLanes<T>(TransportOptions options, Func<Lane, T> make, Func<T, bool> isReusable)
         where T : class
     {
@@ -43,7 +41,7 @@ internal sealed class ConnectionMemory(TransportOptions options) : IDisposable
     }
 }
 
-/// <summary>The pipes of a connection, both ways.</summary>
+/// <summary>A connection's send and receive pipes.</summary>
 internal sealed class LanePipes
 {
     private const int ControlBlockBytes = 64 * 1024;
@@ -60,7 +58,7 @@ internal sealed class LanePipes
 
     internal Pipe In { get; }
 
-    /// <summary>Empties them. Nobody uses them.</summary>
+    /// <summary>Empties the unused pipes for the next connection.</summary>
     internal bool TryReset()
     {
         foreach (Pipe pipe in (ReadOnlySpan<Pipe>)[Out, In])

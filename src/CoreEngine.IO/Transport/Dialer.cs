@@ -8,16 +8,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Keeps one lane to one peer of higher id connected: dials, says hello, carries, and dials again.</summary>
-/// <remarks>
-/// One thread for as long as the peer is to be dialled; while the connection stands it is the connection's receive
-/// thread.
-/// </remarks>
-/// <param name="state">The transport's.</param>
-/// <param name="link">Which of its lanes it keeps.</param>
-/// <param name="lane">That lane.</param>
-/// <param name="number">Of this pair of dialers: see <see cref="PeerLink.MayDial"/>.</param>
-/// <param name="seed">Of the pauses.</param>
+/// <summary>Keeps one lane to one peer connected: dials, handshakes, runs the connection and redials.</summary>
+/// <remarks>Uses one thread, which also runs the connection while that is up.</remarks>
+/// <param name="number">This dialer's generation; see <see cref="PeerLink.MayDial"/>.</param>
+/// <param name="seed">Seeds the backoff jitter.</param>
 internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int number, ulong seed)
 {
     private readonly Prng _chance = new(seed);
@@ -30,7 +24,6 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     private long _failingSince;
     private (LogEvent Kind, string? LookupProblem) _logged;
 
-    /// <summary>The thread's body.</summary>
     internal void Run()
     {
         TimeSpan pause = state.Options.BackoffMin;
@@ -39,8 +32,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             long start = Stopwatch.GetTimestamp();
             bool carried = TryEachAddress(DialOnce);
 
-            // Only a connection that stood for a while proves the peer well: else a peer that accepts and drops is
-            // hammered.
+            // Only a lasting connection resets the backoff, or a peer that accepts and drops would be hammered.
             bool stood = carried && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
             pause = stood ? state.Options.BackoffMin : pause;
 
@@ -55,8 +47,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         }
     }
 
-    /// <summary>Moves the connection that stands to another socket, under the credentials of now.</summary>
-    /// <returns>False when it stays where it is.</returns>
+    /// <summary>Tries to move an established connection to a new socket with the current credentials.</summary>
     internal bool TryMove(IConnection standing) => TryEachAddress(address => TryMove(standing, address));
 
     /// <summary>Resolves the peer's address and tries the results in order, until an attempt returns true.</summary>
@@ -185,7 +176,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         IConnection connection = state.Maker.Make(state, link, port, identity);
         if (!link.TryInstall(connection, isDialed: true))
         {
-            // Not the peer's fault: the other lane ended meanwhile, and this one belongs to the life before.
+            // Not the peer's fault: the other lane closed meanwhile, so this session has ended.
             state.Counters.Count(HelloRefusal.Stale);
             connection.LetGo();
             return false;
@@ -198,9 +189,9 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         return true;
     }
 
-    /// <summary>Proofs and hellos of both sides.</summary>
-    /// <param name="session">Null: that of the link as it is after the proofs.</param>
-    /// <param name="features">Beside those that this side always has.</param>
+    /// <summary>Performs the TLS handshake and exchanges hellos.</summary>
+    /// <param name="session">The session ID; null uses the link's, read after the TLS handshake.</param>
+    /// <param name="features">Feature bits to send in addition to the usual ones.</param>
     private bool TryGreet(SocketPort port, ulong? session, ulong features, out Hello answer)
     {
         answer = default;
@@ -241,7 +232,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         return refusal == HelloRefusal.None;
     }
 
-    /// <summary>With credentials: both sides prove who they are before the first frame.</summary>
+    /// <summary>Performs the TLS handshake if credentials are configured.</summary>
     private bool TryEncrypt(SocketPort port)
     {
         TransportOptions options = state.Options;

@@ -2,20 +2,18 @@ using System.Net;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Where accepted connections enter one shard's transport: judges who dials, answers, and carries what it
-/// lets in, one thread each.</summary>
-/// <remarks>Any thread.</remarks>
+/// <summary>Validates and answers the hellos of one shard's accepted connections, then runs each on a thread.</summary>
+/// <remarks>Thread-safe.</remarks>
 internal sealed class Doorway(TransportState state, LinkTable links)
 {
-    /// <summary>The transport behind it.</summary>
     internal TransportState State => state;
 
-    /// <summary>Takes over a connection that has said hello.</summary>
-    /// <returns>False when the transport is stopping: the port stays the caller's.</returns>
+    /// <summary>Takes ownership of a port whose hello has been received.</summary>
+    /// <returns>False if no thread could be started; the caller keeps the port.</returns>
     internal bool TryTake(SocketPort port, Hello hello, string remote) =>
         state.TryStartThread($"coreengine-accepted-{remote}", () => Serve(port, hello, remote));
 
-    /// <summary>One accepted connection's thread: from its hello to its end.</summary>
+    /// <summary>The thread of one accepted connection, from its hello until it ends.</summary>
     private void Serve(SocketPort port, in Hello hello, string remote)
     {
         PeerLink? entered = null;
@@ -50,8 +48,8 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         }
     }
 
-    /// <summary>Gives the port to the connection that stands, which moves to it.</summary>
-    /// <returns>False when there is none: the port stays the caller's.</returns>
+    /// <summary>Moves an established connection to this port.</summary>
+    /// <returns>False if the move is refused; the caller keeps the port.</returns>
     private bool TryGoOn(SocketPort port, in Hello hello, string remote)
     {
         HelloRefusal refusal = hello.JudgeDialer(state.Options);
@@ -70,8 +68,8 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         return false;
     }
 
-    /// <summary>Judges the dialer's hello and answers.</summary>
-    /// <param name="entered">The link that counts this connection, from success or a late failure on.</param>
+    /// <summary>Validates the dialer's hello, replies, and installs the connection.</summary>
+    /// <param name="entered">The link whose connection slot was taken, even if a later step failed.</param>
     private IConnection? Greet(SocketPort port, in Hello hello, string remote, out PeerLink? entered)
     {
         HelloRefusal refusal = Judge(hello, out PeerLink? link);
@@ -102,7 +100,6 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         return null;
     }
 
-    /// <summary>What is said to a dialer.</summary>
     internal static Hello AnswerTo(in Hello hello, HelloRefusal refusal, TransportOptions options) => new(
         Hello.OwnVersionMin,
         Hello.OwnVersionMax,
@@ -130,7 +127,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         link = links.Find(replica);
         if (link is null && state.Options.AcceptsUnknown && replica != state.Options.Replica && replica != 0)
         {
-            // Somebody who joins: where it listens, the members will say.
+            // This may be a joining replica. Its real address comes later, with the membership.
             var where = new TransportPeer(replica, new IPEndPoint(IPAddress.Loopback, 0));
             link = links.FindOrAdd(where, isDialer: false, isPassing: true);
         }

@@ -8,7 +8,6 @@ namespace CoreEngine.IO.Transport;
 /// <summary>Why a frame was refused. In the order of the checks.</summary>
 internal enum FrameFault : byte
 {
-    /// <summary>Nothing is wrong.</summary>
     None = 0,
 
     /// <summary>Shorter than a header or longer than the limit.</summary>
@@ -20,7 +19,7 @@ internal enum FrameFault : byte
     /// <summary>Another layout version.</summary>
     Version,
 
-    /// <summary>A type that has no place here.</summary>
+    /// <summary>The type is not allowed on this connection at this point.</summary>
     Type,
 
     /// <summary>The frame belongs to another cluster.</summary>
@@ -37,7 +36,7 @@ internal enum FrameFault : byte
 }
 
 /// <summary>What a reader accepts.</summary>
-/// <param name="ClusterHash">Expected hash; null: not judged (a hello carries the whole id in its body).</param>
+/// <param name="ClusterHash">The expected hash, or null for a hello, whose body has the full cluster ID.</param>
 /// <param name="BytesMax">Bytes of a whole frame, header included.</param>
 /// <param name="TypeMin">Lowest type accepted.</param>
 /// <param name="TypeMax">Highest type accepted.</param>
@@ -56,7 +55,6 @@ internal readonly record struct FrameRules(ulong? ClusterHash, int BytesMax, byt
 /// <remarks>Pure. The header's checksum is computed with its field zero and covers the body's checksum.</remarks>
 internal static class FrameCodec
 {
-    /// <summary>Bytes of a header.</summary>
     internal const int HeaderBytes = 64;
 
     /// <summary>The layout that this code writes and reads.</summary>
@@ -65,11 +63,13 @@ internal static class FrameCodec
     /// <summary>The first frame of a connection, both ways.</summary>
     internal const byte HelloType = 1;
 
-    /// <summary>Over a standing link, to who dials: it is to move to other sockets, for this side's credentials have
-    /// changed. No protocol's message has it.</summary>
+    /// <summary>
+    /// Asks the dialer to move the link to new sockets, because the sender's credentials have changed. No protocol
+    /// message uses this type.
+    /// </summary>
     internal const byte MoveType = byte.MaxValue - 1;
 
-    /// <summary>Types below belong to the transport.</summary>
+    /// <summary>Lower types belong to the transport.</summary>
     internal const byte MessageTypeMin = 16;
 
     private const int LengthAt = 0;
@@ -87,10 +87,10 @@ internal static class FrameCodec
     internal const int BodyChecksumAt = 52;
     private const int ClusterHashAt = 56;
 
-    /// <summary>The eight bytes that stand for the cluster in every frame.</summary>
+    /// <summary>The hash of the cluster ID that every frame carries.</summary>
     internal static ulong HashOf(ClusterId cluster) => cluster.High ^ BitOperations.RotateLeft(cluster.Low, 32);
 
-    /// <summary>Writes a sealed header for a body of which length and checksum are known.</summary>
+    /// <summary>Writes a header, including its checksum.</summary>
     /// <param name="target">At least <see cref="HeaderBytes"/> bytes.</param>
     internal static void WriteHeader(
         Span<byte> target, in FrameHeader header, int bodyLength, uint bodyChecksum, ulong clusterHash)
@@ -122,7 +122,7 @@ internal static class FrameCodec
         return length >= HeaderBytes && length <= rules.BytesMax;
     }
 
-    /// <summary>Reads and judges a header from outside, before a byte of its body is looked at.</summary>
+    /// <summary>Parses and validates an untrusted header, without reading the body.</summary>
     /// <param name="source">At least <see cref="HeaderBytes"/> bytes.</param>
     /// <param name="header">Meaningful only when the call returns <see cref="FrameFault.None"/>.</param>
     internal static FrameFault ReadHeader(

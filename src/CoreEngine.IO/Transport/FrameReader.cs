@@ -8,21 +8,20 @@ namespace CoreEngine.IO.Transport;
 /// <summary>What a <see cref="FrameReader"/> found.</summary>
 internal enum FrameStatus : byte
 {
-    /// <summary>A frame is not whole yet.</summary>
+    /// <summary>The frame is incomplete.</summary>
     NeedMore = 0,
 
-    /// <summary>A whole, undamaged frame.</summary>
+    /// <summary>A complete frame with valid checksums.</summary>
     Frame,
 
     /// <summary>The bytes are not a frame: the stream cannot be trusted any further.</summary>
     Bad,
 }
 
-/// <summary>Cuts frames from bytes that came from outside; the bytes may lie in any number of pieces.</summary>
+/// <summary>Parses frames from untrusted bytes, which may be split into any number of segments.</summary>
 /// <remarks>
-/// A body in one piece is returned in place; only a body that straddles pieces is copied, into the caller's scratch,
-/// which
-/// grows to at most <see cref="FrameRules.BytesMax"/> and only once the whole body has arrived.
+/// A contiguous body is returned in place. A split body is copied to the caller's scratch buffer, which grows only
+/// after the whole body has arrived, and to at most <see cref="FrameRules.BytesMax"/>.
 /// </remarks>
 internal ref struct FrameReader
 {
@@ -32,7 +31,6 @@ internal ref struct FrameReader
     private readonly FrameRules _rules;
     private ReadOnlySequence<byte> _rest;
 
-    /// <summary>Reads <paramref name="bytes"/> from the start.</summary>
     internal FrameReader(in ReadOnlySequence<byte> bytes, in FrameRules rules, ref byte[] scratch)
     {
         _rest = bytes;
@@ -40,11 +38,11 @@ internal ref struct FrameReader
         _scratch = ref scratch;
     }
 
-    /// <summary>What was not yet cut into frames.</summary>
+    /// <summary>The unparsed bytes.</summary>
     internal readonly ReadOnlySequence<byte> Rest => _rest;
 
     /// <summary>Takes the next frame.</summary>
-    /// <param name="body">Valid until the next call that uses the same scratch, and as long as the bytes stand.</param>
+    /// <param name="body">Valid until the scratch buffer is reused or the input is released.</param>
     /// <param name="fault">Set when the status is <see cref="FrameStatus.Bad"/>.</param>
     internal FrameStatus TryRead(out FrameHeader header, out ReadOnlySpan<byte> body, out FrameFault fault)
     {

@@ -4,16 +4,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Lays one frame, header and body in two parts, into a pipe or a span.</summary>
-/// <remarks>Holds references into the caller's parts for the length of one call; allocates nothing.</remarks>
+/// <summary>Writes one frame, a header and a two-part body, to a pipe or a span without allocating.</summary>
 internal readonly ref struct FrameWriter
 {
     private readonly ReadOnlySpan<byte> _body;
     private readonly ReadOnlySpan<byte> _records;
 
-    /// <summary>
-    /// A frame whose body is <paramref name="body"/> and then <paramref name="records"/>, without a gap.
-    /// </summary>
+    /// <summary>The frame's body is <paramref name="body"/> followed by <paramref name="records"/>.</summary>
     internal FrameWriter(ReadOnlySpan<byte> body, ReadOnlySpan<byte> records)
     {
         Invariant.Holds(body.Length <= Limits.FrameBytesMax - FrameCodec.HeaderBytes);
@@ -22,12 +19,9 @@ internal readonly ref struct FrameWriter
         _records = records;
     }
 
-    /// <summary>Bytes of the whole frame.</summary>
     internal int FrameBytes => FrameCodec.HeaderBytes + _body.Length + _records.Length;
 
-    /// <summary>
-    /// Writes the frame into <paramref name="target"/>, which holds at least <see cref="FrameBytes"/>.
-    /// </summary>
+    /// <summary>Writes the frame to a span of at least <see cref="FrameBytes"/> bytes.</summary>
     internal void WriteTo(Span<byte> target, in FrameHeader header, ulong clusterHash)
     {
         WriteHeader(target, header, clusterHash);

@@ -16,7 +16,7 @@ internal enum HelloRefusal : byte
     /// <summary>The hello did not come in time.</summary>
     Timeout,
 
-    /// <summary>The other side closed before it had said hello.</summary>
+    /// <summary>The peer closed the connection before its hello.</summary>
     Closed,
 
     /// <summary>The other side belongs to another cluster.</summary>
@@ -25,25 +25,25 @@ internal enum HelloRefusal : byte
     /// <summary>The hello is meant for another replica: an address in a configuration is wrong.</summary>
     Misaddressed,
 
-    /// <summary>Nobody by this id is a peer, or the peer that answered is not the one that was called.</summary>
+    /// <summary>The replica ID is not a known peer, or not the one that was dialed.</summary>
     UnknownReplica,
 
-    /// <summary>The lower id dials; this one has the higher.</summary>
+    /// <summary>The peer dialed, but this side is the link's dialer.</summary>
     WrongDirection,
 
     /// <summary>No protocol version is known to both.</summary>
     Version,
 
-    /// <summary>No such lane, or the answer names another.</summary>
+    /// <summary>The lane is unknown, or the reply names another.</summary>
     Lane,
 
-    /// <summary>Belongs to a link that has been given up already.</summary>
+    /// <summary>The hello belongs to a session that has ended.</summary>
     Stale,
 
     /// <summary>The peer holds too many connections.</summary>
     PeerLimit,
 
-    /// <summary>Too many connections have not said hello yet.</summary>
+    /// <summary>Too many handshakes are in flight.</summary>
     HandshakeLimit,
 
     /// <summary>Plaintext from an address that is not loopback.</summary>
@@ -53,15 +53,15 @@ internal enum HelloRefusal : byte
     RefusedByPeer,
 
     /// <summary>
-    /// The replica is remembered under another incarnation: its directory was wiped or formatted anew, and what it had
-    /// acknowledged is forgotten there. It must not vote.
+    /// The peer is known under another incarnation. Its directory was wiped or reformatted, so it has lost what it
+    /// acknowledged and must not vote.
     /// </summary>
     Forgotten,
 
-    /// <summary>The two sides have different numbers of shards; those of one cluster must be alike.</summary>
+    /// <summary>The replicas have different shard counts.</summary>
     Shards,
 
-    /// <summary>The shard that is meant has stopped there, or has not started yet.</summary>
+    /// <summary>The requested shard has stopped or has not started yet.</summary>
     ShardAbsent,
 
     /// <summary>The other side speaks plaintext, this one TLS.</summary>
@@ -73,60 +73,53 @@ internal enum HelloRefusal : byte
     /// <summary>The other side speaks an older TLS only.</summary>
     TlsVersion,
 
-    /// <summary>The TLS handshake failed for a reason that stands beside it.</summary>
+    /// <summary>The TLS handshake failed for another reason, given in the log line.</summary>
     TlsFailed,
 
-    /// <summary>The other side shows no certificate.</summary>
+    /// <summary>The peer presented no certificate.</summary>
     NoCertificate,
 
-    /// <summary>The other side's certificate ends in no root that this side trusts.</summary>
+    /// <summary>The peer's certificate does not chain to a trusted root.</summary>
     CertificateUntrusted,
 
-    /// <summary>The time of the other side's certificate is over.</summary>
     CertificateExpired,
 
-    /// <summary>The time of the other side's certificate has not begun.</summary>
     CertificateNotYetValid,
 
-    /// <summary>The other side's certificate names no replica of this cluster, or not the one that was
-    /// dialled.</summary>
+    /// <summary>The peer's certificate names no replica of this cluster, or not the one dialed.</summary>
     CertificateName,
 
-    /// <summary>The hello claims to be of another replica than the certificate names.</summary>
+    /// <summary>The replica ID in the hello differs from the one in the certificate.</summary>
     CertificateClaim,
 
-    /// <summary>The other side has refused what this one shows.</summary>
+    /// <summary>The peer rejected this side's certificate.</summary>
     CredentialsRefused,
 }
 
-/// <summary>Classifies refusals.</summary>
 internal static class HelloRefusals
 {
-    /// <summary>Whether correctly configured replicas meet it while one stops or both dial at once. It is counted,
-    /// and the dialer logs it only if it persists.</summary>
+    /// <summary>
+    /// Whether the refusal can occur between correctly configured replicas, while one stops or both dial at once. It is
+    /// counted, and the dialer logs it only if it persists.
+    /// </summary>
     internal static bool IsTransient(this HelloRefusal refusal) => refusal
         is HelloRefusal.Closed or HelloRefusal.WrongDirection or HelloRefusal.Stale or HelloRefusal.ShardAbsent;
 }
 
-/// <summary>The first frame of a connection, both ways: who speaks, for which lane, in which versions.</summary>
+/// <summary>The first frame in each direction of a connection, which identifies the sender and the lane.</summary>
 /// <remarks>
-/// Body, little endian: <c>u16 versionMin | u16 versionMax | u8 lane | u8 verdict | u8 shard | u8 shards |
-/// u32 replica | u32 target |
-/// u64 incarnation | 16 B cluster | u64 features | u64 session</c>; a longer body is legal and its tail is ignored.
+/// Body, little endian: <c>u16 versionMin | u16 versionMax | u8 lane | u8 verdict | u8 shard | u8 shards | u32 replica
+/// | u32 target | u64 incarnation | 16 B cluster | u64 features | u64 session</c>. Further bytes are ignored.
 /// </remarks>
-/// <param name="VersionMin">Oldest protocol version spoken.</param>
-/// <param name="VersionMax">Newest protocol version spoken.</param>
-/// <param name="Lane">Which connection of the pair.</param>
-/// <param name="Verdict">In an answer: why the connection is refused, or none.</param>
-/// <param name="Replica">Who speaks.</param>
-/// <param name="Target">Whom the speaker means to reach.</param>
-/// <param name="Incarnation">The speaker's incarnation.</param>
-/// <param name="Cluster">The speaker's cluster.</param>
-/// <param name="Features">Optional abilities; bits unknown to the reader are ignored.</param>
-/// <param name="Session">Chosen by the dialer, alike on both lanes, echoed: lanes of different sessions never
-/// pair.</param>
-/// <param name="Shard">Which shard's link, alike on both sides.</param>
-/// <param name="Shards">So many shards the speaker has.</param>
+/// <param name="VersionMin">The oldest protocol version that the sender supports.</param>
+/// <param name="VersionMax">The newest protocol version that the sender supports.</param>
+/// <param name="Verdict">In a reply, the reason for refusing the connection, if any.</param>
+/// <param name="Replica">The sender's ID.</param>
+/// <param name="Target">The intended receiver's ID.</param>
+/// <param name="Features">Feature bits. Unknown bits are ignored.</param>
+/// <param name="Session">Chosen by the dialer and echoed. Only lanes with the same session ID pair.</param>
+/// <param name="Shard">The shard that the link connects, which is the same on both sides.</param>
+/// <param name="Shards">The sender's shard count.</param>
 internal readonly record struct Hello(
     ushort VersionMin,
     ushort VersionMax,
@@ -141,25 +134,21 @@ internal readonly record struct Hello(
     byte Shard = 0,
     byte Shards = 1)
 {
-    /// <summary>Bytes of the body.</summary>
     internal const int BodyBytes = 56;
 
-    /// <summary>Bytes of the frame.</summary>
     internal const int FrameBytes = FrameCodec.HeaderBytes + BodyBytes;
 
-    /// <summary>Oldest protocol version that this code speaks.</summary>
     internal const ushort OwnVersionMin = 1;
 
-    /// <summary>Newest protocol version that this code speaks.</summary>
     internal const ushort OwnVersionMax = 1;
 
-    /// <summary>In the features: the speaker can move a standing connection to another socket.</summary>
+    /// <summary>Feature bit: the sender can move an established connection to another socket.</summary>
     internal const ulong Moves = 1 << 0;
 
-    /// <summary>In the features: this socket goes on with the lane that stands in the same session.</summary>
+    /// <summary>Feature bit: this socket continues the established lane of the same session.</summary>
     internal const ulong Succeeds = 1 << 1;
 
-    /// <summary>What this side can: connections under TLS are those that must move.</summary>
+    /// <summary>This side's feature bits. Only TLS connections need to move.</summary>
     internal static ulong FeaturesOf(TransportOptions options) => options.Credentials is null ? 0 : Moves;
 
     /// <summary>Writes the whole frame.</summary>
@@ -183,7 +172,7 @@ internal readonly record struct Hello(
         new FrameWriter(body, default).WriteTo(frame, header, FrameCodec.HashOf(Cluster));
     }
 
-    /// <summary>Reads a body whose checksum was right. Values are not judged.</summary>
+    /// <summary>Parses a body whose checksum has been verified. Does not validate the values.</summary>
     internal static bool TryReadBody(ReadOnlySpan<byte> body, out Hello hello)
     {
         hello = default;
@@ -208,7 +197,7 @@ internal readonly record struct Hello(
         return true;
     }
 
-    /// <summary>Judges the hello of a dialer. Whether its replica is a peer is the caller's to know.</summary>
+    /// <summary>Validates a dialer's hello. The caller must check that the sender is a peer.</summary>
     internal HelloRefusal JudgeDialer(TransportOptions options)
     {
         HelloRefusal common = JudgeCommon(options);
@@ -220,7 +209,7 @@ internal readonly record struct Hello(
         return Lane is Lane.Control or Lane.Bulk ? HelloRefusal.None : HelloRefusal.Lane;
     }
 
-    /// <summary>Judges the answer to the hello that this replica sent.</summary>
+    /// <summary>Validates the reply to this replica's hello.</summary>
     internal HelloRefusal JudgeAnswer(TransportOptions options, in Hello sent)
     {
         HelloRefusal common = JudgeCommon(options);

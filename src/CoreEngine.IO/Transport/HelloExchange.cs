@@ -4,9 +4,7 @@ using System.Diagnostics;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>
-/// Sends and receives the first frame of a connection, within a deadline and never more bytes than it needs.
-/// </summary>
+/// <summary>Sends and receives a connection's first frame. Receiving has a deadline and never reads ahead.</summary>
 internal static class HelloExchange
 {
     /// <summary>Sends a hello. The socket is new, so its buffer takes the few bytes at once.</summary>
@@ -31,9 +29,8 @@ internal static class HelloExchange
     }
 
     /// <summary>Receives a hello.</summary>
-    /// <param name="timeout">For the whole frame, however it trickles.</param>
-    /// <param name="fault">What is wrong with the frame, when the result is <see
-    /// cref="HelloRefusal.NotAHello"/>.</param>
+    /// <param name="timeout">Applies to the whole frame, however slowly it arrives.</param>
+    /// <param name="fault">The detail for <see cref="HelloRefusal.NotAHello"/>.</param>
     internal static HelloRefusal Receive(SocketPort port, TimeSpan timeout, out Hello hello, out FrameFault fault)
     {
         FrameRules rules = FrameRules.ForHello;
@@ -42,14 +39,14 @@ internal static class HelloExchange
         long start = Stopwatch.GetTimestamp();
         byte[] frame = new byte[FrameCodec.HeaderBytes];
 
-        // The length comes first and alone: whoever speaks another protocol is sent away by its first four bytes.
+        // Read the length alone first, so that another protocol is rejected after four bytes.
         HelloRefusal refusal = Fill(port, frame.AsMemory(0, sizeof(int)), start, timeout);
         if (refusal != HelloRefusal.None)
         {
             return refusal;
         }
 
-        // The first bytes of a TLS alert or handshake: as a length they are far beyond any frame's.
+        // These bytes start a TLS alert or handshake record. As a length they would exceed the limit.
         if (frame[0] is 21 or 22 && frame[1] == 3)
         {
             return HelloRefusal.SpeaksTls;

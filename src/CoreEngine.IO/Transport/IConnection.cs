@@ -2,76 +2,78 @@ using System;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>One established connection, one lane to one peer, whatever carries its bytes. Never reused.</summary>
+/// <summary>An established connection that carries one lane to one peer. Never reused.</summary>
 /// <remarks>
-/// Links pair it and end it; the thread that said hello calls <see cref="Run"/> and owns the port. The members that
-/// move frames belong to the shard's thread and allocate nothing per frame.
+/// <see cref="PeerLink"/> pairs and closes connections. The handshake thread calls <see cref="Run"/> and owns the port.
+/// Members that move frames belong to the shard's thread and allocate nothing per frame.
 /// </remarks>
 internal interface IConnection
 {
-    /// <summary>The other end.</summary>
     ConnectionIdentity Identity { get; }
 
     /// <summary>True once the connection has ended or is about to. Any thread.</summary>
     bool IsClosed { get; }
 
-    /// <summary>Of the credentials that this side has shown; 0: plaintext. Any thread.</summary>
+    /// <summary>The generation of the credentials that this side presented; 0 for plaintext. Any thread.</summary>
     long Generation => 0;
 
-    /// <summary>The connection goes from one socket to the next. Any thread.</summary>
+    /// <summary>Whether a move to another socket is in progress. Any thread.</summary>
     bool IsMoving => false;
 
-    /// <summary>Bytes queued outbound that the socket has not taken. For tests and figures.</summary>
+    /// <summary>Unsent bytes, for tests and metrics.</summary>
     long QueuedBytes { get; }
 
-    /// <summary>True when <see cref="TryRead"/> is worth a call. Shard's thread.</summary>
+    /// <summary>Whether <see cref="TryRead"/> may make progress. Shard's thread.</summary>
     bool Waiting { get; }
 
-    /// <summary>Carries bytes until the connection ends; returns when nobody uses the port any more: the caller
-    /// releases it, and lets go.</summary>
+    /// <summary>
+    /// Blocks until the connection has ended and its port is unused. The caller then releases the port and calls
+    /// <see cref="LetGo"/>.
+    /// </summary>
     void Run();
 
-    /// <summary>One of its two users, who runs it and the shard behind its link, will not touch it again. The second
-    /// call gives its memory to the next connection. Any thread.</summary>
+    /// <summary>
+    /// Drops one of two references: that of the thread that runs the connection, or the shard's. The second call
+    /// returns the buffers to their pool. Any thread.
+    /// </summary>
     void LetGo();
 
-    /// <summary>Ends the connection and, with it, the link. Any thread, any number of times.</summary>
+    /// <summary>Closes the connection and its link. Idempotent; any thread.</summary>
     /// <param name="reason">Logged by the first call.</param>
     void Close(string reason);
 
-    /// <summary>Goes on over another socket, whose hellos are done, without losing or doubling a byte. Any
-    /// thread.</summary>
-    /// <param name="port">The connection's, unless the answer is false.</param>
-    /// <param name="answer">Tells the dialer that it may move, and whether that was possible; null: this side has
-    /// dialled, and moves first.</param>
-    /// <returns>False when it has ended, moves already or cannot move.</returns>
+    /// <summary>Continues on a new, handshaken socket without losing or duplicating a byte. Any thread.</summary>
+    /// <param name="port">Owned by the connection if the call succeeds.</param>
+    /// <param name="answer">
+    /// Sends the accepting hello to the dialer. Null if this side dialed, and so moves first.
+    /// </param>
+    /// <returns>False if the connection has ended, is already moving or cannot move.</returns>
     bool TryMoveTo(SocketPort port, Func<bool>? answer) => false;
 
     /// <summary>Queues a frame. Shard's thread.</summary>
     /// <returns>False when it does not fit or the connection has ended; nothing was queued.</returns>
     bool TryWrite(in FrameWriter frame, in FrameHeader header, ulong clusterHash);
 
-    /// <summary>Pushes out what was queued; never waits. Shard's thread.</summary>
+    /// <summary>Sends the queued frames without blocking. Shard's thread.</summary>
     /// <returns>False when the connection has ended.</returns>
     bool Flush();
 
-    /// <summary>Cuts the next frame from what has arrived. Shard's thread.</summary>
+    /// <summary>Parses the next received frame. Shard's thread.</summary>
     /// <param name="body">Valid until the next call.</param>
     FrameStatus TryRead(out FrameHeader header, out ReadOnlySpan<byte> body, out FrameFault fault);
 
-    /// <summary>A bad frame was seen: nothing that has arrived counts any more. Shard's thread.</summary>
+    /// <summary>Discards all remaining input, after a bad frame. Shard's thread.</summary>
     void Poison();
 }
 
-/// <summary>Makes the connections of one transport: what carries their bytes is its choice.</summary>
+/// <summary>Creates a transport's connections, and so chooses how their I/O is done.</summary>
 internal interface IConnectionMaker
 {
-    /// <summary>Takes over a port whose hellos are done; the caller runs the connection, then releases the port.
-    /// Any thread.</summary>
+    /// <summary>Wraps a handshaken port. The caller runs the connection, then releases the port. Any thread.</summary>
     IConnection Make(TransportState state, PeerLink link, SocketPort port, ConnectionIdentity identity);
 }
 
-/// <summary>Connections that threads of their own carry through pipes: the way that works everywhere.</summary>
+/// <summary>Creates portable connections, which use dedicated threads and pipes.</summary>
 internal sealed class PipeConnections : IConnectionMaker
 {
     internal static readonly PipeConnections Instance = new();

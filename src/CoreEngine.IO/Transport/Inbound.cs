@@ -8,13 +8,11 @@ using System.Threading.Tasks;
 namespace CoreEngine.IO.Transport;
 
 /// <summary>
-/// The way in of one connection: a receive thread fills a bounded pipe, the shard's thread cuts frames from it.
+/// One connection's input: a receive thread fills a bounded pipe, and the shard parses frames from it.
 /// </summary>
 /// <remarks>
-/// The receive thread waits when the shard lags by more than the bound, and the kernel then stops the peer. An idle
-/// turn costs
-/// the shard one read of <see cref="Waiting"/>. <see cref="Waiting"/> and <see cref="TryRead"/> belong to the shard's
-/// thread.
+/// The receive thread blocks while the pipe is full, and TCP flow control then stops the peer. An idle turn costs the
+/// shard one read of <see cref="Waiting"/>. That and <see cref="TryRead"/> belong to the shard's thread.
 /// </remarks>
 internal sealed class Inbound
 {
@@ -26,20 +24,18 @@ internal sealed class Inbound
     private readonly Signal _resumed = new();
     private readonly Action _resume;
 
-    /// <summary>The unread rest of what the pipe handed out; meaningful while <see cref="_held"/>.</summary>
+    /// <summary>The unparsed part of the pipe's last read result. Valid while <see cref="_held"/>.</summary>
     private ReadOnlySequence<byte> _window;
     private byte[] _scratch = [];
     private bool _held;
 
-    /// <summary>A bad frame was seen: nothing after it counts.</summary>
+    /// <summary>Set after a bad frame; all later input is ignored.</summary>
     private bool _poisoned;
 
-    /// <summary>1 when bytes were flushed since the shard last took notice.</summary>
+    /// <summary>1 if bytes were flushed to the pipe since the shard last cleared this flag.</summary>
     private int _arrived;
     private volatile bool _closed;
 
-    /// <param name="state">Of the transport.</param>
-    /// <param name="pipe">Empty, and bounded.</param>
     internal Inbound(TransportState state, Pipe pipe)
     {
         _state = state;
@@ -48,15 +44,13 @@ internal sealed class Inbound
         _pipe = pipe;
     }
 
-    /// <summary>Bytes received. The receive thread's.</summary>
+    /// <summary>Bytes received on all ports, for the <see cref="MovePoint"/>. Receive thread only.</summary>
     internal ulong Received { get; private set; }
 
-    /// <summary>True when <see cref="TryRead"/> is worth a call.</summary>
+    /// <summary>Whether <see cref="TryRead"/> may make progress.</summary>
     internal bool Waiting => (_held || Volatile.Read(ref _arrived) != 0) && !_poisoned;
 
-    /// <summary>
-    /// The receive thread: moves bytes from the socket into the pipe until either side ends the connection.
-    /// </summary>
+    /// <summary>The receive thread's loop: copies from the socket to the pipe until either side closes.</summary>
     internal void RunReceiver(SocketPort port)
     {
         PipeWriter writer = _pipe.Writer;
@@ -73,7 +67,7 @@ internal sealed class Inbound
             writer.Advance(count);
             ValueTask<FlushResult> flushing = writer.FlushAsync();
 
-            // First the bytes, then the flag, then the call: the shard that clears the flag sees the bytes.
+            // Publish the bytes, set the flag, then wake, so that a shard that clears the flag sees the bytes.
             Interlocked.Exchange(ref _arrived, 1);
             _state.Options.Wake();
             if (WaitFor(flushing).IsCanceled)
@@ -90,7 +84,7 @@ internal sealed class Inbound
         _pipe.Writer.CancelPendingFlush();
     }
 
-    /// <summary>Nothing that came after a bad frame will be read. Shard's thread only.</summary>
+    /// <summary>Ignores all further input, after a bad frame. Shard's thread only.</summary>
     internal void Poison() => _poisoned = true;
 
     /// <summary>Takes the next frame.</summary>
@@ -109,8 +103,7 @@ internal sealed class Inbound
                     return status;
                 }
 
-                // All frames of this window were used by now: what remains is the start of one, and was seen to its
-                // end.
+                // At most a partial frame remains. Mark it as examined, so that the next read needs more bytes.
                 _pipe.Reader.AdvanceTo(_window.Start, _window.End);
                 _held = false;
                 _window = default;

@@ -5,17 +5,16 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>The links of one transport; members come and go while it runs. Any thread; readers take no lock.</summary>
+/// <summary>One transport's links, which change with membership. Thread-safe; reads take no lock.</summary>
 internal sealed class LinkTable(TransportState state)
 {
     private readonly Lock _gate = new();
     private readonly Prng _chance = new(state.Options.Seed);
     private PeerLink[] _links = [];
 
-    /// <summary>All links as of now.</summary>
+    /// <summary>An immutable snapshot of the links.</summary>
     internal PeerLink[] All => Volatile.Read(ref _links);
 
-    /// <summary>The link to a replica; null when there is none.</summary>
     internal PeerLink? Find(uint replica)
     {
         foreach (PeerLink link in All)
@@ -29,11 +28,7 @@ internal sealed class LinkTable(TransportState state)
         return null;
     }
 
-    /// <summary>The link to a replica, made when there is none yet.</summary>
-    /// <param name="peer">The other end.</param>
-    /// <param name="isDialer">This side dials.</param>
-    /// <param name="isPassing">Nobody counts on it yet.</param>
-    /// <returns>Null when there are as many as may be.</returns>
+    /// <summary>Finds or creates the link to a peer; null if the table is full.</summary>
     internal PeerLink? FindOrAdd(TransportPeer peer, bool isDialer, bool isPassing = false)
     {
         lock (_gate)
@@ -48,7 +43,7 @@ internal sealed class LinkTable(TransportState state)
                 return null;
             }
 
-            // The high half tells one process of a dialer from the next, even under one seed; the low half counts.
+            // The high half identifies the dialing process, even if seeds repeat; the low half counts sessions.
             ulong process = new Prng(_chance.Next() ^ (ulong)Stopwatch.GetTimestamp()).Next();
             ulong firstSession = (process & 0xFFFF_FFFF_0000_0000) | 1;
             var link = new PeerLink(state, peer, firstSession, isDialer) { IsPassing = isPassing };
@@ -57,7 +52,7 @@ internal sealed class LinkTable(TransportState state)
         }
     }
 
-    /// <summary>Shard's thread: as <see cref="FindOrAdd"/>, in the place of one on whom nobody counts.</summary>
+    /// <summary>Shard's thread: adds a link after evicting an idle non-member's link; null if there is none.</summary>
     internal PeerLink? MakeRoom(TransportPeer peer, bool isDialer)
     {
         foreach (PeerLink link in All)
@@ -71,7 +66,7 @@ internal sealed class LinkTable(TransportState state)
         return null;
     }
 
-    /// <summary>Shard's thread: gives up a link that is down and on which nobody counts.</summary>
+    /// <summary>Shard's thread: removes the link if it is down and its peer is not a member.</summary>
     internal bool TryRemove(PeerLink link)
     {
         lock (_gate)

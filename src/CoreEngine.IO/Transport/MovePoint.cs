@@ -4,14 +4,14 @@ using System.Diagnostics;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>The first word on a socket to which a connection moves: how many bytes of this lane came before it. Who
-/// receives has read as many, or the old socket broke.</summary>
+/// <summary>
+/// The first value on a socket that a connection moves to: the number of bytes sent on the lane so far. If the receiver
+/// has read a different number, the old socket lost data.
+/// </summary>
 internal static class MovePoint
 {
-    /// <summary>Its length.</summary>
     internal const int Bytes = sizeof(ulong);
 
-    /// <summary>The bytes to send.</summary>
     internal static byte[] Encode(ulong before)
     {
         byte[] word = new byte[Bytes];
@@ -19,14 +19,12 @@ internal static class MovePoint
         return word;
     }
 
-    /// <summary>The count that the peer sent.</summary>
     internal static ulong Decode(ReadOnlySpan<byte> word) => BinaryPrimitives.ReadUInt64LittleEndian(word);
 
-    /// <summary>Says it; a new socket takes the few bytes at once.</summary>
-    /// <returns>False when the socket has ended.</returns>
+    /// <summary>Sends the move point, which fits a new socket's buffer; false if the socket has ended.</summary>
     internal static bool TrySay(SocketPort port, ulong before) => port.SendNow(Encode(before)) == Bytes;
 
-    /// <summary>Hears it, and compares.</summary>
+    /// <summary>Receives the move point, and returns whether it arrived in time and matches.</summary>
     internal static bool TryHear(SocketPort port, ulong expected, TimeSpan timeout)
     {
         long start = Stopwatch.GetTimestamp();

@@ -3,15 +3,10 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>
-/// The three socket calls that the base library does not offer: a send that never waits on a blocking socket, and a
-/// bare receive.
-/// </summary>
+/// <summary>Direct socket calls, chiefly a non-blocking send on a blocking socket, which .NET lacks.</summary>
 /// <remarks>
-/// An asynchronous call would turn the socket non-blocking for good, and every blocking receive would then sleep
-/// behind the
-/// runtime's poll thread: one more wake-up per message. The handle is held by the marshaller for the length of each
-/// call.
+/// One asynchronous .NET call would make the socket non-blocking permanently. Blocking receives would then wait behind
+/// the runtime's poll thread, at one more wake-up per message. The marshaller holds the handle during each call.
 /// </remarks>
 internal static partial class NativeMethods
 {
@@ -19,7 +14,7 @@ internal static partial class NativeMethods
     private const int NoSignal = 0x4000;
     private const int ShutdownBoth = 2;
 
-    /// <summary>Hands over what the socket takes without waiting.</summary>
+    /// <summary>Sends without blocking.</summary>
     /// <returns>Bytes taken; negative: failed, see <see cref="Marshal.GetLastPInvokeError"/>.</returns>
     internal static unsafe nint SendNow(SafeHandle socket, ReadOnlySpan<byte> bytes)
     {
@@ -30,7 +25,7 @@ internal static partial class NativeMethods
         }
     }
 
-    /// <summary>Hands over some bytes, waiting until the socket takes at least one.</summary>
+    /// <summary>Sends some bytes, blocking until the socket accepts at least one.</summary>
     internal static unsafe nint SendBlocking(SafeHandle socket, ReadOnlySpan<byte> bytes)
     {
         // As above.
@@ -51,7 +46,7 @@ internal static partial class NativeMethods
         }
     }
 
-    /// <summary>Ends both directions: calls that wait on the socket return.</summary>
+    /// <summary>Ends both directions and unblocks pending calls.</summary>
     internal static int Shutdown(SafeHandle socket) => Shutdown(socket, ShutdownBoth);
 
     [LibraryImport("libc", EntryPoint = "send", SetLastError = true)]

@@ -7,17 +7,12 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>
-/// The way out of one connection: a bounded pipe, emptied by the shard's own thread as long as the socket takes
-/// bytes.
-/// </summary>
+/// <summary>One connection's send queue: a bounded pipe that the shard drains while the socket has space.</summary>
 /// <remarks>
-/// The pipe's read side has one owner at a time, held in one word. The shard takes it at a flush and sends without
-/// waiting; only
-/// when the socket is full does it hand the ownership to the sender's thread, which may wait. So the usual frame
-/// crosses no
-/// thread, and the shard never blocks. When the connection ends the sender's thread keeps the ownership for good.
-/// <see cref="TryWrite"/> and <see cref="Flush"/> belong to the shard's thread.
+/// The pipe's reader has one owner at a time, recorded in <see cref="_owner"/>. The shard takes ownership to flush
+/// without blocking, and passes it to the send thread, which may block, if the socket fills. So most frames cross no
+/// thread. When the connection ends, the send thread keeps ownership permanently. <see cref="TryWrite"/> and
+/// <see cref="Flush"/> belong to the shard's thread.
 /// </remarks>
 internal sealed class Outbound
 {
@@ -26,7 +21,7 @@ internal sealed class Outbound
     private const int WithSender = 2;
     private const int Retired = 3;
 
-    /// <summary>What one flush sends on the shard's thread at most; beyond, the sender's thread goes on.</summary>
+    /// <summary>The most that one flush sends on the shard's thread; the send thread takes the rest.</summary>
     private const int InlineBytesMax = 1024 * 1024;
 
     private readonly Pipe _pipe;
@@ -37,24 +32,21 @@ internal sealed class Outbound
     /// <summary>Written by the shard, not yet flushed. Shard's thread only.</summary>
     private long _staged;
 
-    /// <summary>Flushed, not yet taken by the socket. Staged + unsent &lt;= bytesMax. Falls in any thread.</summary>
+    /// <summary>Bytes flushed but not yet sent. Staged + unsent &lt;= bytesMax. Updated atomically.</summary>
     private long _unsent;
 
     private int _owner;
     private volatile bool _closed;
 
-    /// <summary>Where bytes go. Written by the owner.</summary>
+    /// <summary>The port being written. Only the owner changes it.</summary>
     private volatile SocketPort _port;
 
-    /// <summary>Where they go as soon as the owner has looked; null: nowhere else.</summary>
+    /// <summary>The port that the owner must move to next, or null.</summary>
     private volatile SocketPort? _next;
 
-    /// <summary>Bytes that sockets have taken. The owner's.</summary>
+    /// <summary>Bytes sent on all ports, for the <see cref="MovePoint"/>. Owner only.</summary>
     private ulong _sent;
 
-    /// <summary>
-    /// A queue of at most <paramref name="bytesMax"/> bytes in an empty pipe.
-    /// </summary>
     internal Outbound(TransportState state, SocketPort port, int bytesMax, Pipe pipe)
     {
         _state = state;
@@ -63,14 +55,12 @@ internal sealed class Outbound
         _pipe = pipe;
     }
 
-    /// <summary>Bytes that wait. For tests and metrics, from any thread.</summary>
+    /// <summary>Unsent bytes, for tests and metrics. Any thread.</summary>
     internal long QueuedBytes => Volatile.Read(ref _staged) + Volatile.Read(ref _unsent);
 
-    /// <summary>Where bytes go now.</summary>
     internal SocketPort Port => _port;
 
-    /// <summary>Queues a frame.</summary>
-    /// <returns>False when it does not fit or the connection has ended; nothing was queued.</returns>
+    /// <summary>Queues a frame; false if it does not fit or the connection has ended.</summary>
     internal bool TryWrite(in FrameWriter frame, in FrameHeader header, ulong clusterHash)
     {
         if (_closed || _staged + Volatile.Read(ref _unsent) + frame.FrameBytes > _bytesMax)
@@ -83,9 +73,7 @@ internal sealed class Outbound
         return true;
     }
 
-    /// <summary>
-    /// Sends what was queued, as far as the socket takes it at once; the rest goes on without the shard.
-    /// </summary>
+    /// <summary>Sends queued bytes without blocking, and leaves the rest to the send thread.</summary>
     /// <returns>False when the connection has ended.</returns>
     internal bool Flush()
     {
@@ -94,7 +82,7 @@ internal sealed class Outbound
             return true;
         }
 
-        // Counted before it is visible: the sender must never take off more than was put on.
+        // Count the bytes before publishing them, so that the send thread never makes the count negative.
         Interlocked.Add(ref _unsent, _staged);
         _staged = 0;
         Invariant.Holds(Volatile.Read(ref _unsent) <= _bytesMax);
@@ -103,7 +91,7 @@ internal sealed class Outbound
 
         if (Interlocked.CompareExchange(ref _owner, WithShard, Free) != Free)
         {
-            // The sender's thread is at work and looks again before it leaves.
+            // The send thread owns the pipe, and checks it again after releasing it.
             return !_closed;
         }
 
@@ -125,8 +113,7 @@ internal sealed class Outbound
         return sent > 0;
     }
 
-    /// <summary>The sender's thread: sends what the shard could not, until the connection has ended.</summary>
-    /// <returns>When nobody will touch the port's sending side again.</returns>
+    /// <summary>The send thread's loop. When it returns, no thread will send on the port again.</summary>
     internal void RunSender(Action broken)
     {
         while (true)
@@ -146,8 +133,7 @@ internal sealed class Outbound
         }
     }
 
-    /// <summary>Goes on over another port behind the last byte that this one has taken. Any thread; not again before
-    /// that is done.</summary>
+    /// <summary>Continues the byte stream on another port. Any thread; one move at a time.</summary>
     internal void MoveTo(SocketPort port)
     {
         Invariant.Holds(_next is null);
@@ -162,8 +148,8 @@ internal sealed class Outbound
         _signal.Set();
     }
 
-    /// <summary>Sends until the pipe is empty and gives the ownership back.</summary>
-    /// <returns>False when the connection broke; the ownership stays here then.</returns>
+    /// <summary>Sends until the pipe is empty, then releases ownership.</summary>
+    /// <returns>False if the connection broke; ownership is then kept.</returns>
     private bool SendAll()
     {
         do
@@ -180,9 +166,7 @@ internal sealed class Outbound
         return true;
     }
 
-    /// <summary>
-    /// True when the sender's thread holds the ownership; else the shard is inside, and signals when it leaves.
-    /// </summary>
+    /// <summary>Takes ownership permanently. Fails while the shard has it; the shard signals on leaving.</summary>
     private bool TryRetire()
     {
         if (Volatile.Read(ref _owner) == WithSender)
@@ -203,7 +187,7 @@ internal sealed class Outbound
         long moved = 0;
         while (wait || moved < InlineBytesMax)
         {
-            // What an earlier send has taken goes first: encrypted bytes for which the socket had no room.
+            // First send any ciphertext left over from an earlier send.
             int pushed = _port.Push(wait);
             if (pushed <= 0)
             {
@@ -232,7 +216,7 @@ internal sealed class Outbound
             bool empty = taken == buffer.Length;
             SequencePosition sent = buffer.GetPosition(taken);
 
-            // Examined up to what was sent only: the next read returns the rest at once.
+            // Mark only the sent bytes as examined, so that the next read returns the rest at once.
             reader.AdvanceTo(sent, sent);
             Interlocked.Add(ref _unsent, -taken);
             _sent += (ulong)taken;
@@ -246,7 +230,7 @@ internal sealed class Outbound
         return 0;
     }
 
-    /// <summary>Ends the old port behind its last byte, and begins at the next.</summary>
+    /// <summary>Half-closes the old port and sends the move point on the new one.</summary>
     private bool TryMove(SocketPort next)
     {
         SocketPort old = _port;
@@ -257,7 +241,7 @@ internal sealed class Outbound
         return MovePoint.TrySay(next, _sent);
     }
 
-    /// <summary>The first bytes that stand together; the sequence may begin with an empty piece.</summary>
+    /// <summary>The sequence's first non-empty segment.</summary>
     private static ReadOnlyMemory<byte> FirstPiece(in ReadOnlySequence<byte> buffer)
     {
         foreach (ReadOnlyMemory<byte> piece in buffer)

@@ -5,19 +5,18 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Both lanes of one life of a link.</summary>
+/// <summary>The two connections of one link session.</summary>
 internal sealed class LinkLanes(IConnection control, IConnection bulk)
 {
-    /// <summary>The connection of a lane.</summary>
     internal IConnection this[Lane lane] => lane == Lane.Control ? control : bulk;
 
-    /// <summary>The peer's incarnation, alike on both.</summary>
+    /// <summary>The peer's incarnation, which is the same on both lanes.</summary>
     internal ulong Incarnation => control.Identity.Incarnation;
 
-    /// <summary>The shard uses them, and lets go of them. Under the link's gate.</summary>
+    /// <summary>Whether the shard has adopted these lanes, and so must release them. Under the link's gate.</summary>
     internal bool IsAdopted { get; set; }
 
-    /// <summary>The shard will not touch them again.</summary>
+    /// <summary>Releases the shard's reference to both connections.</summary>
     internal void LetGo()
     {
         control.LetGo();
@@ -25,35 +24,46 @@ internal sealed class LinkLanes(IConnection control, IConnection bulk)
     }
 }
 
-/// <summary>The link to one peer: pairs its two connections, and takes both down when either ends.</summary>
+/// <summary>The link to one peer: pairs its two connections, and closes both when either ends.</summary>
 /// <remarks>
-/// Lanes pair only when session and incarnation agree, so a connection of an earlier life can never stand beside one
-/// of this
-/// life. The shard sees a life of the link only between the two events that it takes with <see cref="TryTakeEvent"/>.
+/// A session is one period of being connected. Lanes pair only if their session ID and incarnation match, so old and
+/// new connections never mix. The shard sees a session only between its up and down events from
+/// <see cref="TryTakeEvent"/>.
 /// </remarks>
 internal sealed class PeerLink
 {
     private readonly TransportState _state;
     private readonly Lock _gate = new();
+
+    /// <summary>The installed connections by lane; all have one session ID and incarnation. Under the gate.</summary>
     private readonly IConnection?[] _lanes = new IConnection?[2];
+
+    /// <summary>
+    /// On the dialer, the session ID to dial, incremented whenever the lanes are taken down. On the accepting side, the
+    /// ID last installed, or 0. Under the gate.
+    /// </summary>
     private ulong _session;
+
+    /// <summary>The session ID at which this side starts whenever it becomes the dialer.</summary>
     private readonly ulong _firstSession;
+
     private TransportPeer _peer;
     private bool _isDialer;
     private bool _mustAsk;
     private int _isAsked;
     private bool _isPassing;
+
+    /// <summary>Set permanently when the link leaves the table; no lane is installed afterwards.</summary>
     private bool _isRetired;
+
     private bool _isReversed;
 
-    /// <summary>When the peer first dialed out of turn since this side last reached it, or 0.</summary>
+    /// <summary>The timestamp of the peer's first wrong-direction dial since this side last reached it, or 0.</summary>
     private long _calledAt;
 
     /// <summary>Both lanes, or null when the link is down. Written under the gate.</summary>
     private LinkLanes? _current;
 
-    /// <summary>A link that is down.</summary>
-    /// <param name="firstSession">Number of the first session that this side dials.</param>
     internal PeerLink(TransportState state, TransportPeer peer, ulong firstSession, bool isDialer)
     {
         _state = state;
@@ -66,55 +76,55 @@ internal sealed class PeerLink
 
     internal ConnectionSlots Accepted { get; }
 
+    /// <summary>Whether both lanes have ever been connected at once.</summary>
     internal bool HasBeenUp { get; private set; }
 
-    /// <summary>The other end. Set when it has moved: the next attempt to dial goes there.</summary>
+    /// <summary>The peer's ID and address. A new address takes effect at the next dial.</summary>
     internal TransportPeer Peer
     {
         get => Volatile.Read(ref _peer);
         set => Volatile.Write(ref _peer, value);
     }
 
-    /// <summary>True when this side dials: its id is the lower, or it joins and the other side may not know
-    /// it.</summary>
+    /// <summary>Whether this side dials: it has the lower ID, or the peer may not know this replica.</summary>
     internal bool IsDialer => Volatile.Read(ref _isDialer);
 
     /// <summary>This side should dial, but accepts the peer's connections until the link ends.</summary>
     internal bool IsReversed => Volatile.Read(ref _isReversed);
 
-    /// <summary>Counts the pairs of dialers that this link has had: one of an earlier pair ends.</summary>
+    /// <summary>The generation of the current pair of dialers. Dialers of an earlier generation exit.</summary>
     internal int Dialers { get; private set; }
 
-    /// <summary>Nobody counts on the other side: a stranger that has dialled, or a member that has left. It is not
-    /// dialled, and its place is free once the link is down.</summary>
+    /// <summary>
+    /// Whether the peer is a non-member that dialed in, or a removed member. Such a peer is not dialed, and its link
+    /// may be removed once it is down.
+    /// </summary>
     internal bool IsPassing
     {
         get => Volatile.Read(ref _isPassing);
         set => Volatile.Write(ref _isPassing, value);
     }
 
-    /// <summary>
-    /// What the shard uses: set and cleared by <see cref="TryTakeEvent"/> alone. Shard's thread only.
-    /// </summary>
+    /// <summary>The lanes that the shard uses; <see cref="TryTakeEvent"/> changes them. Shard's thread only.</summary>
     internal LinkLanes? Adopted { get; private set; }
 
-    /// <summary>Both lanes stand. Any thread.</summary>
+    /// <summary>Whether both lanes are connected. Any thread.</summary>
     internal bool IsUp => Volatile.Read(ref _current) is not null;
 
-    /// <summary>Who dials is to be asked to move. Set by the renewal, cleared by the shard when it has asked.</summary>
+    /// <summary>Whether the shard must send a move request to the dialer. Cleared once it is queued.</summary>
     internal bool MustAsk
     {
         get => Volatile.Read(ref _mustAsk);
         set => Volatile.Write(ref _mustAsk, value);
     }
 
-    /// <summary>The other side has asked this one to move.</summary>
+    /// <summary>Records a move request from the peer.</summary>
     internal void Asked() => Volatile.Write(ref _isAsked, 1);
 
-    /// <summary>True once for what was <see cref="Asked"/>.</summary>
+    /// <summary>Returns and clears the peer's pending move request.</summary>
     internal bool TakeAsked() => Interlocked.Exchange(ref _isAsked, 0) != 0;
 
-    /// <summary>The connection of a lane, from its hello on; null: none.</summary>
+    /// <summary>The connection installed for a lane, or null.</summary>
     internal IConnection? Standing(Lane lane)
     {
         lock (_gate)
@@ -123,7 +133,9 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>The connection that a dialer means to move; null when it is another's.</summary>
+    /// <summary>
+    /// The connection that a dialer's hello wants to move; null unless session and incarnation match.
+    /// </summary>
     internal IConnection? Standing(in Hello hello)
     {
         IConnection? standing = IsDialer ? null : Standing(hello.Lane);
@@ -132,11 +144,11 @@ internal sealed class PeerLink
             : null;
     }
 
-    /// <summary>A lane shows older credentials.</summary>
+    /// <summary>Whether either lane uses credentials older than this generation.</summary>
     internal bool IsOlderThan(long generation) =>
         Standing(Lane.Control)?.Generation < generation || Standing(Lane.Bulk)?.Generation < generation;
 
-    /// <summary>Takes the link down when a lane shows older credentials: who dials, dials again at once.</summary>
+    /// <summary>Takes the link down, to be redialed, if it uses credentials older than this generation.</summary>
     internal bool TryRenew(long generation)
     {
         lock (_gate)
@@ -151,7 +163,7 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>The other side knows this one by now, and its id is the lower: it dials from here on.</summary>
+    /// <summary>Stops dialing and closes the dialed lanes, so that the peer can connect instead.</summary>
     internal void Yield()
     {
         lock (_gate)
@@ -165,8 +177,10 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>Stops dialing if the peer has been calling for longer than this side needs to connect. The peer is
-    /// then running, but not at the address known here.</summary>
+    /// <summary>
+    /// Stops dialing if the peer has been dialing in for longer than this side needs to connect. The peer is then
+    /// running, but not at the address known here.
+    /// </summary>
     /// <returns>Whether to accept the peer's connection.</returns>
     internal bool TryReverse()
     {
@@ -201,8 +215,7 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>This side knows the address of the other one by now, and dials from here on.</summary>
-    /// <returns>False when it did already.</returns>
+    /// <summary>Makes this side the dialer; false if it already is.</summary>
     internal bool TryBecomeDialer()
     {
         lock (_gate)
@@ -221,15 +234,14 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>A dialer asks before every attempt whether there is to be one.</summary>
-    /// <param name="number">Of its pair.</param>
+    /// <summary>Whether a dialer of this generation should make another attempt.</summary>
     internal bool MayDial(int number)
     {
         lock (_gate)
         {
             if (IsPassing && _isDialer)
             {
-                // Ends the other lane's dialer too, and a lane that stands alone: they would wait for this one.
+                // Also stop the other lane's dialer and close a lone lane, which would wait for this one forever.
                 TakeDown("the peer left the cluster");
                 Volatile.Write(ref _isDialer, false);
             }
@@ -238,7 +250,7 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>Shard's thread: gives the link up for good, if nobody counts on it and nothing of it stands.</summary>
+    /// <summary>Shard's thread: permanently retires a non-member's link if it has no connections.</summary>
     internal bool TryRetire()
     {
         lock (_gate)
@@ -250,7 +262,7 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>The session to dial next.</summary>
+    /// <summary>The session ID to dial next.</summary>
     internal ulong Session
     {
         get
@@ -262,8 +274,8 @@ internal sealed class PeerLink
         }
     }
 
-    /// <summary>Makes a connection a lane of this link. What stands in its way is closed: the newer one wins.</summary>
-    /// <returns>False when it belongs to a life that is over; the caller lets go of it.</returns>
+    /// <summary>Installs a connection as a lane, closing any older connections that conflict with it.</summary>
+    /// <returns>False if it is stale or the link is closing; the caller must still release its own reference.</returns>
     internal bool TryInstall(IConnection connection, bool isDialed)
     {
         ConnectionIdentity identity = connection.Identity;
@@ -307,7 +319,7 @@ internal sealed class PeerLink
         return true;
     }
 
-    /// <summary>Takes the whole link down when the connection is one of its lanes.</summary>
+    /// <summary>Takes the link down if the closed connection is one of its lanes.</summary>
     internal void Closed(IConnection connection)
     {
         lock (_gate)
@@ -323,16 +335,14 @@ internal sealed class PeerLink
         _state.Options.Wake();
     }
 
-    /// <summary>The transport has ended: the shard takes no change any more.</summary>
+    /// <summary>Releases the adopted lanes when the transport is disposed.</summary>
     internal void LetGo()
     {
         Adopted?.LetGo();
         Adopted = null;
     }
 
-    /// <summary>
-    /// Takes the next change: down when the life that the shard knows is over, then up when there is a new one.
-    /// </summary>
+    /// <summary>Returns the next event: down if the adopted session has ended, then up if there is a new one.</summary>
     internal bool TryTakeEvent(out LinkEvent change)
     {
         LinkLanes? current = Volatile.Read(ref _current);
@@ -366,13 +376,14 @@ internal sealed class PeerLink
     }
 
     /// <summary>
-    /// A dialer knows its session; on the other side an older number of the same dialing process is stale.
+    /// Whether a session ID is outdated. The dialer accepts only its current ID. The accepting side rejects lower IDs
+    /// from the same dialing process, which the high 32 bits identify.
     /// </summary>
     internal bool IsStale(ulong session)
     {
         lock (_gate)
         {
-            // Judged only against a life that stands: a restarted dialer whose numbers begin anew is never locked out.
+            // Compare only with a connected session, so that a restarted dialer is never locked out.
             bool stands = _lanes[0] is not null || _lanes[1] is not null;
             return IsDialer
                 ? session != _session

@@ -6,16 +6,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>
-/// The transport over TCP with System.IO.Pipelines: two connections per pair of replicas, TLS 1.3 or, on loopback,
-/// plaintext.
-/// </summary>
+/// <summary>The portable TCP transport, built on System.IO.Pipelines, with two connections per peer.</summary>
 /// <remarks>
-/// Made, then <see cref="Start"/>ed, once. The shard sees a link only between the two events that it takes from
-/// <see cref="TryReceiveEvent"/>: before the first it sends and receives nothing there, after the second nothing more.
-/// The members of <see cref="ITransport"/> belong to the shard's thread and allocate nothing per frame; <see
-/// cref="Counters"/> and
-/// <see cref="IDisposable.Dispose"/> may be called from any.
+/// Call <see cref="Start"/> once. The shard can use a link only between its up and down events from
+/// <see cref="TryReceiveEvent"/>. The members of <see cref="ITransport"/> belong to the shard's thread and allocate
+/// nothing per frame. Any thread may use <see cref="Counters"/> and <see cref="IDisposable.Dispose"/>.
 /// </remarks>
 internal sealed class PipeTransport : ITransport
 {
@@ -28,19 +23,17 @@ internal sealed class PipeTransport : ITransport
     private Prng _chance = new(0);
     private readonly int[] _cursors = new int[2];
 
-    /// <summary>Lives that are over, of which the shard may still read the last body.</summary>
+    /// <summary>Ended sessions, kept until the shard can no longer be using their last frame body.</summary>
     private readonly List<LinkLanes> _past = [];
     private readonly Acceptor? _shared;
     private Acceptor? _acceptor;
     private bool _disposed;
     private int _controlStreak;
 
-    /// <summary>Checks the options; opens nothing.</summary>
-    /// <param name="options">What it is to do.</param>
-    /// <param name="shared">Listens for this transport and others, and outlives them; null: it listens
-    /// itself.</param>
-    /// <param name="maker">Makes the connections; null: threads and pipes carry them.</param>
-    /// <exception cref="ArgumentException">A setting makes no sense.</exception>
+    /// <summary>Validates the options. Opens nothing.</summary>
+    /// <param name="shared">The listener shared between shards, which outlives them, or null to create one.</param>
+    /// <param name="maker">Creates the connections; null selects threads and pipes.</param>
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
     internal PipeTransport(TransportOptions options, Acceptor? shared = null, IConnectionMaker? maker = null)
     {
         _shared = shared;
@@ -60,39 +53,36 @@ internal sealed class PipeTransport : ITransport
         + (_state.Options.Credentials is { } store ? $"TLS 1.3 as {store.Current.Text}" : "plaintext");
 
     /// <inheritdoc/>
-    /// <remarks>Those that no shard was told of are the first shard's.</remarks>
+    /// <remarks>Refusals made before the shard was known count towards shard 0.</remarks>
     public long HandshakesRefused =>
         Counters.RefusedHellosInAll + (_state.Options.Shard == 0 ? _shared?.Refused ?? 0 : 0);
 
-    /// <summary>Where peers reach this replica. Known after <see cref="Start"/>; the port is the real one.</summary>
+    /// <summary>The listen address, with the actual port once <see cref="Start"/> has run.</summary>
     internal IPEndPoint BoundEndpoint => _acceptor?.BoundEndpoint ?? _state.Options.Listen;
 
-    /// <summary>What happened so far.</summary>
     internal TransportCounters Counters => _state.Counters;
 
-    /// <summary>What connections leave to the next ones.</summary>
     internal ConnectionMemory Memory => _state.Memory;
 
     /// <summary>Bytes queued for a peer and not yet taken by the socket. Shard's thread only.</summary>
     internal long QueuedBytes(uint peer, Lane lane) => Find(peer)?.Adopted?[lane].QueuedBytes ?? 0;
 
-    /// <summary>True when bytes of this lane wait to be received. Shard's thread only.</summary>
+    /// <summary>Whether this lane has unread input. Shard's thread only.</summary>
     internal bool HasArrived(uint peer, Lane lane) => Find(peer)?.Adopted?[lane].Waiting ?? false;
 
-    /// <summary>Takes down the life of a link that the shard knows; it is begun anew. Shard's thread only.</summary>
-    /// <param name="reason">For the log.</param>
+    /// <summary>Closes the link's adopted session, so that it reconnects. Shard's thread only.</summary>
     internal void Reset(uint peer, string reason) => Find(peer)?.Adopted?[Lane.Control].Close(reason);
 
-    /// <summary>There is a link to the replica, up or not. Shard's thread only.</summary>
+    /// <summary>Whether a link to the peer exists, up or down. Shard's thread only.</summary>
     internal bool Knows(uint peer) => Find(peer) is not null;
 
     /// <summary>Logs a line; never throws. Any thread.</summary>
     internal void Log(LogEvent kind, string line) => _state.Log(kind, line);
 
-    /// <summary>Counts a bad frame that came another way than this one. Any thread.</summary>
+    /// <summary>Counts a bad frame detected by the fabric transport. Any thread.</summary>
     internal void Count(FrameFault fault) => _state.Counters.Count(fault);
 
-    /// <summary>Binds the listen address, begins to accept and to dial.</summary>
+    /// <summary>Binds the listen address and starts accepting and dialing.</summary>
     /// <exception cref="InvalidOperationException">The address cannot be bound, for example a port in use.</exception>
     internal void Start()
     {
@@ -199,7 +189,7 @@ internal sealed class PipeTransport : ITransport
     /// <inheritdoc/>
     public void Flush()
     {
-        // Control first: its few bytes should not stand behind the system call for the many.
+        // Flush control lanes first, so that their small frames do not wait behind large bulk sends.
         for (Lane lane = Lane.Control; lane <= Lane.Bulk; lane++)
         {
             foreach (PeerLink link in _links.All)
@@ -278,9 +268,7 @@ internal sealed class PipeTransport : ITransport
         return false;
     }
 
-    /// <summary>
-    /// Closes every connection and waits for the threads, at most <see cref="TransportOptions.CloseTimeout"/>.
-    /// </summary>
+    /// <summary>Closes every connection and joins the threads, up to the close timeout.</summary>
     public void Dispose()
     {
         if (_disposed)
@@ -328,7 +316,7 @@ internal sealed class PipeTransport : ITransport
 
     private PeerLink? Find(uint peer) => _links.Find(peer);
 
-    /// <summary>When the queue is full, at the next turn.</summary>
+    /// <summary>Sends a move request to the dialer. If the queue is full, the next turn retries.</summary>
     private void AskToMove(PeerLink link)
     {
         var header = new FrameHeader(FrameCodec.MoveType, 0, 0, _state.Options.Replica, link.Peer.Replica, 0, 0, 0);

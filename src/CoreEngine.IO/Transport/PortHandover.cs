@@ -5,9 +5,9 @@ namespace CoreEngine.IO.Transport;
 
 /// <summary>The socket that a connection reads, and the one that replaces it when credentials change.</summary>
 /// <remarks>
-/// Each direction moves separately: the sender ends the old socket and starts the new one with a
-/// <see cref="MovePoint"/>, and the receiver reads the old one to its end and compares. The dialer sends first, the
-/// other side when it has read that. Thread-safe.
+/// Each direction moves separately. The sender half-closes the old socket and starts the new one with a
+/// <see cref="MovePoint"/>; the receiver drains the old socket and compares the byte count. The dialer's sender moves
+/// first, and the peer's follows once it has verified that move point. Thread-safe.
 /// </remarks>
 /// <param name="state">Releases the ports.</param>
 /// <param name="first">The port whose hellos opened the connection.</param>
@@ -24,7 +24,7 @@ internal sealed class PortHandover(TransportState state, SocketPort first, Actio
     /// <summary>The port being read.</summary>
     internal SocketPort Port => _port;
 
-    /// <summary>The generation of the credentials that this side showed on <see cref="Port"/>; 0: plaintext.</summary>
+    /// <summary>The generation of the credentials presented on <see cref="Port"/>; 0 for plaintext.</summary>
     internal long Generation => _port.Tls?.Generation ?? 0;
 
     /// <summary>Whether the credentials changed since the handshake.</summary>
@@ -52,7 +52,7 @@ internal sealed class PortHandover(TransportState state, SocketPort first, Actio
         SocketPort? abandoned;
         lock (_gate)
         {
-            // Answered under the lock: the dialer moves as soon as it has the answer, and must find the port here.
+            // Reply under the lock: the dialer moves as soon as it has the reply, and the port must be set by then.
             bool leads = answer is null;
             if (_isClosed || (leads ? _isMoving : !answer!()))
             {

@@ -6,11 +6,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>One established connection that the shard's ring carries: no thread stands between the socket and the
-/// shard.</summary>
+/// <summary>An established connection whose I/O runs on the shard's io_uring, without a thread between.</summary>
 /// <remarks>
-/// The thread that said hello waits in <see cref="Run"/> and releases the ports when ring and closer are through with
-/// them. The shard also encrypts and decrypts, and moves the connection to another socket when credentials change
+/// The handshake thread blocks in <see cref="Run"/>, and releases the ports once the ring and <see cref="Close"/> have
+/// finished with them. The shard also encrypts, decrypts, and moves to a new socket when credentials change
 /// (<see cref="PortHandover"/>). Members belong to the shard's thread unless <see cref="IConnection"/> says otherwise.
 /// </remarks>
 internal sealed class RingConnection : IConnection
@@ -28,7 +27,7 @@ internal sealed class RingConnection : IConnection
     private readonly RingInbound _inbound;
     private readonly TlsInbound? _tls;
 
-    /// <summary>Set when the ring has released the sockets and the closer is through with them.</summary>
+    /// <summary>Set when both the ring and <see cref="Close"/> have finished with the sockets.</summary>
     private readonly Signal _released = new();
     private readonly int _group;
 
@@ -40,23 +39,38 @@ internal sealed class RingConnection : IConnection
 
     /// <summary>A port that this side has dialed and must start to send on. Set by the renewal's thread.</summary>
     private SocketPort? _dialed;
+
+    /// <summary>Whether this side dialed the current move, and so moves its sender first.</summary>
     private bool _leads;
 
     /// <summary>The peer has ended the socket being read; what it sent before may still be unread.</summary>
     private bool _hasEnded;
 
-    /// <summary>The shard has read since it last looked at the ended socket.</summary>
+    /// <summary>The shard has read since it last polled the ended socket.</summary>
     private bool _isBeingRead = true;
+
+    /// <summary>Whether receiving is stopped for back-pressure.</summary>
     private bool _isPaused;
+
+    /// <summary>The sockets that the ring has attached and not yet released.</summary>
     private int _attached;
 
-    /// <summary>Who ends the ring's use. A move can make the shard attach before <see cref="Run"/>.</summary>
+    /// <summary>
+    /// Decides, once, whether the shard attaches the first socket or <see cref="Run"/> abandons it. A move can make the
+    /// shard attach before <see cref="Run"/>.
+    /// </summary>
     private int _claim;
+
+    /// <summary>1 once <see cref="Close"/> has begun. Any thread.</summary>
     private int _closed;
+
+    /// <summary>Counts down as the ring and <see cref="Close"/> finish; zero sets <see cref="_released"/>.</summary>
     private int _uses = 2;
+
+    /// <summary>The outstanding <see cref="LetGo"/> calls; zero returns the send queue to its pool.</summary>
     private int _users = 2;
 
-    /// <summary>1 when the ring is through with the sockets.</summary>
+    /// <summary>1 once the ring has finished with the sockets.</summary>
     private int _left;
 
     internal RingConnection(
@@ -98,13 +112,13 @@ internal sealed class RingConnection : IConnection
     {
         if (_ports.IsOutdated)
         {
-            // They changed after the handshake, before the renewal could find this connection.
+            // The credentials changed after the handshake, but before the renewal could find this connection.
             Close("the credentials were renewed");
         }
 
         if (!_transport.TryCall(this))
         {
-            // The transport is closing: the shard will not look at it again.
+            // The transport is closing, so the shard will not poll this connection again.
             Close("the transport is closing");
             if (Interlocked.CompareExchange(ref _claim, Abandoned, Unclaimed) == Unclaimed)
             {
@@ -143,7 +157,7 @@ internal sealed class RingConnection : IConnection
             LogEvent.ConnectionClosed, $"connection to replica {Identity.Replica} ({Identity.Lane}) closed: {reason}");
         _link.Closed(this);
 
-        // What is under way ends by itself; a connection that is not read at the moment would not notice.
+        // I/O in flight now ends by itself, but a paused connection has none and must be polled.
         _ = _transport.TryCall(this);
         DropUse();
     }
@@ -190,16 +204,15 @@ internal sealed class RingConnection : IConnection
         _tls?.Stop();
     }
 
-    /// <summary>The body that was read last is not used any more.</summary>
+    /// <summary>Releases the buffer of the last body read, and resumes receiving if possible.</summary>
     internal void GiveBackSpent()
     {
         _inbound.GiveBackSpent();
         ReceiveAgain();
     }
 
-    /// <summary>Something has changed that only this thread may act upon: the ring takes a socket in, or lets go of
-    /// it.</summary>
-    /// <returns>True when it must be looked at again.</returns>
+    /// <summary>Attaches or detaches sockets after a state change, which only the shard may do.</summary>
+    /// <returns>True if the connection must be polled again.</returns>
     internal bool Look()
     {
         bool isUnread = !IsClosed && !_transport.IsClosing && Advance();
@@ -234,7 +247,7 @@ internal sealed class RingConnection : IConnection
     /// <inheritdoc cref="IUringSocket.Starved"/>
     internal void Starved() => Interlocked.Increment(ref _state.Counters.ReceivesPaused);
 
-    /// <summary>Nothing more will come from the socket being read.</summary>
+    /// <summary>Handles the end of input on the socket being read.</summary>
     internal void ReceiveEnded()
     {
         _hasEnded = true;
@@ -245,7 +258,7 @@ internal sealed class RingConnection : IConnection
     /// <inheritdoc cref="IUringSocket.Sent"/>
     internal void Sent(int result) => _ = IsClosed || _sender.Sent(result) || FailSend();
 
-    /// <summary>The ring is through with one socket.</summary>
+    /// <summary>Handles the ring's release of one socket.</summary>
     internal void Released(RingSocket socket)
     {
         if (!socket.IsRetired)
@@ -290,7 +303,7 @@ internal sealed class RingConnection : IConnection
             return false;
         }
 
-        // What arrived before the end is delivered, as long as somebody takes it or the connection has a future.
+        // Deliver the remaining frames while the shard keeps reading them or a move is pending.
         bool isUnread = Waiting && _link.Adopted?[Identity.Lane] == this && (_isBeingRead || IsMoving);
         _isBeingRead = false;
         if (!isUnread)
@@ -371,7 +384,7 @@ internal sealed class RingConnection : IConnection
         return false;
     }
 
-    /// <summary>The ring is through with the sockets, or will never see them.</summary>
+    /// <summary>Records that the ring has released the sockets, or will never attach them.</summary>
     private void Leave()
     {
         Close("the transport is closing");
@@ -398,8 +411,8 @@ internal sealed class RingConnection : IConnection
         }
     }
 
-    /// <summary>Too much has come that nobody took: half of the buffers, or the bound.</summary>
-    /// <param name="part">2: also too much to begin again.</param>
+    /// <summary>Whether unread input has reached half of the buffer group or the byte limit.</summary>
+    /// <param name="part">Divides both thresholds: 1 to decide on pausing, 2 on resuming.</param>
     private bool IsTooMuch(int part) =>
         _inbound.HeldBuffers * part >= _transport.Network.BuffersOf(_group) / 2
         || _inbound.PendingBytes >= _state.Options.InboundBytesMax / part;

@@ -4,12 +4,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>The way in of one connection that a ring receives: cuts frames from the ring's buffers, in place where a
-/// frame lies in one of them.</summary>
+/// <summary>Parses one connection's frames from io_uring receive buffers, in place if possible.</summary>
 /// <remarks>
-/// Shard's thread only. A frame that goes on in the next buffer is gathered in memory of this connection, which grows
-/// with what has come, never with what was announced. Checks are those of <see cref="FrameCodec"/>: length, header,
-/// kind, before a byte of a body is looked at.
+/// Shard's thread only. A frame that spans buffers is copied to a reassembly buffer, which grows with the bytes
+/// received, never with the announced length. <see cref="FrameCodec"/> validates the header before the body is read.
 /// </remarks>
 internal sealed class RingInbound
 {
@@ -19,17 +17,16 @@ internal sealed class RingInbound
     private readonly int _group;
     private readonly FrameRules _rules;
 
-    /// <summary>Buffers that hold what was not cut yet, in order: a ring with a place for every buffer of the
-    /// group.</summary>
+    /// <summary>A circular queue of buffers with unparsed bytes. It can hold every buffer of the group.</summary>
     private readonly Chunk[] _chunks;
     private int _first;
     private int _count;
 
-    /// <summary>Start of a frame whose end has not come.</summary>
+    /// <summary>The reassembly buffer, which holds the start of an incomplete frame.</summary>
     private byte[] _gathered = [];
     private int _gatheredBytes;
 
-    /// <summary>The body that was handed out last lies in the first buffer, of which nothing else is left.</summary>
+    /// <summary>The first buffer is fully parsed, but the last body returned may still point into it.</summary>
     private bool _isFirstSpent;
     private bool _isPoisoned;
 
@@ -41,16 +38,15 @@ internal sealed class RingInbound
         _chunks = new Chunk[network.BuffersOf(group)];
     }
 
-    /// <summary>Bytes that came and were not cut.</summary>
+    /// <summary>Bytes received but not yet parsed.</summary>
     internal int PendingBytes { get; private set; }
 
-    /// <summary>Buffers that are held here.</summary>
     internal int HeldBuffers => _count;
 
-    /// <summary>True when <see cref="TryRead"/> is worth a call.</summary>
+    /// <summary>Whether <see cref="TryRead"/> may make progress.</summary>
     internal bool Waiting => PendingBytes > 0 && !_isPoisoned;
 
-    /// <summary>The ring has received into a buffer.</summary>
+    /// <summary>Appends a buffer that the ring has filled.</summary>
     internal void Add(int buffer, int length)
     {
         Invariant.Holds(_count < _chunks.Length);
@@ -63,14 +59,14 @@ internal sealed class RingInbound
         }
     }
 
-    /// <summary>Nothing after a bad frame counts.</summary>
+    /// <summary>Discards all current and future input, after a bad frame.</summary>
     internal void Poison()
     {
         _isPoisoned = true;
         Clear();
     }
 
-    /// <summary>The last body was used: its buffer goes back.</summary>
+    /// <summary>Returns a fully parsed buffer to the ring. Invalidates the last body.</summary>
     internal void GiveBackSpent()
     {
         if (_isFirstSpent)
@@ -80,7 +76,7 @@ internal sealed class RingInbound
         }
     }
 
-    /// <summary>Gives all buffers back.</summary>
+    /// <summary>Returns all buffers to the ring.</summary>
     internal void Clear()
     {
         _isFirstSpent = false;
@@ -93,7 +89,7 @@ internal sealed class RingInbound
         _gatheredBytes = 0;
     }
 
-    /// <summary>Copies bytes out instead of cutting frames, for a connection whose bytes are encrypted.</summary>
+    /// <summary>Copies bytes out instead of parsing frames, for a TLS connection.</summary>
     /// <returns>The bytes copied.</returns>
     internal int Read(Span<byte> target)
     {
@@ -161,8 +157,8 @@ internal sealed class RingInbound
         return FrameStatus.NeedMore;
     }
 
-    /// <summary>Completes the gathered frame with bytes that follow it.</summary>
-    /// <param name="used">Bytes of <paramref name="rest"/> that belong to it.</param>
+    /// <summary>Continues reassembling a frame.</summary>
+    /// <param name="used">The bytes consumed from <paramref name="rest"/>.</param>
     private FrameStatus CutGathered(
         ReadOnlySpan<byte> rest,
         out FrameHeader header,
@@ -176,7 +172,7 @@ internal sealed class RingInbound
         fault = FrameFault.None;
         used = 0;
 
-        // Twice at most: up to the end of the header, which tells how much the frame wants, then up to its end.
+        // The first pass may complete the header, which gives the frame's length; the second copies the body.
         for (int pass = 0; pass < 2 && status == FrameStatus.NeedMore && used < rest.Length; pass++)
         {
             int wanted = FrameCodec.HeaderBytes;
@@ -199,8 +195,8 @@ internal sealed class RingInbound
         return status;
     }
 
-    /// <summary>Judges the frame at the start of some bytes.</summary>
-    /// <param name="wanted">Bytes of the whole frame, as soon as its header is there and good.</param>
+    /// <summary>Parses and validates the frame at the start of the bytes.</summary>
+    /// <param name="wanted">The frame's length if its header is complete and valid; else the header's.</param>
     internal FrameStatus Cut(
         ReadOnlySpan<byte> bytes,
         out FrameHeader header,
@@ -267,7 +263,7 @@ internal sealed class RingInbound
     {
         internal int Buffer;
 
-        /// <summary>First byte that was not cut.</summary>
+        /// <summary>The offset of the first unparsed byte.</summary>
         internal int Start;
         internal int Length;
     }

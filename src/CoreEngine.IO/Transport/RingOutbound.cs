@@ -4,13 +4,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>The queue of frames of one connection that a ring sends: memory that does not move, taken in runs as long
-/// as they stand together.</summary>
+/// <summary>One connection's send queue for io_uring: a circular buffer in pinned memory.</summary>
 /// <remarks>
-/// Shard's thread only. Frames lie behind each other; one that does not fit before the end of the memory begins at its
-/// start, and what is before it is sent first. An empty queue begins at the start again, so that a connection that
-/// keeps up touches the same few pages. What was handed out by <see cref="TryPeek"/> is not written over before
-/// <see cref="Consume"/> has passed it.
+/// Shard's thread only. Each frame is contiguous: one that does not fit before the end wraps to offset 0. An empty
+/// queue restarts at offset 0, so a connection that keeps up reuses a few pages. Bytes returned by
+/// <see cref="TryPeek"/> are not overwritten until <see cref="Consume"/> passes them.
 /// </remarks>
 internal sealed class RingOutbound
 {
@@ -18,18 +16,18 @@ internal sealed class RingOutbound
     private readonly nint _address;
     private readonly int _bytesMax;
 
-    /// <summary>First byte that was not taken.</summary>
+    /// <summary>The offset of the first unsent byte.</summary>
     private int _head;
 
-    /// <summary>Where the next frame goes: behind the head, or before it when frames have begun anew at the
-    /// start.</summary>
+    /// <summary>The offset of the next frame to be written.</summary>
     private int _tail;
 
-    /// <summary>Where the frames before the head's end stop, while the tail is before the head; else 0.</summary>
+    /// <summary>While the tail has wrapped, the offset at which the older frames end; otherwise 0.</summary>
     private int _turn;
 
-    /// <param name="bytesMax">Bytes queued at most. The memory has room for one more frame: with it, whatever is below
-    /// the bound always fits in one piece.</param>
+    /// <param name="bytesMax">
+    /// The queue limit. Space for one extra frame ensures that a frame within the limit always fits contiguously.
+    /// </param>
     internal RingOutbound(int bytesMax)
     {
         Invariant.Holds(bytesMax >= Limits.FrameBytesMax);
@@ -38,18 +36,17 @@ internal sealed class RingOutbound
         _address = Marshal.UnsafeAddrOfPinnedArrayElement(_memory, 0);
     }
 
-    /// <summary>Empties it for the next connection. Nobody uses it.</summary>
+    /// <summary>Empties an unused queue for the next connection.</summary>
     internal bool TryReset()
     {
         (_head, _tail, _turn, QueuedBytes) = (0, 0, 0, 0);
         return true;
     }
 
-    /// <summary>Bytes that were not taken. Read by others for figures only.</summary>
+    /// <summary>Unsent bytes. Other threads may read it for metrics only.</summary>
     internal int QueuedBytes { get; private set; }
 
-    /// <summary>Queues a frame.</summary>
-    /// <returns>False when it is beyond the bound; nothing was queued.</returns>
+    /// <summary>Queues a frame, or returns false if that would exceed the limit.</summary>
     internal bool TryWrite(in FrameWriter frame, in FrameHeader header, ulong clusterHash)
     {
         int bytes = frame.FrameBytes;
@@ -71,7 +68,7 @@ internal sealed class RingOutbound
         return true;
     }
 
-    /// <summary>The first bytes that stand together; they stay where they are until they are consumed.</summary>
+    /// <summary>Returns the first contiguous run of unsent bytes.</summary>
     internal bool TryPeek(int lengthMax, out nint address, out int length)
     {
         length = int.Min(lengthMax, (_turn == 0 ? _tail : _turn) - _head);
@@ -83,7 +80,7 @@ internal sealed class RingOutbound
     internal ReadOnlyMemory<byte> Peek(int lengthMax) =>
         _memory.AsMemory(_head, int.Min(lengthMax, (_turn == 0 ? _tail : _turn) - _head));
 
-    /// <summary>The first bytes are with the socket.</summary>
+    /// <summary>Removes bytes that the socket has accepted.</summary>
     internal void Consume(int bytes)
     {
         Invariant.Holds(bytes <= (_turn == 0 ? _tail : _turn) - _head);

@@ -24,7 +24,11 @@ internal sealed class RingSender(TransportState state, RingOutbound queue, RingS
 
     /// <summary>Bytes of frames encrypted, on all sockets.</summary>
     private ulong _encrypted;
+
+    /// <summary>Whether a ring send is in flight. At most one is.</summary>
     private bool _isSending;
+
+    /// <summary>Set permanently if encryption fails.</summary>
     private bool _hasFailed;
 
     /// <summary>The socket being written.</summary>

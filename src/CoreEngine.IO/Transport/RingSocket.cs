@@ -11,7 +11,6 @@ internal sealed class RingSocket(RingConnection owner, TransportState state, Uri
     /// <summary>The socket and its TLS session. Any thread.</summary>
     internal SocketPort Port => port;
 
-    /// <summary>Whether the ring knows the socket.</summary>
     internal bool IsAttached => _slot >= 0;
 
     /// <summary>Both directions have moved to another socket.</summary>

@@ -7,14 +7,13 @@ using CoreEngine.IO.Ring;
 namespace CoreEngine.IO.Transport;
 
 /// <summary>
-/// The transport over TCP whose connections the shard's own io_uring carries: frames and log writes leave with one
-/// system call, and a frame that comes wakes the shard by the ring.
+/// The TCP transport whose I/O runs on the shard's io_uring. Frames and log writes can share one system call, and an
+/// arriving frame wakes the shard through the ring.
 /// </summary>
 /// <remarks>
-/// Listening, dialling, hellos and the pairing of lanes are those of <see cref="PipeTransport"/>; a connection changes
-/// hands when its hello is done. The ring is turned by its owner (<see cref="IIoRing.SubmitAndReap"/>): nothing moves
-/// between two turns. Threads as there, but for <see cref="Dispose"/>, which belongs to the thread that turned the
-/// ring.
+/// <see cref="PipeTransport"/> listens, dials, exchanges hellos and pairs lanes; the ring takes over after the hello.
+/// I/O progresses only when the ring's owner calls <see cref="IIoRing.SubmitAndReap"/>. The threading rules are those
+/// of <see cref="PipeTransport"/>, except that only the ring's thread may call <see cref="Dispose"/>.
 /// </remarks>
 internal sealed class RingTransport : ITransport, IConnectionMaker
 {
@@ -26,19 +25,17 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
     private readonly PipeTransport _links;
     private readonly Lock _gate = new();
 
-    /// <summary>Connections that the shard must look at. Under the gate.</summary>
+    /// <summary>Connections scheduled for the shard to poll. Under the gate.</summary>
     private readonly List<RingConnection> _called = [];
 
-    /// <summary>Those that are looked at now. Shard's thread.</summary>
+    /// <summary>The connections being polled. Shard's thread only.</summary>
     private readonly List<RingConnection> _looked = [];
     private readonly Action _wake;
     private bool _isCalled;
 
-    /// <summary>Checks the options; opens nothing.</summary>
-    /// <param name="options">What it is to do.</param>
-    /// <param name="network">The sockets of the shard's ring.</param>
-    /// <param name="shared">Listens for this transport and others; null: it listens itself.</param>
-    /// <exception cref="ArgumentException">A setting makes no sense.</exception>
+    /// <summary>Validates the options. Opens nothing.</summary>
+    /// <param name="shared">The listener shared between shards, or null to create one.</param>
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
     internal RingTransport(TransportOptions options, UringNetwork network, Acceptor? shared = null)
     {
         Network = network;
@@ -52,32 +49,30 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
     /// <inheritdoc/>
     public long HandshakesRefused => _links.HandshakesRefused;
 
-    /// <summary>The sockets of the ring.</summary>
     internal UringNetwork Network { get; }
 
-    /// <summary>True: what a socket takes at once is sent by a call of its own when it is flushed, and only the rest by
-    /// the ring. False: all of a turn's sends leave with the turn's writes, in one system call.</summary>
-    /// <remarks>The call of its own is quicker and cheaper: frames leave before the turn's other
-    /// work, and no completion is to be taken for them.</remarks>
+    /// <summary>
+    /// If true, a flush sends directly and leaves only the remainder to the ring. If false, all sends are submitted
+    /// with the turn's writes, in one system call.
+    /// </summary>
+    /// <remarks>Direct sends are faster and cheaper: frames leave earlier and need no completion.</remarks>
     internal bool SendsFirst { get; init; } = true;
 
-    /// <summary>Where peers reach this replica.</summary>
     internal IPEndPoint BoundEndpoint => _links.BoundEndpoint;
 
-    /// <summary>What happened so far.</summary>
     internal TransportCounters Counters => _links.Counters;
 
-    /// <summary>What connections leave to the next ones.</summary>
     internal ConnectionMemory Memory => _links.Memory;
 
-    /// <summary>No socket is taken in any more. Shard's thread only.</summary>
+    /// <summary>True once disposal has begun; no more sockets are attached. Shard's thread only.</summary>
     internal bool IsClosing { get; private set; }
 
-    /// <summary>Whose body was handed out last. Shard's thread only.</summary>
+    /// <summary>The connection whose frame body the shard may still be using. Shard's thread only.</summary>
     internal RingConnection? LastRead { get; set; }
 
-    /// <summary>The buffers that a ring needs for this transport: one group per lane, so that entries never take those
-    /// of votes.</summary>
+    /// <summary>
+    /// Creates one receive buffer group per lane, so that bulk traffic cannot starve votes of buffers.
+    /// </summary>
 #pragma warning disable CA2000 // The ring takes them over.
     internal static UringBuffers[] NewBuffers() =>
     [
@@ -86,14 +81,14 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
     ];
 #pragma warning restore CA2000
 
-    /// <summary>Binds the listen address, begins to accept and to dial.</summary>
+    /// <summary>Binds the listen address and starts accepting and dialing.</summary>
     /// <exception cref="InvalidOperationException">The address cannot be bound, for example a port in use.</exception>
     internal void Start() => _links.Start();
 
     /// <summary>Bytes queued for a peer and not yet taken by the socket. Shard's thread only.</summary>
     internal long QueuedBytes(uint peer, Lane lane) => _links.QueuedBytes(peer, lane);
 
-    /// <summary>True when bytes of this lane wait to be received. Shard's thread only.</summary>
+    /// <summary>Whether this lane has unread input. Shard's thread only.</summary>
     internal bool HasArrived(uint peer, Lane lane) => _links.HasArrived(peer, lane);
 
     IConnection IConnectionMaker.Make(
@@ -132,7 +127,7 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
         return _links.TryReceiveEvent(out change);
     }
 
-    /// <summary>Lets go of every socket, then closes as <see cref="PipeTransport.Dispose"/> does.</summary>
+    /// <summary>Detaches every socket from the ring, then calls <see cref="PipeTransport.Dispose"/>.</summary>
     public void Dispose()
     {
         lock (_gate)
@@ -140,13 +135,13 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
             IsClosing = true;
         }
 
-        // Whoever came before the gate closed is seen here; later ones see it closed.
+        // Connections scheduled so far are polled here; later attempts see IsClosing and fail.
         LookAtAll();
         Network.Close();
         _links.Dispose();
     }
 
-    /// <summary>Takes in sockets that are new, and lets go of those that have ended. Shard's thread only.</summary>
+    /// <summary>Polls the scheduled connections, which attach or detach their sockets. Shard's thread only.</summary>
     internal void LookAtCalled()
     {
         if (Volatile.Read(ref _isCalled))
@@ -155,8 +150,7 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
         }
     }
 
-    /// <summary>Any thread: the shard looks at the connection in its next turn.</summary>
-    /// <returns>False when it will not any more.</returns>
+    /// <summary>Schedules a connection to be polled in the next turn; false if closing. Any thread.</summary>
     internal bool TryCall(RingConnection connection)
     {
         lock (_gate)
@@ -187,7 +181,7 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
         {
             if (connection.Look())
             {
-                // Frames of it are to be read first, in this turn; then it is looked at again.
+                // Its remaining frames must be read in this turn before it is polled again.
                 _ = TryCall(connection);
             }
         }

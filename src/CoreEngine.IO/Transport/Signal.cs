@@ -2,15 +2,12 @@ using System.Threading;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>
-/// One waiter, many callers: a call to <see cref="Set"/> lets one <see cref="Wait"/> pass. Cold paths only.
-/// </summary>
+/// <summary>An auto-reset event for one waiter and any number of setters. Not for hot paths.</summary>
 internal sealed class Signal
 {
     private readonly object _gate = new();
     private bool _set;
 
-    /// <summary>Lets the waiter pass, now or when it comes.</summary>
     internal void Set()
     {
         lock (_gate)
@@ -20,7 +17,6 @@ internal sealed class Signal
         }
     }
 
-    /// <summary>Waits for <see cref="Set"/> and takes it back.</summary>
     internal void Wait()
     {
         lock (_gate)

@@ -9,12 +9,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>
-/// The socket part of a connection: receive and send that wait, a send that never does, an end from any thread.
-/// </summary>
+/// <summary>Owns a connection's socket and TLS session, and offers blocking and non-blocking I/O on them.</summary>
 /// <remarks>
-/// One thread receives, one thread at a time sends; <see cref="Shutdown"/> comes from any thread and makes both return.
-/// Owns the socket. Kernel buffers keep the system's automatic sizes: a fixed size would cap them lower.
+/// One thread receives, and one thread at a time sends. Any thread may call <see cref="Shutdown"/> to unblock both.
+/// Kernel buffers keep their automatic sizing, because a fixed size would cap them lower.
 /// </remarks>
 internal sealed class SocketPort : IDisposable
 {
@@ -47,21 +45,21 @@ internal sealed class SocketPort : IDisposable
     private readonly SafeSocketHandle _handle;
     private TlsSession? _tls;
 
-    /// <summary>Directions that use it.</summary>
+    /// <summary>The directions, send and receive, that have not moved to another port.</summary>
     private int _uses = 2;
 
-    /// <summary>Takes over a blocking socket.</summary>
+    /// <summary>Takes ownership of a blocking socket.</summary>
     internal SocketPort(Socket socket)
     {
         _socket = socket;
         _handle = socket.SafeHandle;
     }
 
-    /// <summary>The socket's number, for a ring that refers to it while the port is not disposed.</summary>
+    /// <summary>The file descriptor, for io_uring. Valid until the port is disposed.</summary>
     internal int Descriptor => (int)_handle.DangerousGetHandle();
 
-    /// <summary>Connects, and tunes what is connected.</summary>
-    /// <exception cref="SocketException">Nobody answers there.</exception>
+    /// <summary>Connects and sets the socket options.</summary>
+    /// <exception cref="SocketException">The connection attempt failed.</exception>
     internal void Connect(IPEndPoint address, Lane lane)
     {
         SetUserTimeout(ConnectTimeoutSeconds);
@@ -75,9 +73,7 @@ internal sealed class SocketPort : IDisposable
     internal void SetLane(Lane lane) =>
         SetUserTimeout(lane == Lane.Bulk ? BulkTimeoutSeconds : AcknowledgeTimeoutSeconds);
 
-    /// <summary>
-    /// Frames leave at once, and a silent end is noticed in the end. Called once the socket is connected.
-    /// </summary>
+    /// <summary>Disables Nagle's algorithm and enables keepalive on a connected socket.</summary>
     /// <exception cref="SocketException">The socket is broken already.</exception>
     internal void Tune()
     {
@@ -97,7 +93,7 @@ internal sealed class SocketPort : IDisposable
         SetUserTimeout(AcknowledgeTimeoutSeconds);
     }
 
-    /// <summary>What encrypts this connection; null: nothing does. Set once, before the first frame.</summary>
+    /// <summary>The TLS session, or null for plaintext. Set once, before the first frame.</summary>
     internal TlsSession? Tls
     {
         get => _tls;
@@ -108,15 +104,15 @@ internal sealed class SocketPort : IDisposable
         }
     }
 
-    /// <summary>Bytes that a send has taken wait for room in the socket: <see cref="Push"/> hands them over.</summary>
+    /// <summary>Whether ciphertext from an earlier send still awaits <see cref="Push"/>.</summary>
     internal bool IsPending => _tls is { IsPending: true };
 
-    /// <summary>Waits for bytes.</summary>
+    /// <summary>Blocks until bytes arrive.</summary>
     /// <returns>Bytes received; 0: the connection has ended.</returns>
     internal int Receive(Memory<byte> target) => _tls is null ? ReceiveRaw(target.Span) : _tls.Receive(target);
 
-    /// <summary>Waits for bytes, not for ever.</summary>
-    /// <returns>Bytes received; 0: the connection has ended; -1: the time is over.</returns>
+    /// <summary>Blocks until bytes arrive or the timeout expires.</summary>
+    /// <returns>Bytes received; 0: the connection has ended; -1: timed out.</returns>
     internal int Receive(Memory<byte> target, TimeSpan timeout)
     {
         if (_tls is not null)
@@ -127,21 +123,21 @@ internal sealed class SocketPort : IDisposable
         return timeout > TimeSpan.Zero && WaitRawReadable(timeout) ? ReceiveRaw(target.Span) : -1;
     }
 
-    /// <summary>Sends what the socket takes without waiting.</summary>
+    /// <summary>Sends without blocking.</summary>
     /// <returns>Bytes taken; 0: the socket is full; -1: the connection has ended.</returns>
     internal int SendNow(ReadOnlyMemory<byte> source) =>
         _tls is null ? SendRawNow(source.Span) : _tls.Send(source, wait: false);
 
-    /// <summary>Sends some bytes, waiting for room.</summary>
+    /// <summary>Sends some bytes, blocking while the socket is full.</summary>
     /// <returns>Bytes taken; -1: the connection has ended.</returns>
     internal int SendBlocking(ReadOnlyMemory<byte> source) =>
         _tls is null ? SendRawBlocking(source.Span) : _tls.Send(source, wait: true);
 
-    /// <summary>Hands over what is <see cref="IsPending"/>.</summary>
+    /// <summary>Sends buffered ciphertext.</summary>
     /// <returns>1: all; 0: the socket is full; -1: the connection has ended.</returns>
     internal int Push(bool wait) => _tls is null ? 1 : _tls.Push(wait);
 
-    /// <summary>As <see cref="Receive(Memory{byte})"/>, of the socket's own bytes.</summary>
+    /// <summary>Like <see cref="Receive(Memory{byte})"/>, but bypasses TLS.</summary>
     internal int ReceiveRaw(Span<byte> target)
     {
         if (!OperatingSystem.IsLinux())
@@ -173,12 +169,12 @@ internal sealed class SocketPort : IDisposable
         }
     }
 
-    /// <summary>As <see cref="SendNow"/>, of the socket's own bytes.</summary>
+    /// <summary>Like <see cref="SendNow"/>, but bypasses TLS.</summary>
     internal int SendRawNow(ReadOnlySpan<byte> source)
     {
         if (!OperatingSystem.IsLinux())
         {
-            // Elsewhere there is no such call on a blocking socket: the sender's thread sends everything.
+            // Other systems have no non-blocking send on a blocking socket, so the send thread sends everything.
             return 0;
         }
 
@@ -198,8 +194,8 @@ internal sealed class SocketPort : IDisposable
         }
     }
 
-    /// <summary>Sends some bytes, waiting for room for so long.</summary>
-    /// <returns>Bytes taken; 0: the time is over; -1: the connection has ended.</returns>
+    /// <summary>Sends some bytes with a timeout, bypassing TLS.</summary>
+    /// <returns>Bytes taken; 0: timed out; -1: the connection has ended.</returns>
     internal int SendRawBy(ReadOnlySpan<byte> source, TimeSpan timeout)
     {
         int count = OperatingSystem.IsLinux() ? SendRawNow(source) : 0;
@@ -211,7 +207,7 @@ internal sealed class SocketPort : IDisposable
         return OperatingSystem.IsLinux() ? SendRawNow(source) : SendRawBlocking(source);
     }
 
-    /// <summary>As <see cref="SendBlocking"/>, of the socket's own bytes.</summary>
+    /// <summary>Like <see cref="SendBlocking"/>, but bypasses TLS.</summary>
     internal int SendRawBlocking(ReadOnlySpan<byte> source)
     {
         if (!OperatingSystem.IsLinux())
@@ -243,11 +239,10 @@ internal sealed class SocketPort : IDisposable
         }
     }
 
-    /// <summary>Waits until <see cref="ReceiveRaw"/> would return at once.</summary>
-    /// <returns>False when the time is over.</returns>
+    /// <summary>Waits until <see cref="ReceiveRaw"/> would not block; false on timeout.</summary>
     internal bool WaitRawReadable(TimeSpan timeout) => Poll(timeout, SelectMode.SelectRead);
 
-    /// <summary>Nothing more is sent; what was, still arrives.</summary>
+    /// <summary>Half-closes the socket. Bytes already sent are still delivered.</summary>
     internal void EndSending()
     {
         try
@@ -256,13 +251,11 @@ internal sealed class SocketPort : IDisposable
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
-            // The other side was quicker, which is as good.
+            // The socket is already closed.
         }
     }
 
-    /// <summary>
-    /// Ends the connection both ways; whoever waits returns. The socket itself lives until <see cref="Dispose"/>.
-    /// </summary>
+    /// <summary>Ends both directions and unblocks pending calls. <see cref="Dispose"/> must still follow.</summary>
     internal void Shutdown()
     {
         if (!OperatingSystem.IsLinux())
@@ -273,20 +266,19 @@ internal sealed class SocketPort : IDisposable
 
         try
         {
-            // Fails only when the other side was quicker, which is as good.
+            // Fails only if the peer has already closed the connection.
             _ = NativeMethods.Shutdown(_handle);
         }
         catch (ObjectDisposedException)
         {
-            // The connection has moved to another one, and released this.
+            // The connection has moved to another port and released this one.
         }
     }
 
-    /// <summary>One direction goes on elsewhere.</summary>
-    /// <returns>True for the second: nobody uses the port any more.</returns>
+    /// <summary>Records that one direction has moved to another port; true once both have.</summary>
     internal bool Leave() => Interlocked.Decrement(ref _uses) == 0;
 
-    /// <summary>Releases the socket, after the threads that used it have left.</summary>
+    /// <summary>Releases the socket. Call only after all threads have stopped using it.</summary>
     public void Dispose()
     {
         _tls?.Dispose();

@@ -7,7 +7,6 @@ namespace CoreEngine.IO.Transport;
 [InlineArray(Length)]
 internal struct FrameFaultCounts
 {
-    /// <summary>Number of faults.</summary>
     internal const int Length = (int)FrameFault.Address + 1;
 
     private long _first;
@@ -17,15 +16,12 @@ internal struct FrameFaultCounts
 [InlineArray(Length)]
 internal struct HelloRefusalCounts
 {
-    /// <summary>Number of refusals.</summary>
     internal const int Length = (int)HelloRefusal.CredentialsRefused + 1;
 
     private long _first;
 }
 
-/// <summary>
-/// What a transport has done since it was made. A copy is not one instant: every field is, by itself.
-/// </summary>
+/// <summary>A transport's cumulative counters. Each field is read atomically, but a copy is not a snapshot.</summary>
 internal struct TransportCounters
 {
     /// <summary>Frames delivered to the shard.</summary>
@@ -46,13 +42,13 @@ internal struct TransportCounters
     /// <summary>Frames not sent because the connection's queue was full.</summary>
     internal long DroppedQueueFull;
 
-    /// <summary>Times that the socket was full and the sender's thread took over.</summary>
+    /// <summary>Times that a send could not finish at once and was left to the send thread or the ring.</summary>
     internal long SendsDeferred;
 
-    /// <summary>Times that a receive thread waited for the shard.</summary>
+    /// <summary>Times that receiving paused because the shard lagged.</summary>
     internal long ReceivesPaused;
 
-    /// <summary>Connections whose hello succeeded, both directions.</summary>
+    /// <summary>Dialed and accepted connections whose hello succeeded.</summary>
     internal long ConnectionsOpened;
 
     /// <summary>Connections that ended after their hello had succeeded.</summary>
@@ -64,13 +60,13 @@ internal struct TransportCounters
     /// <summary>Times that a link came up again after the first.</summary>
     internal long Reconnects;
 
-    /// <summary>Links taken down to be made anew with other credentials.</summary>
+    /// <summary>Links moved or reconnected to use new credentials.</summary>
     internal long LinksRenewed;
 
-    /// <summary>Dials that found nobody.</summary>
+    /// <summary>Dials that failed to resolve or connect.</summary>
     internal long DialsFailed;
 
-    /// <summary>Failures of the listening socket to hand over a connection.</summary>
+    /// <summary>Failed attempts to accept a connection.</summary>
     internal long AcceptsFailed;
 
     /// <summary>Connections closed for a bad frame, by <see cref="FrameFault"/>.</summary>
@@ -79,13 +75,11 @@ internal struct TransportCounters
     /// <summary>Connections closed before they carried a frame, by <see cref="HelloRefusal"/>.</summary>
     internal HelloRefusalCounts RefusedHellos;
 
-    /// <summary>Count of one fault.</summary>
     internal readonly long Bad(FrameFault fault) => BadFrames[(int)fault];
 
-    /// <summary>Count of one refusal.</summary>
     internal readonly long Refused(HelloRefusal refusal) => RefusedHellos[(int)refusal];
 
-    /// <summary>Connections closed before they carried a frame, for whatever reason.</summary>
+    /// <summary>The sum of <see cref="RefusedHellos"/>.</summary>
     internal readonly long RefusedHellosInAll
     {
         get

@@ -2,14 +2,14 @@ using System;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>The port of a replica whose shards have a transport each: it outlives any of them.</summary>
+/// <summary>The listening socket shared by the transports of all shards. It outlives them.</summary>
 internal sealed class TransportListener : IDisposable
 {
     private readonly TransportState _state;
     private bool _disposed;
 
     /// <summary>Binds the address; <see cref="Acceptor.Start"/> begins to accept.</summary>
-    /// <param name="options">As those of the first shard.</param>
+    /// <param name="options">The first shard's options.</param>
     /// <exception cref="InvalidOperationException">The address cannot be bound, for example a port in use.</exception>
     internal TransportListener(TransportOptions options)
     {
@@ -18,10 +18,9 @@ internal sealed class TransportListener : IDisposable
         Acceptor = new Acceptor(_state);
     }
 
-    /// <summary>Where transports open their doors.</summary>
     internal Acceptor Acceptor { get; }
 
-    /// <summary>Stops listening and waits for the threads, as long as a transport does.</summary>
+    /// <summary>Stops listening and joins the threads, up to the close timeout.</summary>
     public void Dispose()
     {
         if (_disposed)

@@ -7,57 +7,51 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Another replica and where it listens.</summary>
+/// <summary>Another replica's ID and listen address.</summary>
 internal sealed record TransportPeer(uint Replica, EndPoint Address);
 
-/// <summary>All that a transport is told when it is made.</summary>
+/// <summary>The settings of one transport.</summary>
 internal sealed record TransportOptions
 {
-    /// <summary>This replica.</summary>
     public required uint Replica { get; init; }
 
-    /// <summary>This replica's incarnation, told to every peer.</summary>
+    /// <summary>This replica's incarnation, sent in every hello.</summary>
     public required ulong Incarnation { get; init; }
 
-    /// <summary>Connections of another cluster are refused.</summary>
+    /// <summary>Connections from any other cluster are refused.</summary>
     public required ClusterId Cluster { get; init; }
 
     /// <summary>Exactly this address is bound; port 0 lets the system choose.</summary>
     public required IPEndPoint Listen { get; init; }
 
-    /// <summary>The other replicas. Those with a higher id are dialled, the others dial us.</summary>
+    /// <summary>The other replicas. Of each pair, the replica with the lower ID dials.</summary>
     public required IReadOnlyList<TransportPeer> Peers { get; init; }
 
-    /// <summary>
-    /// Seeds the jitter of back-off and the numbers of sessions; differs from one process to the next.
-    /// </summary>
+    /// <summary>Seeds the backoff jitter and the session IDs. Differs between process starts.</summary>
     public required ulong Seed { get; init; }
 
-    /// <summary>
-    /// Called from any thread when there is something to receive. Must be quick, and must not call the transport.
-    /// </summary>
+    /// <summary>Signals, from any thread, that input is available. Must be quick and not call the transport.</summary>
     public required Action Wake { get; init; }
 
-    /// <summary>Takes one line per change or refusal, from any thread. Cold path only.</summary>
+    /// <summary>Logs state changes and refusals, from any thread. Never called on the hot path.</summary>
     public required Action<LogEvent, string> Log { get; init; }
 
     /// <summary>
-    /// Says whether a replica may come with this incarnation: false when it is remembered under another one. Called
-    /// from any
-    /// thread during a handshake.
+    /// Given a replica ID and incarnation, returns false if that replica is known under another incarnation. Called
+    /// from any thread during a handshake.
     /// </summary>
     public Func<uint, ulong, bool> Admits { get; init; } = static (_, _) => true;
 
-    /// <summary>Replicas of the cluster that <see cref="Peers"/> does not name may dial, up to the limit of
-    /// members.</summary>
+    /// <summary>Whether replicas missing from <see cref="Peers"/> may connect, up to the member limit.</summary>
     public bool AcceptsUnknown { get; init; }
 
-    /// <summary>Dials the peers with lower ids too, which may not know this replica; one that does, dials itself, and
-    /// this side yields.</summary>
+    /// <summary>
+    /// Whether to dial peers with lower IDs too, because they may not know this replica yet. Once such a peer dials,
+    /// this side yields.
+    /// </summary>
     public bool DialsAll { get; init; }
 
-    /// <summary>What this replica shows to others and believes of them; null: plaintext. Owned by the
-    /// caller.</summary>
+    /// <summary>The TLS certificate and trusted roots, or null for plaintext. Owned by the caller.</summary>
     public CredentialStore? Credentials { get; init; }
 
     /// <summary>Allows unencrypted data outside loopback.</summary>
@@ -66,11 +60,10 @@ internal sealed record TransportOptions
     /// <summary>The provider that carries the data of these connections; null if they carry it themselves.</summary>
     public string? FabricProvider { get; init; }
 
-    /// <summary>The shard that this transport serves, from 0: it is linked to the same shard of the
-    /// others.</summary>
+    /// <summary>The zero-based shard that this transport serves. It links to the same shard of each peer.</summary>
     public byte Shard { get; init; }
 
-    /// <summary>So many shards this replica has: the others must have as many.</summary>
+    /// <summary>This replica's shard count, which every peer must match.</summary>
     public byte Shards { get; init; } = 1;
 
     /// <summary>A connection that has not completed its hello by then is closed.</summary>
@@ -79,28 +72,28 @@ internal sealed record TransportOptions
     /// <summary>How long attempts to connect may fail before that is a warning.</summary>
     public TimeSpan WarningAfter { get; init; }
 
-    /// <summary>First pause before a connection is dialled again.</summary>
+    /// <summary>The initial backoff before redialing.</summary>
     public TimeSpan BackoffMin { get; init; } = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>Longest pause. A connection that stood at least as long resets the pause.</summary>
+    /// <summary>The maximum backoff. A connection that lasted at least this long resets the backoff.</summary>
     public TimeSpan BackoffMax { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>How long <see cref="IDisposable.Dispose"/> waits for threads.</summary>
     public TimeSpan CloseTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Bytes queued outbound on one control connection.</summary>
+    /// <summary>The send queue limit of one control connection.</summary>
     public int ControlQueueBytesMax { get; init; } = 1024 * 1024;
 
-    /// <summary>Bytes queued outbound on one bulk connection.</summary>
+    /// <summary>The send queue limit of one bulk connection.</summary>
     public int BulkQueueBytesMax { get; init; } = 8 * 1024 * 1024;
 
-    /// <summary>Bytes received on one connection and not yet consumed; beyond, the connection is not read.</summary>
+    /// <summary>Reading from a connection pauses at this many unconsumed bytes.</summary>
     public int InboundBytesMax { get; init; } = 4 * 1024 * 1024;
 
-    /// <summary>Connections that have not said hello yet, in total.</summary>
+    /// <summary>The limit on accepted connections whose hello has not arrived yet.</summary>
     public int HandshakesMax { get; init; } = 32;
 
-    /// <summary>Accepted connections of one peer, those that are being closed included.</summary>
+    /// <summary>The limit on connections accepted from one peer, including those being closed.</summary>
     public int ConnectionsPerPeerMax { get; init; } = 8;
 
     /// <summary>Starts a thread. Tests replace it to simulate a process that is out of resources.</summary>
@@ -112,11 +105,10 @@ internal sealed record TransportOptions
     internal LoopbackCause LoopbackCause =>
         LoopbackRule.CauseOf(Credentials is not null, TrustedNetwork, FabricProvider);
 
-    /// <summary>Bytes queued outbound on one connection of a lane.</summary>
     internal int QueueBytesMax(Lane lane) => lane == Lane.Control ? ControlQueueBytesMax : BulkQueueBytesMax;
 
     /// <summary>Checks everything that can be known before a socket is opened.</summary>
-    /// <exception cref="ArgumentException">A setting makes no sense; the message names it and the remedy.</exception>
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
     internal void Validate()
     {
         RequireAllowed(Listen, "the listen address");

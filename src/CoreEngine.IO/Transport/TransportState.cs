@@ -6,10 +6,8 @@ using System.Threading;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>
-/// What the parts of one transport share: options, counters, its threads and open ports, and the order to stop.
-/// </summary>
-/// <remarks>Thread-safe. Cold, but for the counters.</remarks>
+/// <summary>State shared within one transport: options, counters, threads, open ports and the stop signal.</summary>
+/// <remarks>Thread-safe. Only the counters are on the hot path.</remarks>
 internal sealed class TransportState : IDisposable
 {
     private const int ThreadStackBytes = 256 * 1024;
@@ -25,7 +23,6 @@ internal sealed class TransportState : IDisposable
     private volatile bool _hasDeferred;
     private long _nextRetryMs;
 
-    /// <summary>State of a transport that has not started.</summary>
     internal TransportState(TransportOptions options, IConnectionMaker? maker = null)
     {
         Options = options;
@@ -35,31 +32,25 @@ internal sealed class TransportState : IDisposable
         Memory = new ConnectionMemory(options);
     }
 
-    /// <summary>What the transport was told.</summary>
     internal TransportOptions Options { get; }
 
     /// <summary>The log for events that can repeat without limit.</summary>
     internal LogThrottle Throttled { get; }
 
-    /// <summary>What carries the bytes of connections.</summary>
     internal IConnectionMaker Maker { get; }
 
-    /// <summary>What connections leave to the next ones.</summary>
     internal ConnectionMemory Memory { get; }
 
-    /// <summary>Stands for the cluster in every frame.</summary>
+    /// <summary>The hash of the cluster ID that every frame carries.</summary>
     internal ulong ClusterHash { get; }
 
-    /// <summary>
-    /// Fields of the shard's path are written by the shard alone, the others by interlocked calls. A field, to be
-    /// counted up in place.
-    /// </summary>
+    /// <summary>The shard alone writes the per-frame counters; all others use interlocked operations.</summary>
     internal TransportCounters Counters;
 
     /// <summary>True once the transport is being disposed.</summary>
     internal bool Stopping => _stopped.IsSet;
 
-    /// <summary>Hands one line to the host. A host whose log throws loses the line, not the connection.</summary>
+    /// <summary>Logs a line. If the application's log throws, only the line is lost.</summary>
     internal void Log(LogEvent kind, string line)
     {
         try
@@ -68,13 +59,12 @@ internal sealed class TransportState : IDisposable
         }
         catch (Exception error)
         {
-            // There is no other place to tell it: the debugger's.
+            // Only the debugger is left to report to.
             Debug.WriteLine(error);
         }
     }
 
-    /// <summary>Waits for a pause between two attempts.</summary>
-    /// <returns>True when the transport is stopping.</returns>
+    /// <summary>Sleeps for the given time; returns true early if the transport is stopping.</summary>
     internal bool WaitStopping(TimeSpan pause) => _stopped.Wait(pause);
 
     /// <summary>Starts a thread that <see cref="Stop"/> will join.</summary>
@@ -169,8 +159,7 @@ internal sealed class TransportState : IDisposable
         }
     }
 
-    /// <summary>Makes <see cref="Stop"/> end this port.</summary>
-    /// <returns>False when the transport is stopping.</returns>
+    /// <summary>Registers a port for <see cref="Stop"/> to shut down; false if already stopping.</summary>
     internal bool TryAdd(SocketPort port)
     {
         lock (_gate)
@@ -179,7 +168,6 @@ internal sealed class TransportState : IDisposable
         }
     }
 
-    /// <summary>Forgets a port that is about to be released.</summary>
     internal void Remove(SocketPort port)
     {
         lock (_gate)
@@ -188,7 +176,7 @@ internal sealed class TransportState : IDisposable
         }
     }
 
-    /// <summary>One direction of a connection has left a port; the second releases it.</summary>
+    /// <summary>Records that one direction has stopped using a port. The second call releases the port.</summary>
     internal void Leave(SocketPort port)
     {
         if (port.Leave())
@@ -197,15 +185,15 @@ internal sealed class TransportState : IDisposable
         }
     }
 
-    /// <summary>Forgets a port and releases it. A second call does nothing.</summary>
+    /// <summary>Unregisters and disposes a port. Idempotent.</summary>
     internal void Release(SocketPort port)
     {
         Remove(port);
         port.Dispose();
     }
 
-    /// <summary>Stops accepting, ends every port and waits for the threads, at most the time given.</summary>
-    /// <returns>Threads that are still there.</returns>
+    /// <summary>Stops accepting, shuts down every port and joins the threads.</summary>
+    /// <returns>The number of threads still running after the timeout.</returns>
     internal int Stop(TimeSpan timeout, IDisposable? acceptor)
     {
         Thread[] threads;
@@ -233,7 +221,7 @@ internal sealed class TransportState : IDisposable
         return left;
     }
 
-    /// <summary>Releases what is shared; only when no thread is left.</summary>
+    /// <summary>Releases shared resources. Call only after all threads have ended.</summary>
     public void Dispose()
     {
         Memory.Dispose();
@@ -248,7 +236,7 @@ internal sealed class TransportState : IDisposable
         }
         catch (Exception error)
         {
-            // The outermost frame of the thread: never the host's process.
+            // An exception that escaped the thread would end the application's process.
             LogFailure(name, error);
         }
         finally

@@ -4,20 +4,19 @@ using System.Security.Cryptography;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>Where credentials stand.</summary>
-/// <param name="Certificate">PEM: the replica's certificate first, then what stands between it and a root.</param>
-/// <param name="Key">PEM: its private key, not encrypted.</param>
-/// <param name="Trust">PEM: the roots that certificates of this cluster end in, one or more.</param>
+/// <summary>The paths of a replica's PEM files.</summary>
+/// <param name="Certificate">The replica's certificate, followed by any intermediates.</param>
+/// <param name="Key">The unencrypted private key.</param>
+/// <param name="Trust">The cluster's root certificates.</param>
 internal sealed record CredentialFiles(string Certificate, string Key, string Trust)
 {
-    /// <summary>A file larger than this holds no certificates.</summary>
     private const int BytesMax = 1024 * 1024;
 
-    /// <summary>Reads all three.</summary>
-    /// <exception cref="CredentialException">One cannot be read.</exception>
+    /// <summary>Reads the three files.</summary>
+    /// <exception cref="CredentialException">A file cannot be read.</exception>
     internal CredentialTexts Read() => new(ReadOne(Certificate), ReadOne(Key), ReadOne(Trust));
 
-    /// <summary>What is wrong with who may read the key; null when nothing is, or the system cannot tell.</summary>
+    /// <summary>Returns a warning if other users can access the key file; null if not, or if that is unknown.</summary>
     internal string? KeyComplaint()
     {
         const UnixFileMode Open = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.GroupWrite;
@@ -59,10 +58,10 @@ internal sealed record CredentialFiles(string Certificate, string Key, string Tr
     }
 }
 
-/// <summary>What the files held at one time.</summary>
+/// <summary>The contents of the three credential files.</summary>
 internal sealed record CredentialTexts(string Certificate, string Key, string Trust)
 {
-    /// <summary>Tells one reading from another.</summary>
+    /// <summary>A hash of the contents, to detect changes.</summary>
     internal string Fingerprint()
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

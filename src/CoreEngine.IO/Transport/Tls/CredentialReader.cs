@@ -9,17 +9,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>
-/// Makes credentials of PEM texts, and finds beforehand whatever would make peers refuse them.
-/// </summary>
+/// <summary>Parses PEM texts into credentials, and rejects any that peers would refuse.</summary>
 internal static class CredentialReader
 {
-    /// <summary>Reads and checks.</summary>
-    /// <param name="files">Named in complaints.</param>
-    /// <param name="texts">What they held.</param>
+    /// <summary>Parses and validates a replica's credentials.</summary>
+    /// <param name="files">Used only in error messages.</param>
     /// <param name="previous">The credentials that these replace, if any.</param>
-    /// <param name="nowUtc">The time at which the certificate must be good.</param>
-    /// <exception cref="CredentialException">They cannot be used.</exception>
+    /// <exception cref="CredentialException">The credentials are unusable.</exception>
     [SuppressMessage("Reliability", "CA2000", Justification = "goes with the credentials, which the collector frees")]
     internal static Credentials Read(
         CredentialFiles files,
@@ -132,7 +128,7 @@ internal static class CredentialReader
                 return made;
             }
 
-            // There a key that lives in memory only cannot be used for TLS.
+            // Windows cannot use an in-memory key for TLS.
             byte[] bytes = made.Export(X509ContentType.Pkcs12);
             made.Dispose();
             return X509CertificateLoader.LoadPkcs12(bytes, password: null);

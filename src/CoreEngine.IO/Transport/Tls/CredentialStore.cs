@@ -6,15 +6,13 @@ using CoreEngine.Model;
 namespace CoreEngine.IO.Transport.Tls;
 
 /// <summary>
-/// The credentials that handshakes use now. Looks at the files from time to time and takes what is new and whole; what
-/// is not leaves the old ones in use, and the log says so once.
+/// Holds the current credentials and reloads their files periodically. Invalid files are logged once and leave the old
+/// credentials in use.
 /// </summary>
-/// <remarks>Thread-safe. Files are changed one after the other by whoever renews them, so a set that does not fit
-/// together is a passing state.</remarks>
+/// <remarks>Thread-safe. A renewal replaces the files one by one, so they may be briefly inconsistent.</remarks>
 internal sealed class CredentialStore : IDisposable
 {
-    /// <summary>From then on every look tells that the certificate ends, at most once per <see cref="TellEvery"/>.
-    /// </summary>
+    /// <summary>Expiry warnings begin this long before the certificate expires.</summary>
     private static readonly TimeSpan EndsSoon = TimeSpan.FromDays(7);
 
     private static readonly TimeSpan TellEvery = TimeSpan.FromHours(12);
@@ -37,10 +35,9 @@ internal sealed class CredentialStore : IDisposable
     private string? _reported;
     private long? _warnedAt;
 
-    /// <summary>Reads the files.</summary>
-    /// <param name="every">Between two looks; <see cref="Timeout.InfiniteTimeSpan"/>: only when asked.</param>
-    /// <param name="log">Takes one line per change, from any thread.</param>
-    /// <exception cref="CredentialException">They cannot be used.</exception>
+    /// <summary>Loads the credentials.</summary>
+    /// <param name="every">The reload interval; infinite disables periodic reloads.</param>
+    /// <exception cref="CredentialException">The files are unusable.</exception>
     internal CredentialStore(
         CredentialFiles files, ClusterId cluster, uint replica, TimeSpan every, Action<LogEvent, string> log)
     {
@@ -56,15 +53,13 @@ internal sealed class CredentialStore : IDisposable
         _timer = new Timer(_ => Look(), state: null, every, every);
     }
 
-    /// <summary>Called after <see cref="Current"/> has changed, by the thread that found it.</summary>
+    /// <summary>Raised on the reloading thread after <see cref="Current"/> has changed.</summary>
     internal event Action? Changed;
 
-    /// <summary>What the next handshake uses.</summary>
     internal Credentials Current => Volatile.Read(ref _current);
 
-    /// <summary>Looks at the files now.</summary>
-    /// <returns>True when they are in use from now on; false when they are what was in use before.</returns>
-    /// <exception cref="CredentialException">They cannot be used; what was in use before stays.</exception>
+    /// <summary>Reloads the files now, and returns whether the credentials changed.</summary>
+    /// <exception cref="CredentialException">The files are unusable; the old credentials stay.</exception>
     internal bool Reload()
     {
         lock (_gate)
@@ -92,7 +87,7 @@ internal sealed class CredentialStore : IDisposable
         return true;
     }
 
-    /// <summary>Stops looking. What is in use stays in use.</summary>
+    /// <summary>Stops the periodic reloads. The current credentials stay usable.</summary>
     public void Dispose() => _timer.Dispose();
 
     private void Look()

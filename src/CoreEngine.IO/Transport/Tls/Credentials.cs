@@ -4,40 +4,33 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>
-/// What a replica shows to others and what it believes of them: one consistent reading of three files. Immutable.
-/// </summary>
-/// <remarks>
-/// Never disposed: handshakes under way hold it beyond the moment at which another takes its place; the collector
-/// frees it with the last of them.
-/// </remarks>
+/// <summary>An immutable, consistent set of a replica's certificate, key and trusted roots.</summary>
+/// <remarks>Left to the garbage collector, because handshakes in flight may use it after a reload.</remarks>
 internal sealed class Credentials
 {
-    /// <summary>Counts the readings that were taken, from 1.</summary>
+    /// <summary>Starts at 1 and increases with each reload that changes the credentials.</summary>
     internal required long Generation { get; init; }
 
     /// <summary>The oldest generation since which no trusted root has been removed.</summary>
     internal required long RootsKeptSince { get; init; }
 
-    /// <summary>The certificate, its key, and what stands between it and a root.</summary>
+    /// <summary>The certificate, its key and its intermediates.</summary>
     internal required SslStreamCertificateContext Context { get; init; }
 
-    /// <summary>Certificates end in one of these, and in none of the system's.</summary>
+    /// <summary>The only trusted roots. The system's roots are not used.</summary>
     internal required X509Certificate2Collection Roots { get; init; }
 
-    /// <summary>End of the certificate's time.</summary>
     internal required DateTime NotAfterUtc { get; init; }
 
-    /// <summary>For people: whose certificate, of whom, until when.</summary>
+    /// <summary>The name, serial number, issuer and expiry, for the log.</summary>
     internal required string Text { get; init; }
 
-    /// <summary>How a certificate is judged: our own roots, nothing fetched from anywhere.</summary>
+    /// <summary>A chain policy that trusts only <see cref="Roots"/> and downloads nothing.</summary>
     internal X509ChainPolicy NewPolicy() => PolicyOf(Roots);
 
-    /// <summary>As <see cref="NewPolicy"/>, of roots that are being read.</summary>
     internal static X509ChainPolicy PolicyOf(X509Certificate2Collection roots)
     {
-        // No revocation lists: a certificate is short-lived, and a root that must go is taken out of the file.
+        // No revocation lists: certificates are short-lived, and a root is revoked by removing it from the file.
         var policy = new X509ChainPolicy
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,

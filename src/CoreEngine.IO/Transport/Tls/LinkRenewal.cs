@@ -5,23 +5,22 @@ using System.Threading;
 namespace CoreEngine.IO.Transport.Tls;
 
 /// <summary>
-/// Moves links to other sockets after the credentials have changed, one link after the other. The dialer moves, the
-/// other side asks it to; frames flow all the time. If a move fails, the link stays up and the move is retried,
-/// unless a trusted root was removed or the peer does not support moves: then the link is closed.
+/// Moves links to new sockets, one at a time, after the credentials change. Frames keep flowing. The dialer performs
+/// the move; an accepting side requests it. A failed move is retried while the link stays up, unless a trusted root was
+/// removed or the peer does not support moves: then the link is closed.
 /// </summary>
-/// <remarks>Any thread asks; one thread of the transport does it, and ends.</remarks>
+/// <remarks>Any thread may request a renewal. A temporary transport thread performs it.</remarks>
 internal sealed class LinkRenewal(TransportState state, LinkTable links)
 {
     private const int Idle = 0;
     private const int Running = 1;
     private const int Asked = 2;
 
-    /// <summary>Between two looks at a link that moves.</summary>
     private static readonly TimeSpan LookEvery = TimeSpan.FromMilliseconds(5);
 
     private int _phase;
 
-    /// <summary>Links of older credentials are to be made anew.</summary>
+    /// <summary>Requests renewal of all links that use older credentials.</summary>
     internal void Ask()
     {
         if (Interlocked.Exchange(ref _phase, Asked) == Idle)
@@ -30,7 +29,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
         }
     }
 
-    /// <summary>A peer's credentials have changed, and this side dials it.</summary>
+    /// <summary>Handles the move request of a peer that this side dials.</summary>
     internal void AskedBy(uint replica)
     {
         if (links.Find(replica) is { IsDialer: true } link)
@@ -79,7 +78,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
             }
             else if (link.TryRenew(CanMove(link) ? current.RootsKeptSince : generation))
             {
-                // It cannot go on: whom this side does not take any more must not stay either.
+                // The link was closed instead, so that a peer that is no longer trusted cannot stay connected.
                 Interlocked.Increment(ref state.Counters.LinksRenewed);
                 _ = Wait(() => link.IsUp);
             }
@@ -101,7 +100,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
         link.Standing(Lane.Control) is { Identity.Moves: true, IsMoving: false }
         && link.Standing(Lane.Bulk) is { IsMoving: false };
 
-    /// <summary>Dials for both lanes, and lets them move.</summary>
+    /// <summary>Dials a new socket for each lane and moves the lane to it.</summary>
     private bool TryMove(PeerLink link)
     {
         for (Lane lane = Lane.Control; lane <= Lane.Bulk; lane++)
@@ -118,7 +117,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
         return true;
     }
 
-    /// <summary>Asks who dials.</summary>
+    /// <summary>Asks the dialing peer to move the link, and waits for that.</summary>
     private bool TryBeMoved(PeerLink link, long generation)
     {
         if (link.Standing(Lane.Control) is not { Identity.Moves: true })
@@ -133,8 +132,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
         return isMoved;
     }
 
-    /// <summary>A peer that does not answer, for it is down or refuses us, does not hold up the others.</summary>
-    /// <returns>False when the time is over.</returns>
+    /// <summary>Polls a condition, but times out so that one failed peer does not delay the others.</summary>
     private bool Wait(Func<bool> condition)
     {
         long start = Stopwatch.GetTimestamp();

@@ -8,21 +8,19 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>Judges the certificate of one other side, and remembers the verdict in our own words.</summary>
-/// <param name="cluster">It must name this cluster.</param>
-/// <param name="replica">It must name this replica; null: any, which the hello must then claim to be.</param>
+/// <summary>Validates one peer's certificate and keeps the reason for a refusal.</summary>
+/// <param name="cluster">The cluster that the certificate must name.</param>
+/// <param name="replica">The replica that it must name; null accepts any, which the hello must then match.</param>
 internal sealed class PeerJudge(ClusterId cluster, uint? replica)
 {
-    /// <summary>Why it was refused; None before and after a good one.</summary>
     internal HelloRefusal Refusal { get; private set; }
 
-    /// <summary>Cause and remedy.</summary>
+    /// <summary>The cause of <see cref="Refusal"/> and its remedy, for the log.</summary>
     internal string Text { get; private set; } = string.Empty;
 
-    /// <summary>Whom the certificate names, once it was found good.</summary>
+    /// <summary>The replica ID in the certificate, once it has been accepted.</summary>
     internal uint Replica { get; private set; }
 
-    /// <summary>The callback of the handshake.</summary>
     internal bool Validate(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
     {
         if (certificate is not X509Certificate2 shown)
@@ -38,7 +36,7 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
         }
         catch (CryptographicException error)
         {
-            // Bytes from outside: what cannot be read is not believed.
+            // The certificate is untrusted input; refuse it if it cannot be parsed.
             Refusal = HelloRefusal.CertificateName;
             Text = $"its certificate cannot be read: {error.Message}; reissue it";
         }
@@ -72,7 +70,7 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
             return JudgeTime(certificate);
         }
 
-        // Whatever else the platform found, but for the name, which is judged here and by a stricter rule.
+        // Refuse any other platform error. The name is checked below, by a stricter rule.
         if ((errors & ~SslPolicyErrors.RemoteCertificateNameMismatch) != 0)
         {
             return (HelloRefusal.CertificateUntrusted, $"{About(certificate)} was refused: {errors}");

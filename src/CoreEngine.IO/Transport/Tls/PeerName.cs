@@ -10,17 +10,16 @@ namespace CoreEngine.IO.Transport.Tls;
 /// The DNS name that a replica's certificate carries among its alternative names:
 /// <c>replica-3.0123456789abcdef0123456789abcdef.coreengine</c>. It pins the certificate to one replica of one cluster.
 /// </summary>
-/// <remarks>Nobody resolves it; other names in the certificate mean nothing here. Pure.</remarks>
+/// <remarks>The name is never resolved, and the certificate's other names are ignored.</remarks>
 internal static class PeerName
 {
     private const string Prefix = "replica-";
     private const string Suffix = ".coreengine";
 
-    /// <summary>The name of a replica.</summary>
     internal static string Of(ClusterId cluster, uint replica) =>
         string.Create(CultureInfo.InvariantCulture, $"{Prefix}{replica}.{cluster}{Suffix}");
 
-    /// <summary>Reads a name in exactly the form that <see cref="Of"/> writes, in any case of letters.</summary>
+    /// <summary>Parses exactly the form that <see cref="Of"/> writes, ignoring case.</summary>
     internal static bool TryParse(string name, out ClusterId cluster, out uint replica)
     {
         cluster = default;
@@ -36,15 +35,14 @@ internal static class PeerName
         ReadOnlySpan<char> middle = name.AsSpan(Prefix.Length, name.Length - Prefix.Length - Suffix.Length);
         int dot = middle.IndexOf('.');
 
-        // Written again and compared: "replica-03" and other spellings of a number name nobody.
+        // The round trip rejects other spellings of an ID, such as "replica-03".
         return dot > 0
             && uint.TryParse(middle[..dot], NumberStyles.None, CultureInfo.InvariantCulture, out replica)
             && ClusterId.TryParse(middle[(dot + 1)..], out cluster)
             && string.Equals(name, Of(cluster, replica), StringComparison.OrdinalIgnoreCase);
     }
 
-    /// <summary>Finds the one replica that a certificate names.</summary>
-    /// <param name="complaint">What is wrong with its names; null on success.</param>
+    /// <summary>Reads the replica name from a certificate; fails unless it has exactly one.</summary>
     internal static bool TryRead(
         X509Certificate2 certificate,
         out ClusterId cluster,

@@ -10,25 +10,23 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>The handshake of both sides: TLS 1.3 alone, both show a certificate, sessions are never resumed.</summary>
-/// <remarks>Runs on the connection's own thread, which may wait. A resumed session would carry a certificate past its
-/// end or past its root's removal.</remarks>
+/// <summary>Performs the handshake: TLS 1.3 only, with mutual authentication and no resumption.</summary>
+/// <remarks>
+/// Blocks the connection's thread. Resumption would outlast a certificate's expiry or its root's removal.
+/// </remarks>
 [SuppressMessage("Security", "CA5398", Justification = "one version, on purpose: the peers are our own")]
 internal static class TlsHandshake
 {
-    /// <summary>Of the alert description in RFC 8446, section 6.</summary>
+    /// <summary>The protocol_version alert (RFC 8446, section 6).</summary>
     private const byte ProtocolVersionAlert = 70;
 
     private const SslProtocols Protocol = SslProtocols.Tls13;
 
-    /// <summary>An alert in plaintext, fatal, unexpected_message: who speaks no TLS can tell by it that we
-    /// do.</summary>
+    /// <summary>A fatal unexpected_message alert, which shows a plaintext peer that this side uses TLS.</summary>
     private static ReadOnlySpan<byte> UnexpectedMessage => [21, 3, 3, 0, 2, 2, 10];
 
-    /// <summary>The dialing side.</summary>
-    /// <param name="own">What this side shows and believes.</param>
-    /// <param name="replica">Who must answer.</param>
-    /// <exception cref="TlsRefusedException">There is no such peer; the port cannot be used any more.</exception>
+    /// <summary>Authenticates as the client. The peer must be <paramref name="replica"/>.</summary>
+    /// <exception cref="TlsRefusedException">The handshake failed, and the port is unusable.</exception>
     internal static TlsSession Dial(
         SocketPort port, Credentials own, ClusterId cluster, uint replica, TimeSpan timeout)
     {
@@ -37,8 +35,8 @@ internal static class TlsHandshake
         return Shake(port, own, judge, timeout, stream => stream.AuthenticateAsClient(options));
     }
 
-    /// <summary>The accepting side.</summary>
-    /// <exception cref="TlsRefusedException">There is no such peer; the port cannot be used any more.</exception>
+    /// <summary>Authenticates as the server.</summary>
+    /// <exception cref="TlsRefusedException">The handshake failed, and the port is unusable.</exception>
     internal static TlsSession Accept(SocketPort port, Credentials own, ClusterId cluster, TimeSpan timeout)
     {
         var judge = new PeerJudge(cluster, replica: null);
@@ -46,7 +44,6 @@ internal static class TlsHandshake
         return Shake(port, own, judge, timeout, stream => stream.AuthenticateAsServer(options));
     }
 
-    /// <summary>The settings of the dialing side.</summary>
     internal static SslClientAuthenticationOptions ClientOptions(Credentials own, PeerJudge judge, string host) => new()
     {
         TargetHost = host,
@@ -59,7 +56,6 @@ internal static class TlsHandshake
         AllowRenegotiation = false,
     };
 
-    /// <summary>The settings of the accepting side.</summary>
     internal static SslServerAuthenticationOptions ServerOptions(Credentials own, PeerJudge judge) => new()
     {
         ServerCertificateContext = own.Context,
@@ -107,7 +103,7 @@ internal static class TlsHandshake
         }
     }
 
-    /// <summary>What we know ourselves counts more than what the library says.</summary>
+    /// <summary>Explains a failure, preferring this code's own diagnosis to the TLS library's message.</summary>
     private static TlsRefusedException Explain(TlsWire wire, PeerJudge judge, Exception error)
     {
         if (judge.Refusal != HelloRefusal.None)

@@ -3,7 +3,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>Cuts frames from the plaintext of a <see cref="RingConnection"/> that has TLS.</summary>
+/// <summary>Parses frames from the plaintext of a <see cref="RingConnection"/> that has TLS.</summary>
 /// <remarks>
 /// Records are decrypted only when the shard asks for a frame and none is complete. Until then they stay in the ring's
 /// buffers, so back-pressure works as it does for plaintext. Shard's thread only.
@@ -31,7 +31,7 @@ internal sealed class TlsInbound(RingInbound source, Lane lane, Action moved)
     /// <summary>The last <see cref="TryRead"/> used everything that had been received.</summary>
     private bool _isDrained = true;
 
-    /// <summary>Whether <see cref="TryRead"/> is worth a call.</summary>
+    /// <summary>Whether <see cref="TryRead"/> may make progress.</summary>
     internal bool Waiting => !_isDrained || (_reader is not null && source.Waiting);
 
     /// <summary>A record or a move point was invalid, or the peer ended the session. Nothing follows.</summary>

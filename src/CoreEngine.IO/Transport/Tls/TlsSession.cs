@@ -7,22 +7,22 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>TLS of one connection whose handshake is done: encrypts and decrypts between queue and socket.</summary>
+/// <summary>Encrypts and decrypts one connection's bytes after its TLS handshake.</summary>
 /// <remarks>
-/// As <see cref="SocketPort"/>: one thread receives, one at a time sends. Neither allocates: the stream completes every
-/// call at once, for the wire below it does. On a ring, <see cref="TlsReader"/> does the receiving.
+/// One thread receives, and one thread at a time sends. Neither allocates, because <see cref="TlsWire"/> completes
+/// every call synchronously. With io_uring, <see cref="TlsReader"/> receives.
 /// </remarks>
 internal sealed class TlsSession : IDisposable
 {
-    /// <summary>Plain bytes that are encrypted before the socket is asked again.</summary>
+    /// <summary>The most plaintext that is encrypted per send.</summary>
     internal const int BatchBytes = 64 * 1024;
 
     private const int RecordBytes = 16 * 1024;
     private const int BlockBytes = 16;
 
     /// <summary>
-    /// AES-GCM may encrypt 2^24.5 full records under one key (RFC 8446, 5.5): some 2^34 blocks of 16 bytes, taken a
-    /// third lower. Then the link is made anew.
+    /// AES-GCM may encrypt 2^24.5 full records under one key (RFC 8446, 5.5). This limit, in 16-byte blocks, is about a
+    /// third lower. Reaching it ends the connection, which is then redialed.
     /// </summary>
     private const long BlocksMax = 1L << 34;
 
@@ -30,9 +30,6 @@ internal sealed class TlsSession : IDisposable
     private readonly TlsWire _wire;
     private long _blocks;
 
-    /// <summary>Takes over a stream that is authenticated.</summary>
-    /// <param name="replica">Whom the other side's certificate names.</param>
-    /// <param name="generation">Of the credentials that this side has shown.</param>
     internal TlsSession(SslStream stream, TlsWire wire, uint replica, long generation)
     {
         _stream = stream;
@@ -43,16 +40,16 @@ internal sealed class TlsSession : IDisposable
         wire.BeginCarrying();
     }
 
-    /// <summary>Whom the other side's certificate names.</summary>
+    /// <summary>The replica ID in the peer's certificate.</summary>
     internal uint Replica { get; }
 
-    /// <summary>Of the credentials that this side has shown.</summary>
+    /// <summary>The generation of the credentials that this side presented.</summary>
     internal long Generation { get; }
 
-    /// <summary>Encrypted bytes wait for room in the socket.</summary>
+    /// <summary>Whether buffered ciphertext has yet to be sent.</summary>
     internal bool IsPending => _wire.IsPending;
 
-    /// <summary>Why it ended, when TLS is the reason.</summary>
+    /// <summary>The TLS error that ended the session, if any.</summary>
     internal string? Failure { get; set; }
 
     /// <summary>The plaintext side, for a <see cref="TlsReader"/>.</summary>
@@ -61,13 +58,13 @@ internal sealed class TlsSession : IDisposable
     /// <summary>The encrypted side, for a ring.</summary>
     internal TlsWire Wire => _wire;
 
-    /// <summary>Waits for bytes.</summary>
+    /// <summary>Blocks until bytes arrive.</summary>
     /// <returns>Bytes received; 0: the connection has ended.</returns>
     internal int Receive(Memory<byte> target)
     {
         try
         {
-            // Complete already, for the wire below waits by itself; a task is made of a failure alone.
+            // Already complete, because the wire blocks. Only a failure allocates a task.
             ValueTask<int> reading = _stream.ReadAsync(target);
             return reading.IsCompletedSuccessfully ? reading.Result : reading.AsTask().GetAwaiter().GetResult();
         }
@@ -78,8 +75,8 @@ internal sealed class TlsSession : IDisposable
         }
     }
 
-    /// <summary>Waits for bytes, not for ever.</summary>
-    /// <returns>Bytes received; 0: the connection has ended; -1: the time is over, and nothing can follow.</returns>
+    /// <summary>Blocks until bytes arrive or the timeout expires.</summary>
+    /// <returns>Bytes received; 0: the connection has ended; -1: timed out, and the session is unusable.</returns>
     internal int Receive(Memory<byte> target, TimeSpan timeout)
     {
         _wire.LimitBy(timeout);
@@ -88,9 +85,8 @@ internal sealed class TlsSession : IDisposable
         return count == 0 && _wire.Refusal == HelloRefusal.Timeout ? -1 : count;
     }
 
-    /// <summary>Encrypts some bytes and hands them to the socket, as far as it takes them.</summary>
-    /// <returns>Plain bytes taken, which may still be <see cref="IsPending"/>; 0: the socket is full; -1: the
-    /// connection has ended.</returns>
+    /// <summary>Encrypts up to one batch and sends it; some of it may remain <see cref="IsPending"/>.</summary>
+    /// <returns>Plaintext bytes consumed; 0: the socket is full; -1: the connection has ended.</returns>
     internal int Send(ReadOnlyMemory<byte> source, bool wait)
     {
         int pushed = Push(wait);
@@ -103,14 +99,14 @@ internal sealed class TlsSession : IDisposable
         return TryEncrypt(part) && _wire.Push(wait) >= 0 ? part.Length : -1;
     }
 
-    /// <summary>Gives back what the library below holds, after the threads that used it have left.</summary>
+    /// <summary>Frees the TLS state. Call only after all threads have stopped using the session.</summary>
     public void Dispose() => _stream.Dispose();
 
-    /// <summary>Hands over what is <see cref="IsPending"/>.</summary>
+    /// <summary>Sends the buffered ciphertext.</summary>
     /// <returns>1: all; 0: the socket is full; -1: the connection has ended.</returns>
     internal int Push(bool wait) => _wire.Push(wait);
 
-    /// <summary>The deepest of an error's messages: what the library below has said.</summary>
+    /// <summary>The innermost exception's message, which is usually the TLS library's.</summary>
     internal static string Innermost(Exception error)
     {
         while (error.InnerException is { } inner)

@@ -7,24 +7,20 @@ using System.Threading.Tasks;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>
-/// The encrypted side of a <see cref="TlsSession"/>: the bytes of the socket as the stream that SslStream reads from
-/// and writes to.
-/// </summary>
+/// <summary>The ciphertext stream between a <see cref="TlsSession"/>'s SslStream and its socket.</summary>
 /// <remarks>
-/// Every call ends before it returns, the asynchronous ones too: waiting is the receive thread's, by its blocking
-/// socket. During the handshake reads and writes have a deadline, and writes go to the socket at once; afterwards
-/// writes are only gathered, for the shard may not wait, and <see cref="Push"/> hands them over.
-/// A ring instead sends what <see cref="TryPeek"/> gives it, and serves reads through <see cref="Reader"/>.
+/// Every call completes synchronously; reads block the receive thread. During the handshake, reads and writes have a
+/// deadline and writes go straight to the socket. Afterwards writes are only buffered, because the shard must not
+/// block, and <see cref="Push"/> sends them. With io_uring, the ring sends what <see cref="TryPeek"/> returns, and
+/// <see cref="Reader"/> serves reads, which may then stay pending.
 /// </remarks>
 internal sealed class TlsWire(SocketPort port) : Stream
 {
-    /// <summary>Bytes of a record that a handshake's first bytes are judged by.</summary>
     private const int RecordHeaderBytes = 5;
     private const byte AlertType = 21;
     private const byte HandshakeType = 22;
 
-    /// <summary>Content between two calls of <see cref="Push"/>: one batch, and what TLS adds to its records.</summary>
+    /// <summary>The write buffer's size: one batch plus the overhead of its TLS records.</summary>
     private const int GatheredBytesMax = TlsSession.BatchBytes + (16 * 256);
 
     private readonly byte[] _gathered = GC.AllocateUninitializedArray<byte>(GatheredBytesMax, pinned: true);
@@ -33,24 +29,24 @@ internal sealed class TlsWire(SocketPort port) : Stream
     private bool _isFirst = true;
     private bool _carries;
 
-    /// <summary>The thread whose writes are expected; 0: none are.</summary>
+    /// <summary>The ID of the thread that may write, or 0 if none may.</summary>
     private int _writer;
     private long _start;
     private TimeSpan _timeout = Timeout.InfiniteTimeSpan;
 
-    /// <summary>Why the handshake cannot go on, as far as the bytes tell.</summary>
+    /// <summary>The failure detected at the byte level: a timeout, a closed socket or plaintext.</summary>
     internal HelloRefusal Refusal { get; private set; }
 
-    /// <summary>The alert that was the other side's first word; 0: it was none.</summary>
+    /// <summary>The TLS alert that the peer sent as its first record, or 0.</summary>
     internal byte AlertHeard { get; private set; }
 
-    /// <summary>The alert that this side has said in plaintext, before there were keys; 0: none.</summary>
+    /// <summary>The TLS alert that this side sent before keys were established, or 0.</summary>
     internal byte AlertSaid { get; private set; }
 
-    /// <summary>The other side has ended the connection.</summary>
+    /// <summary>Whether the peer has closed the connection.</summary>
     internal bool IsEnded { get; private set; }
 
-    /// <summary>Bytes wait to be handed to the socket.</summary>
+    /// <summary>Whether buffered ciphertext has yet to be sent.</summary>
     internal bool IsPending => _gatheredStart != _gatheredEnd;
 
     /// <summary>Serves reads once a ring receives for the socket; null: reads block on the socket.</summary>
@@ -75,27 +71,26 @@ internal sealed class TlsWire(SocketPort port) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Reads fail when the time is over, counted from now.</summary>
+    /// <summary>Sets a deadline, measured from now.</summary>
     internal void LimitBy(TimeSpan timeout)
     {
         _start = Stopwatch.GetTimestamp();
         _timeout = timeout;
     }
 
-    /// <summary>Reads wait as long as it takes.</summary>
+    /// <summary>Removes the deadline.</summary>
     internal void LiftLimit() => _timeout = Timeout.InfiniteTimeSpan;
 
-    /// <summary>The handshake is done: writes are gathered, and only by who says so.</summary>
+    /// <summary>Ends the handshake. Later writes are buffered and require <see cref="BeginWriting"/>.</summary>
     internal void BeginCarrying() => _carries = true;
 
-    /// <summary>The calling thread writes until <see cref="EndWriting"/>.</summary>
+    /// <summary>Allows the calling thread to write until <see cref="EndWriting"/>.</summary>
     internal void BeginWriting() => Volatile.Write(ref _writer, Environment.CurrentManagedThreadId);
 
-    /// <summary>The counterpart of <see cref="BeginWriting"/>.</summary>
     internal void EndWriting() => Volatile.Write(ref _writer, 0);
 
-    /// <summary>Hands over what was gathered.</summary>
-    /// <param name="wait">False: as far as the socket takes it at once.</param>
+    /// <summary>Sends the buffered ciphertext.</summary>
+    /// <param name="wait">Whether to block while the socket is full.</param>
     /// <returns>1: all; 0: the socket is full; -1: the connection has ended.</returns>
     internal int Push(bool wait)
     {
@@ -122,7 +117,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
         return length > 0;
     }
 
-    /// <summary>The socket has taken the first bytes.</summary>
+    /// <summary>Removes bytes that the socket has accepted.</summary>
     internal void Consume(int bytes)
     {
         _gatheredStart += bytes;
@@ -133,7 +128,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
     }
 
     /// <inheritdoc/>
-    /// <exception cref="TlsRefusedException">The time is over, or this is no TLS.</exception>
+    /// <exception cref="TlsRefusedException">The deadline passed, or the peer does not speak TLS.</exception>
     public override int Read(Span<byte> buffer)
     {
         if (_timeout != Timeout.InfiniteTimeSpan && !WaitReadable())
@@ -161,7 +156,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
         Reader?.ReadEncryptedAsync(buffer) ?? new(Read(buffer.Span));
 
     /// <inheritdoc/>
-    /// <exception cref="IOException">The connection has ended, or nobody was to write now.</exception>
+    /// <exception cref="IOException">The connection has ended, or the write was unexpected.</exception>
     public override void Write(ReadOnlySpan<byte> buffer)
     {
         if (!_carries)
@@ -170,8 +165,8 @@ internal sealed class TlsWire(SocketPort port) : Stream
             return;
         }
 
-        // An answer to a request for other keys would be written by the receive thread, between the shard's records.
-        // Replicas do not ask for it: a link whose keys are used up is made anew.
+        // The reply to a TLS key update would be written by the receive thread, amid the shard's records. Replicas
+        // never request one: they reconnect when their keys reach the usage limit.
         bool isExpected = Volatile.Read(ref _writer) == Environment.CurrentManagedThreadId
             && buffer.Length <= _gathered.Length - _gatheredEnd;
         if (!isExpected)
@@ -213,7 +208,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
         return rest > TimeSpan.Zero && port.WaitRawReadable(rest);
     }
 
-    /// <summary>A handshake's few kilobytes fit into a new socket; who keeps it full is sent away in time.</summary>
+    /// <summary>Sends handshake bytes. They fit a new socket's buffer; a peer that keeps it full times out.</summary>
     private void Send(ReadOnlySpan<byte> bytes)
     {
         AlertSaid = byte.Max(AlertSaid, AlertOf(bytes));
@@ -234,7 +229,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
     private static byte AlertOf(ReadOnlySpan<byte> bytes) =>
         bytes.Length > RecordHeaderBytes + 1 && bytes[0] == AlertType ? bytes[RecordHeaderBytes + 1] : (byte)0;
 
-    /// <summary>TLS begins with a handshake's record, or with an alert when the other side gives up at once.</summary>
+    /// <summary>Rejects a peer whose first record is neither a TLS handshake nor an alert.</summary>
     private void JudgeFirst(ReadOnlySpan<byte> bytes)
     {
         AlertHeard = AlertOf(bytes);

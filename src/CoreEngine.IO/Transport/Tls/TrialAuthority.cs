@@ -10,11 +10,8 @@ namespace CoreEngine.IO.Transport.Tls;
 /// <summary>A certificate and its private key as PEM.</summary>
 internal readonly record struct PemPair(string Certificate, string Key);
 
-/// <summary>
-/// Makes the certificates of a cluster for first steps and tests. Where it matters an authority of its own does that:
-/// this one's key lies beside the others.
-/// </summary>
-/// <remarks>ECDSA over P-256, as openssl makes them too.</remarks>
+/// <summary>A CA for trials and tests. Not for production: its key is stored beside the replicas' keys.</summary>
+/// <remarks>Uses ECDSA P-256.</remarks>
 internal sealed class TrialAuthority : IDisposable
 {
     private const int SerialBytes = 16;
@@ -28,7 +25,6 @@ internal sealed class TrialAuthority : IDisposable
     /// <summary>The root's certificate, for trust files.</summary>
     internal string RootPem => _root.ExportCertificatePem() + "\n";
 
-    /// <summary>The root's private key.</summary>
     internal string RootKeyPem
     {
         get
@@ -38,8 +34,7 @@ internal sealed class TrialAuthority : IDisposable
         }
     }
 
-    /// <summary>A new root.</summary>
-    /// <param name="name">For people who read certificates.</param>
+    /// <summary>Creates a self-signed root with the given common name.</summary>
     internal static TrialAuthority Create(string name, DateTimeOffset from, DateTimeOffset until)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
@@ -54,17 +49,16 @@ internal sealed class TrialAuthority : IDisposable
         return new TrialAuthority(request.CreateSelfSigned(from, until));
     }
 
-    /// <summary>A root that was made before.</summary>
-    /// <exception cref="CryptographicException">The texts are no certificate and its key.</exception>
+    /// <summary>Loads an existing root.</summary>
+    /// <exception cref="CryptographicException">The PEM texts are not a certificate and its key.</exception>
     internal static TrialAuthority Load(PemPair root) =>
         new(X509Certificate2.CreateFromPem(root.Certificate, root.Key));
 
-    /// <summary>A certificate for one replica.</summary>
     internal PemPair Issue(ClusterId cluster, uint replica, DateTimeOffset from, DateTimeOffset until) =>
         Issue([PeerName.Of(cluster, replica)], from, until);
 
-    /// <summary>A certificate with any DNS names.</summary>
-    /// <param name="extra">An extension to add or replace, for tests of what is not as it should be.</param>
+    /// <summary>Issues a certificate with arbitrary DNS names.</summary>
+    /// <param name="extra">An extension to add or replace, for tests of invalid certificates.</param>
     internal PemPair Issue(
         ReadOnlySpan<string> names, DateTimeOffset from, DateTimeOffset until, X509Extension? extra = null)
     {
@@ -77,7 +71,7 @@ internal sealed class TrialAuthority : IDisposable
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(
             [new Oid(ServerUsage), new Oid(ClientUsage)], critical: false));
 
-        // While roots change, two of one name are trusted: the key's identifier says which of them it was.
+        // During a CA rotation two roots may share a name; the key identifier distinguishes them.
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
             _root, includeKeyIdentifier: true, includeIssuerAndSerial: false));
@@ -111,6 +105,5 @@ internal sealed class TrialAuthority : IDisposable
     /// <inheritdoc/>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"authority {_root.Subject}");
 
-    /// <summary>Forgets the root's key.</summary>
     public void Dispose() => _root.Dispose();
 }

@@ -5,24 +5,20 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Transport.Tls;
 
-/// <summary>
-/// A directory with a cluster's authority and its replicas' certificates, for first steps, demonstrations and tests.
-/// </summary>
-/// <remarks>
-/// Each file is put in place whole, by a rename; keys are readable by their owner alone. Not for two writers.
-/// </remarks>
+/// <summary>A directory of PEM files with a test CA and replica certificates, for trials and tests.</summary>
+/// <remarks>Files are replaced atomically by rename, and keys are owner-only. Supports one writer.</remarks>
 internal sealed class TrialFiles(string directory)
 {
-    /// <summary>Roots outlive what they have issued.</summary>
+    /// <summary>Long, so that a root outlives the certificates it issues.</summary>
     private static readonly TimeSpan RootLife = TimeSpan.FromDays(3650);
 
-    /// <summary>Clocks of replicas may differ by so much.</summary>
+    /// <summary>The allowance for clock skew between replicas.</summary>
     private static readonly TimeSpan Slack = TimeSpan.FromHours(1);
 
     /// <summary>The roots that replicas trust.</summary>
     internal string Trust => Path.Combine(directory, "trust.pem");
 
-    /// <summary>The present authority's certificate.</summary>
+    /// <summary>The current CA's certificate.</summary>
     internal string Authority => Path.Combine(directory, "authority.pem");
 
     private string AuthorityKey => Path.Combine(directory, "authority.key");
@@ -35,8 +31,8 @@ internal sealed class TrialFiles(string directory)
             Path.Combine(directory, name + ".pem"), Path.Combine(directory, name + ".key"), Trust);
     }
 
-    /// <summary>Makes the authority when there is none yet.</summary>
-    /// <returns>True when it was made.</returns>
+    /// <summary>Creates the CA unless it exists.</summary>
+    /// <returns>True if it was created.</returns>
     /// <exception cref="IOException">The directory cannot be written to.</exception>
     internal bool EnsureAuthority(ClusterId cluster)
     {
@@ -50,15 +46,14 @@ internal sealed class TrialFiles(string directory)
         return true;
     }
 
-    /// <summary>A new authority, trusted beside the old: what it issues is good once all replicas have seen that.
-    /// </summary>
+    /// <summary>Adds a new CA to the trust file. Its certificates work once all replicas reload that file.</summary>
     internal void ReplaceAuthority(ClusterId cluster) =>
         WriteAuthority(cluster, File.Exists(Trust) ? File.ReadAllText(Trust) : string.Empty);
 
-    /// <summary>From now on the present authority alone is trusted.</summary>
+    /// <summary>Removes all but the current CA from the trust file.</summary>
     internal void DropOldAuthorities() => Put(Trust, File.ReadAllText(Authority), isSecret: false);
 
-    /// <summary>Makes a replica's certificate, or makes it anew.</summary>
+    /// <summary>Issues or reissues a replica's certificate.</summary>
     internal void Issue(ClusterId cluster, uint replica, TimeSpan life)
     {
         using var authority = TrialAuthority.Load(

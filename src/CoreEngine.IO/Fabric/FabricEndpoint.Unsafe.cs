@@ -8,20 +8,15 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>One endpoint of a provider: its address, its peers, regions, writes and what comes.</summary>
-/// <remarks>
-/// <see cref="Wait"/> may run in one other thread; all else belongs to one thread. Regions are closed before the
-/// endpoint is.
-/// </remarks>
+/// <summary>A libfabric endpoint, with its peers, memory regions, writes and completions.</summary>
+/// <remarks>Single-threaded, but one other thread may call <see cref="Wait"/>. Close all regions first.</remarks>
 internal sealed unsafe class FabricEndpoint : IDisposable
 {
-    /// <summary>Bytes that an endpoint's address may have.</summary>
     internal const int AddressBytesMax = 256;
 
     private readonly NativeMethods.NativeFabricCalls _calls;
     private readonly NativeMethods.FabricCaps _caps;
 
-    /// <summary>Those that were added and not removed.</summary>
     private readonly HashSet<ulong> _peers = [];
     private readonly bool _hasNeighbours;
     private nint _handle;
@@ -42,18 +37,17 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         Name = NameOf(caps);
     }
 
-    /// <summary>Provider and version, for people.</summary>
+    /// <summary>The provider and version, for messages.</summary>
     internal string Name { get; }
 
-    /// <summary>True where <see cref="Wait"/> works.</summary>
+    /// <summary>Whether the provider supports <see cref="Wait"/>.</summary>
     internal bool HasWait => _caps.HasWait != 0;
 
     /// <summary>Bits that a region's key may have.</summary>
     internal ulong KeyMask => _caps.KeyBytes >= 8 ? ulong.MaxValue : (1UL << (int)(8 * _caps.KeyBytes)) - 1;
 
     /// <summary>Opens an endpoint.</summary>
-    /// <exception cref="InvalidOperationException">libfabric or the provider is not there; the message names cause and
-    /// remedy.</exception>
+    /// <exception cref="InvalidOperationException">libfabric or the provider is unavailable.</exception>
     internal static FabricEndpoint Open(string provider, FabricSource source = default)
     {
         string reason = NativeMethods.FabricReason;
@@ -85,7 +79,7 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         }
     }
 
-    /// <summary>What an error code of this class means.</summary>
+    /// <summary>Describes an error code returned by this class.</summary>
     internal static string TextOf(int result)
     {
         Span<byte> text = stackalloc byte[128];
@@ -105,7 +99,7 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         $"the fabric cannot register {2 * InboxLayout.Bytes >> 20} MiB per peer and shard: {TextOf(result)}; "
         + "RDMA providers lock this memory, so raise the limit (ulimit -l, LimitMEMLOCK=infinity)";
 
-    /// <summary>Checks that the memory of so many links can be registered.</summary>
+    /// <summary>Checks that memory for this many links can be registered.</summary>
     /// <exception cref="InvalidOperationException">It cannot.</exception>
     internal void RequireRegistration(int links)
     {
@@ -131,9 +125,10 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         }
     }
 
-    /// <summary>Makes a peer known: zero, or an error.</summary>
-    /// <param name="address">As the peer told it. Copied with zeroes behind: a provider reads as much as its format
-    /// has.</param>
+    /// <summary>Adds a peer. Returns zero or an error.</summary>
+    /// <param name="address">
+    /// The peer's address. It is zero-padded, since a provider reads its format's full size.
+    /// </param>
     internal int AddPeer(ReadOnlySpan<byte> address, out ulong peer)
     {
         Invariant.Holds(address.Length <= AddressBytesMax);
@@ -150,15 +145,15 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         return result;
     }
 
-    /// <summary>Forgets a peer: zero, or an error.</summary>
+    /// <summary>Removes a peer. Returns zero or an error.</summary>
     internal int RemovePeer(ulong peer)
     {
         _peers.Remove(peer);
         return _calls.PeerRemove(Handle, peer);
     }
 
-    /// <summary>Forgets every peer, those too that made themselves known by writing.</summary>
-    /// <param name="addresses">Who that may be.</param>
+    /// <summary>Removes all peers, including those that the provider added when they wrote here.</summary>
+    /// <param name="addresses">The endpoints that may have written here.</param>
     internal void Forget(byte[][] addresses)
     {
         foreach (ulong peer in _peers.ToArray())
@@ -177,19 +172,21 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         }
     }
 
-    /// <summary>Lets others write into memory, or the provider read from it: zero, or an error.</summary>
-    /// <param name="key">For others, unless the provider chooses one.</param>
+    /// <summary>
+    /// Registers memory as a target of remote writes or a source of local ones. Returns zero or an error.
+    /// </summary>
+    /// <param name="key">The remote access key, unless the provider chooses one.</param>
     internal int OpenRegion(
         FabricMemory memory, bool isRemote, ulong key, out NativeMethods.FabricRegion region) =>
         _calls.RegionOpen(Handle, memory.Address, (ulong)memory.Length, isRemote ? 1 : 0, key, out region);
 
-    /// <summary>Nothing is written into the memory any more; a second call does nothing. Zero, or an error.</summary>
+    /// <summary>Deregisters a region. Idempotent. Returns zero or an error.</summary>
     internal int CloseRegion(ref NativeMethods.FabricRegion region) => _calls.RegionClose(ref region);
 
     /// <summary>Starts a write: zero, <c>-EAGAIN</c>, or an error.</summary>
     internal int Write(in NativeMethods.FabricWrite write) => _calls.Write(Handle, in write);
 
-    /// <summary>Moves things on and takes what has come: events, or an error.</summary>
+    /// <summary>Drives the provider's progress. Returns the number of events taken, or an error.</summary>
     internal int Poll(Span<NativeMethods.FabricEvent> events)
     {
         // Pinned for the call; the library writes at most as many as the span holds.
@@ -199,12 +196,11 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         }
     }
 
-    /// <summary>Waits until a poll is worth it: 1; 0 when time is over or the other descriptor is readable; or an
-    /// error.</summary>
+    /// <summary>Returns 1 if a poll may find events, 0 on timeout or a readable stop file, or an error.</summary>
     internal int Wait(int stopFile, int milliseconds) => _calls.Wait(Handle, stopFile, milliseconds);
 
-    /// <summary>Nobody touches it from here on; it is closed now, or with its neighbours.</summary>
-    /// <param name="released">Called once, when it is closed: nothing is read or written by it any more.</param>
+    /// <summary>Ends use of the endpoint. It closes now or, with shm, together with the process's others.</summary>
+    /// <param name="released">Called once the endpoint is closed and no longer accesses any memory.</param>
     internal void GiveUp(Action released)
     {
         Invariant.Holds(!_isGivenUp);
@@ -219,7 +215,6 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         released();
     }
 
-    /// <summary>Closes it.</summary>
     internal void End()
     {
         Invariant.Holds(_isGivenUp);
@@ -227,7 +222,7 @@ internal sealed unsafe class FabricEndpoint : IDisposable
         _handle = 0;
     }
 
-    /// <summary>Gives it up where no memory hangs on it.</summary>
+    /// <summary>Retires the endpoint, for callers that have no memory to free afterwards.</summary>
     public void Dispose()
     {
         if (!_isGivenUp)
@@ -254,8 +249,7 @@ internal sealed unsafe class FabricEndpoint : IDisposable
     }
 }
 
-/// <summary>Memory outside the managed heap that a provider reads and writes. Not zeroed: what is read from it
-/// certifies itself.</summary>
+/// <summary>Native memory that a provider accesses. Not zeroed, because slots and cells validate themselves.</summary>
 internal sealed unsafe class FabricMemory : IDisposable
 {
     private const int PageBytes = 4096;
@@ -267,10 +261,8 @@ internal sealed unsafe class FabricMemory : IDisposable
         _memory = (byte*)NativeMemory.AlignedAlloc((nuint)length, PageBytes);
     }
 
-    /// <summary>Bytes.</summary>
     internal int Length { get; }
 
-    /// <summary>Where it starts.</summary>
     internal nint Address
     {
         get
@@ -291,7 +283,7 @@ internal sealed unsafe class FabricMemory : IDisposable
     }
 }
 
-/// <summary>Wakes the thread of another process of this machine; the sleeper made it, the others opened it.</summary>
+/// <summary>A doorbell that wakes a thread in another local process. The waiter creates it; peers open it.</summary>
 internal sealed unsafe class FabricBell : IDisposable
 {
     private readonly NativeMethods.NativeFabricCalls _calls = NativeMethods.Fabric;
@@ -303,9 +295,10 @@ internal sealed unsafe class FabricBell : IDisposable
         File = file;
     }
 
-    /// <summary>By this number, and the process's, others open it; -1: it is another's.</summary>
+    /// <summary>The descriptor that peers open, with the process ID; -1 if another process created it.</summary>
     internal int File { get; }
 
+    /// <summary><exception cref="InvalidOperationException">The system cannot create one.</exception></summary>
     /// <exception cref="InvalidOperationException">The system has no room for one.</exception>
     internal static FabricBell Create()
     {
@@ -314,21 +307,20 @@ internal sealed unsafe class FabricBell : IDisposable
             $"the fabric transport cannot create its wake-up page ({Errno.Text(-file)})");
     }
 
-    /// <summary>Opens another's; null with the error when there is none.</summary>
+    /// <summary>Opens another process's doorbell; returns null and an error code on failure.</summary>
     internal static FabricBell? TryOpen(int process, int file, out int result)
     {
         result = NativeMethods.Fabric.BellOpen(process, file, out nint handle);
         return result == 0 ? new FabricBell(handle, -1) : null;
     }
 
-    /// <summary>The next ring wakes. Look once more after this, then sleep.</summary>
+    /// <summary>Makes the next ring wake the waiter, which must poll once more before it sleeps.</summary>
     internal void Arm() => _calls.BellArm(_handle);
 
-    /// <summary>Wakes who sleeps; costs nothing when nobody does.</summary>
+    /// <summary>Wakes the waiter if the doorbell is armed; otherwise costs almost nothing.</summary>
     internal bool Ring() => _calls.BellRing(_handle) != 0;
 
-    /// <summary>Sleeps until rung; the count of rings.</summary>
-    /// <param name="timeoutNs">Negative: without an end.</param>
+    /// <summary>Sleeps until rung, and returns the ring count. A negative timeout is infinite.</summary>
     internal uint Wait(uint seen, long timeoutNs) => _calls.BellWait(_handle, seen, timeoutNs);
 
     public void Dispose()

@@ -6,21 +6,17 @@ using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>The memory into which one peer writes, a new one for each life of the link.</summary>
+/// <summary>The memory regions that one peer writes to, with a different one for each session.</summary>
 /// <remarks>
-/// A writer of an earlier life, who should be gone, is kept out three times: the region of its life is closed and its
-/// key with it (<see cref="FabricOptions.ClosesAtOnce"/>, and unless the user enables libfabric's registration cache);
-/// what it writes all the same lands in memory that nobody reads any more,
-/// for an inbox is not used again before the peer has acknowledged a later epoch; and were it the same
-/// memory, the slots would bear the wrong epoch. Should a link fail again and again before anything is acknowledged,
-/// the oldest is used again after all: then the other two stand.
+/// Three defences stop a writer from an earlier session. Its region and key are closed (see
+/// <see cref="FabricOptions.ClosesAtOnce"/>; libfabric's registration cache defeats this if enabled). Its writes land
+/// in unread memory, because an inbox is not reused until the peer acknowledges a later epoch. And its slots have the
+/// wrong epoch. If sessions keep failing unacknowledged, the oldest inbox is reused and the other two defences remain.
 /// <para>
-/// An inbox is not closed at a new term. One link carries all groups of a shard, each with a leader and a term of its
-/// own: to close it for one group would cut off the others, and the former leader's vote and answers. Nor does safety
-/// need it. What is written here is no entry yet and acknowledges nothing: the shard takes the frame as from any
-/// transport, and the core refuses entries, snapshots and orders of an earlier term than its own. A region that stays
-/// open costs memory, not safety. What lives add is the transport's own promise: no frame of an ended link comes in a
-/// later one, and a writer from there does not reach a frame that is being read.
+/// An inbox is not closed on a new Raft term. One link carries all of a shard's groups, so that would cut off the other
+/// groups and the former leader's votes and replies. Safety does not need it: a write here is only a frame, not a log
+/// entry or an acknowledgement, and the protocol core rejects messages from earlier terms. Sessions only ensure that no
+/// frame from an ended session is delivered in a later one, and that a stale writer cannot alter a frame being read.
 /// </para>
 /// </remarks>
 internal sealed class FabricInboxes(FabricEndpoint endpoint, bool closesAtOnce) : IDisposable
@@ -31,20 +27,20 @@ internal sealed class FabricInboxes(FabricEndpoint endpoint, bool closesAtOnce) 
     /// <summary>-FI_ENOKEY.</summary>
     private const int KeyTaken = -266;
 
-    /// <summary>Oldest first; the last is the current one's, while there is one.</summary>
+    /// <summary>Inboxes that the peer may still write to, oldest first. The last is the current one.</summary>
     private readonly List<Inbox> _used = [];
     private readonly List<Inbox> _free = [];
 
-    /// <summary>The memory of this life.</summary>
+    /// <summary>The current session's memory.</summary>
     internal FabricMemory Current => _used[^1].Memory;
 
-    /// <summary>Where others write to.</summary>
+    /// <summary>The base address for the peer's writes.</summary>
     internal ulong Base => _used[^1].Region.Base;
 
-    /// <summary>With which key.</summary>
+    /// <summary>The region key for the peer's writes.</summary>
     internal ulong Key => _used[^1].Region.Key;
 
-    /// <summary>A life begins: other memory, another key. Zero, or the provider's error.</summary>
+    /// <summary>Opens an inbox with a new key for a new session. Returns zero or the provider's error.</summary>
     internal int Open()
     {
         Inbox inbox = Take();
@@ -53,7 +49,7 @@ internal sealed class FabricInboxes(FabricEndpoint endpoint, bool closesAtOnce) 
         Invariant.Holds(inbox.Region.Handle == 0);
         for (int attempt = 0; attempt < KeyAttempts && result == 0 && inbox.Region.Handle == 0; attempt++)
         {
-            // Random, so that nobody who was told an earlier one can guess it. Taken already: another.
+            // The key is random, so that a stale writer cannot guess it. Retry if it is already in use.
             ulong key = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) & endpoint.KeyMask;
             result = endpoint.OpenRegion(inbox.Memory, isRemote: true, key, out inbox.Region);
             result = result == KeyTaken && attempt < KeyAttempts - 1 ? 0 : result;
@@ -62,24 +58,24 @@ internal sealed class FabricInboxes(FabricEndpoint endpoint, bool closesAtOnce) 
         return result;
     }
 
-    /// <summary>The peer has named this life's epoch: it writes to no earlier inbox any more.</summary>
+    /// <summary>Frees earlier inboxes for reuse, after the peer has acknowledged this session's epoch.</summary>
     internal void Acknowledged()
     {
         _free.AddRange(_used[..^1]);
         _used.RemoveRange(0, _used.Count - 1);
     }
 
-    /// <summary>The life is over. Zero, or the provider's error.</summary>
+    /// <summary>Ends the session's inbox. Returns zero or the provider's error.</summary>
     internal int Close() => closesAtOnce && _used.Count > 0 ? endpoint.CloseRegion(ref _used[^1].Region) : 0;
 
-    /// <summary>Closes every region; before the endpoint is closed.</summary>
+    /// <summary>Closes every region. Call before the endpoint is closed.</summary>
     internal void CloseAll()
     {
         _used.ForEach(inbox => _ = endpoint.CloseRegion(ref inbox.Region));
         _free.ForEach(inbox => _ = endpoint.CloseRegion(ref inbox.Region));
     }
 
-    /// <summary>After the endpoint was closed.</summary>
+    /// <summary>Frees the memory. Call after the endpoint is closed.</summary>
     public void Dispose()
     {
         _used.ForEach(static inbox => inbox.Memory.Dispose());

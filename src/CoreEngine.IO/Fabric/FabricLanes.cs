@@ -4,36 +4,37 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>Where things lie in a peer's inbox, and at the same places in the memory that is written from: cells for
-/// credits, the cell of the first write, a ring per lane.</summary>
+/// <summary>
+/// The layout of an inbox and of the sender's mirror: credit cells, a hello cell and one ring per lane.
+/// </summary>
 internal static class InboxLayout
 {
-    /// <summary>Bytes of one lane's ring: a frame of the greatest size fits wherever the ring stands, even before all
-    /// credit has come back.</summary>
+    /// <summary>One lane's ring size. The largest frame fits at any position, even with credit outstanding.</summary>
     internal const int RingBytes = 4 * Limits.FrameBytesMax;
 
-    /// <summary>Places for credits, used in turn, so that one never overtakes another at the same place.</summary>
+    /// <summary>Credit cells are used in rotation, so that one credit does not overtake another in one cell.</summary>
     internal const int Cells = 64;
 
-    /// <summary>Where the first write of a life goes.</summary>
+    /// <summary>The offset of the hello cell.</summary>
     internal const int HelloAt = Cells * FabricCell.Bytes;
 
-    /// <summary>Bytes of the whole.</summary>
     internal const int Bytes = RingsAt + (2 * RingBytes);
 
-    /// <summary>A reader that has freed so much without telling tells it.</summary>
+    /// <summary>A reader sends a credit once it has freed this many unreported bytes.</summary>
     internal const int CreditBytes = RingBytes / 16;
 
     private const int RingsAt = 2 * HelloAt;
 
-    /// <summary>Where a lane's ring starts.</summary>
     internal static int RingAt(Lane lane) => RingsAt + ((int)lane * RingBytes);
 }
 
-/// <summary>The way out of one lane: slots are laid into memory that mirrors the peer's ring, and written from
-/// there to the same place.</summary>
-/// <remarks>Acked &lt;= written &lt;= staged &lt;= acked + ring. What is acked the peer has read: its place is free
-/// again. Shard's thread only.</remarks>
+/// <summary>
+/// One lane's sender. Stages slots in a mirror of the peer's ring, to be written to the same offsets.
+/// </summary>
+/// <remarks>
+/// Positions count bytes since the session began: acked &lt;= written &lt;= staged &lt;= acked + ring size. The peer
+/// has read everything before acked, so that space is free. Shard's thread only.
+/// </remarks>
 internal sealed class FabricOutLane(Lane lane)
 {
     private readonly int _start = InboxLayout.RingAt(lane);
@@ -41,19 +42,17 @@ internal sealed class FabricOutLane(Lane lane)
     private ulong _written;
     private ulong _acked;
 
-    /// <summary>A slot that says that the ring's rest is unused, not yet written; there is one at most.</summary>
+    /// <summary>The position of the one unwritten skip slot, or <see cref="ulong.MaxValue"/>.</summary>
     private ulong _skipAt = ulong.MaxValue;
 
-    /// <summary>Laid and not yet read by the peer, bytes.</summary>
+    /// <summary>Bytes staged but not yet acknowledged.</summary>
     internal long QueuedBytes => (long)(_staged - _acked);
 
-    /// <summary>On its way up to here.</summary>
+    /// <summary>The position up to which writes have been started.</summary>
     internal ulong Written => _written;
 
-    /// <summary>Something is to be written.</summary>
     internal bool HasPending => _written != _staged;
 
-    /// <summary>A new life: the ring is empty.</summary>
     internal void Reset()
     {
         _staged = 0;
@@ -62,8 +61,7 @@ internal sealed class FabricOutLane(Lane lane)
         _skipAt = ulong.MaxValue;
     }
 
-    /// <summary>Lays a frame, sealed for the peer.</summary>
-    /// <returns>False when the peer has not read enough yet; nothing was laid.</returns>
+    /// <summary>Stages a frame in a sealed slot; false if the ring lacks space.</summary>
     internal bool TryLay(
         Span<byte> mirror,
         in FrameWriter frame,
@@ -101,8 +99,8 @@ internal sealed class FabricOutLane(Lane lane)
         return true;
     }
 
-    /// <summary>What is to be written next: whole slots, in one piece.</summary>
-    /// <param name="at">The place, in mirror and inbox alike.</param>
+    /// <summary>Returns the next contiguous run of whole slots to write.</summary>
+    /// <param name="at">The offset in both the mirror and the inbox.</param>
     internal bool TryNext(out int at, out int length)
     {
         int offset = OffsetOf(_written);
@@ -113,7 +111,7 @@ internal sealed class FabricOutLane(Lane lane)
         return length > 0;
     }
 
-    /// <summary>What <see cref="TryNext"/> named is on its way.</summary>
+    /// <summary>Records that the run from <see cref="TryNext"/> is in flight.</summary>
     internal void Wrote(int length)
     {
         _written += (ulong)length;
@@ -126,11 +124,10 @@ internal sealed class FabricOutLane(Lane lane)
         Invariant.Holds(_written <= _staged);
     }
 
-    /// <summary>The peer has read up to here.</summary>
-    /// <returns>False when it cannot have.</returns>
+    /// <summary>Records the peer's read position; false if it is beyond what was written.</summary>
     internal bool TryAcknowledge(ulong position)
     {
-        // An older word that comes later says nothing new.
+        // Acknowledgements may arrive out of order.
         _acked = position > _acked && position <= _written ? position : _acked;
         return position <= _written;
     }
@@ -138,40 +135,42 @@ internal sealed class FabricOutLane(Lane lane)
     private static int OffsetOf(ulong position) => (int)(position & (InboxLayout.RingBytes - 1));
 }
 
-/// <summary>The way in of one lane: takes slots from the ring in their order, as they certify themselves.</summary>
-/// <remarks>Shard's thread only.</remarks>
+/// <summary>
+/// One lane's receiver. Takes slots from the ring in order, once they are valid. Shard's thread only.
+/// </summary>
 internal sealed class FabricInLane(Lane lane)
 {
     private readonly int _start = InboxLayout.RingAt(lane);
 
-    /// <summary>Where the next slot is to come.</summary>
+    /// <summary>The position of the next slot, in bytes since the session began.</summary>
     private ulong _position;
 
-    /// <summary>What the peer was told of <see cref="Read"/>.</summary>
+    /// <summary>The value of <see cref="Read"/> last reported to the peer.</summary>
     private ulong _told;
 
+    /// <summary>Write notifications received. Each write holds at least one slot.</summary>
     private long _bells;
+
+    /// <summary>Slots taken, including skip slots.</summary>
     private long _slots;
 
-    /// <summary>The peer says over the control link that it has written up to here.</summary>
+    /// <summary>The write position that the peer reported over the control link.</summary>
     private ulong _claimed;
 
-    /// <summary>A look is worth it.</summary>
+    /// <summary>Whether a write was notified since the last read that found nothing.</summary>
     internal bool IsDirty { get; private set; }
 
-    /// <summary>Where the next slot is to come.</summary>
     internal ulong Position => _position;
 
-    /// <summary>Everything before is read and may be overwritten.</summary>
+    /// <summary>Everything before this position has been released and may be overwritten.</summary>
     internal ulong Read { get; private set; }
 
     /// <summary>More was announced than was found: a write is late, or lost.</summary>
     internal bool Lags => _bells > _slots || (_claimed > _position && !IsDirty);
 
-    /// <summary>The peer should be told how far this side has read.</summary>
+    /// <summary>Whether a credit is due.</summary>
     internal bool OwesCredit => Read - _told >= InboxLayout.CreditBytes;
 
-    /// <summary>A new life: nothing has come.</summary>
     internal void Reset()
     {
         _position = 0;
@@ -183,20 +182,20 @@ internal sealed class FabricInLane(Lane lane)
         Read = 0;
     }
 
-    /// <summary>A write has come.</summary>
+    /// <summary>Records a write notification.</summary>
     internal void Rung()
     {
         _bells++;
         IsDirty = true;
     }
 
-    /// <summary>The peer has written up to there. One claim at a time: it is met, or found to be false.</summary>
+    /// <summary>Records the peer's reported write position, unless an earlier report is still unmet.</summary>
     internal void Claim(ulong position) => _claimed = _claimed > _position ? _claimed : position;
 
-    /// <summary>The last frame taken is not needed any more.</summary>
+    /// <summary>Releases the last frame taken.</summary>
     internal void Release() => Read = _position;
 
-    /// <summary>What is said of <see cref="Read"/> in the next word to the peer.</summary>
+    /// <summary>Returns <see cref="Read"/> and marks it as reported to the peer.</summary>
     internal ulong Tell() => _told = Read;
 
     /// <summary>Takes the next frame.</summary>
@@ -243,7 +242,7 @@ internal sealed class FabricInLane(Lane lane)
             body = frame[FrameCodec.HeaderBytes..];
             if (bodyLength != body.Length || Crc32C.Compute(body) != bodyChecksum)
             {
-                // Both ends are there, the middle is not yet: it will ring.
+                // The slot's ends have arrived but its middle has not. Its notification will follow.
                 body = default;
                 IsDirty = false;
                 return FrameStatus.NeedMore;

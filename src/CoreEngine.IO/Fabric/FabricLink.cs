@@ -6,16 +6,16 @@ using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>The fabric's side of one link: its lives, its lanes, what the peer told about itself.</summary>
-/// <remarks>Shard's thread only. A life lasts as long as that of the control link under it.</remarks>
+/// <summary>The fabric state of the link to one peer: its session, lanes and remote inbox.</summary>
+/// <remarks>Shard's thread only. A session lasts as long as the control link's session.</remarks>
 internal sealed class FabricLink : IDisposable
 {
-    /// <summary>The first write of a life is made anew this often: the one before may be lost with a
-    /// connection.</summary>
+    /// <summary>
+    /// The interval at which the hello write repeats, since it may be lost with a provider connection.
+    /// </summary>
     private const long GreetingMs = 50;
 
-    /// <summary>How far this side has written is told this often, while the peer has not said that it has read
-    /// it.</summary>
+    /// <summary>The minimum interval between reports of this side's write positions.</summary>
     private const long ClaimMs = 1000;
 
     private readonly FabricShared _shared;
@@ -24,20 +24,41 @@ internal sealed class FabricLink : IDisposable
     private readonly FabricPen _pen;
     private readonly FabricOutLane[] _out = [new(Lane.Control), new(Lane.Bulk)];
     private readonly FabricInLane[] _in = [new(Lane.Control), new(Lane.Bulk)];
+
+    /// <summary>The peer's setup for this session; null until it arrives. Never null while the link is up.</summary>
     private FabricSetup? _remote;
+
+    /// <summary>Credits sent in this session; selects the next credit cell.</summary>
     private ulong _credits;
+
+    /// <summary>The random epoch that writes to this side's inbox must carry in this session.</summary>
     private ulong _epoch;
 
-    /// <summary>Counts lives; the failure of an earlier one's write is not this one's.</summary>
+    /// <summary>Counts sessions. Write tokens include it, so that an earlier session's failures are ignored.</summary>
     private ulong _life;
+
+    /// <summary>The tick count (ms) by which the handshake must finish.</summary>
     private long _deadline;
+
+    /// <summary>The tick count since which input has lagged without progress, or 0.</summary>
     private long _lagsSince;
+
+    /// <summary>The sum of both read positions at <see cref="_lagsSince"/>.</summary>
     private ulong _lagsAt;
+
     private long _greetsAt;
     private long _claimsAt;
+
+    /// <summary>The sum of both write positions at the last report to the peer.</summary>
     private ulong _claimed;
+
+    /// <summary>The peer's hello write has arrived.</summary>
     private bool _isHeard;
+
+    /// <summary>This side has confirmed the peer's hello write.</summary>
     private bool _hasAnswered;
+
+    /// <summary>The peer has confirmed this side's hello write.</summary>
     private bool _isReady;
 
     internal FabricLink(FabricShared shared, uint peer, int index)
@@ -50,24 +71,24 @@ internal sealed class FabricLink : IDisposable
         _pen = new FabricPen(shared.Endpoint, shared.Options.RingsApart);
     }
 
-    /// <summary>The other end; another one after the first was forgotten, while the link is down.</summary>
+    /// <summary>The peer's ID. A link that is down may be reassigned once its peer has been forgotten.</summary>
     internal uint Peer { get; set; }
 
-    /// <summary>What the peer puts into its immediate data.</summary>
+    /// <summary>This link's index in the transport, which the peer puts in its immediate data.</summary>
     internal int Index { get; }
 
     internal FabricState State { get; private set; }
 
-    /// <summary>The peer's, of the life that stands.</summary>
+    /// <summary>The peer's incarnation in the current session.</summary>
     internal ulong Incarnation { get; private set; }
 
-    /// <summary>The shard was told that the link is up, and not yet that it is down.</summary>
+    /// <summary>Whether the last event given to the shard reported this link as up.</summary>
     internal bool IsAnnounced { get; set; }
 
     /// <summary>The shard may send and receive.</summary>
     internal bool IsOpen => IsAnnounced && State == FabricState.Up;
 
-    /// <summary>It moves on only if somebody looks after it.</summary>
+    /// <summary>Whether progress depends on periodic calls of <see cref="Advance"/>.</summary>
     internal bool NeedsAttention => State == FabricState.Greeting
         || (State == FabricState.Up
             && (_pen.Owes || _out[0].HasPending || _out[1].HasPending || _in[0].Lags || _in[1].Lags));
@@ -76,7 +97,7 @@ internal sealed class FabricLink : IDisposable
 
     internal FabricOutLane Out(Lane lane) => _out[(int)lane];
 
-    /// <summary>The control link stands: a new life begins, with another inbox, key and epoch.</summary>
+    /// <summary>Begins a session, with a new inbox, key and epoch, after the control link has come up.</summary>
     internal void Begin(ulong incarnation)
     {
         Invariant.Holds(State == FabricState.Down);
@@ -113,7 +134,7 @@ internal sealed class FabricLink : IDisposable
         Tell(FabricSetup.SetupFlag, 0, 0, 0, setup.Encode());
     }
 
-    /// <summary>The control link has ended: nothing that comes from here on counts.</summary>
+    /// <summary>Ends the session after the control link has gone down. Later writes are ignored.</summary>
     internal void End()
     {
         State = FabricState.Down;
@@ -126,7 +147,7 @@ internal sealed class FabricLink : IDisposable
         }
     }
 
-    /// <summary>Gives this life up, and the control link with it.</summary>
+    /// <summary>Aborts the session and resets the control link.</summary>
     internal void Break(string reason)
     {
         if (State is FabricState.Greeting or FabricState.Up)
@@ -137,7 +158,7 @@ internal sealed class FabricLink : IDisposable
         }
     }
 
-    /// <summary>A frame of the peer's fabric came over the control link.</summary>
+    /// <summary>Handles a fabric control message from the peer.</summary>
     internal void Hear(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (State == FabricState.Up && header.Flags == FabricSetup.WrittenFlag && header.Correlation == _epoch)
@@ -168,7 +189,7 @@ internal sealed class FabricLink : IDisposable
         Advance();
     }
 
-    /// <summary>A write has come that names this link.</summary>
+    /// <summary>Handles the notification of a write to this link's inbox.</summary>
     internal void Rung(in BellNote bell)
     {
         if (State is not (FabricState.Greeting or FabricState.Up) || bell.EpochLow != (ushort)(_epoch & 0xFFFF))
@@ -198,8 +219,7 @@ internal sealed class FabricLink : IDisposable
         }
     }
 
-    /// <summary>A write of this side has failed.</summary>
-    /// <param name="token">As it was started with.</param>
+    /// <summary>Handles a failed write, unless its token belongs to an earlier session.</summary>
     internal void Failed(ulong token, int result)
     {
         if (token >> 8 == _life)
@@ -208,7 +228,7 @@ internal sealed class FabricLink : IDisposable
         }
     }
 
-    /// <summary>Goes on with what waits: the greeting, writes that did not fit, writes that are late.</summary>
+    /// <summary>Continues the handshake, retries blocked writes and checks for lost writes.</summary>
     internal void Advance()
     {
         if (State == FabricState.Greeting)
@@ -223,7 +243,7 @@ internal sealed class FabricLink : IDisposable
         }
     }
 
-    /// <summary>Lays a frame into the mirror; <see cref="Push"/> writes it.</summary>
+    /// <summary>Stages a frame in the mirror for <see cref="Push"/> to write.</summary>
     internal bool TrySend(Lane lane, in FrameWriter frame, in FrameHeader header)
     {
         Invariant.Holds(State == FabricState.Up);
@@ -231,7 +251,7 @@ internal sealed class FabricLink : IDisposable
             _route.Mirror.Span, frame, header, _shared.ClusterHash, _remote!.Epoch, _in[0].Tell(), _in[1].Tell());
     }
 
-    /// <summary>Writes what was laid, and tells how far this side has read where the peer should know.</summary>
+    /// <summary>Writes the staged frames, and sends a credit if one is due.</summary>
     internal void Push()
     {
         bool rings = _pen.Owes && HasStarted(_pen.Ring());
@@ -275,7 +295,7 @@ internal sealed class FabricLink : IDisposable
         return status;
     }
 
-    /// <summary>The last frame taken is not needed any more: the peer may have its place back.</summary>
+    /// <summary>Releases the last frame taken, so that the peer may reuse its space.</summary>
     internal void Release(Lane lane)
     {
         _in[(int)lane].Release();
@@ -293,7 +313,7 @@ internal sealed class FabricLink : IDisposable
         State = FabricState.Down;
     }
 
-    /// <summary>Frees the memory; after the endpoint was closed.</summary>
+    /// <summary>Frees the memory. Call after the endpoint is closed.</summary>
     public void Dispose()
     {
         _inboxes.Dispose();
@@ -360,8 +380,7 @@ internal sealed class FabricLink : IDisposable
         }
     }
 
-    /// <summary>A write that was announced, and another behind it has come: after
-    /// <see cref="FabricOptions.LossTimeout"/> it is lost.</summary>
+    /// <summary>Aborts the session if announced data stays missing for the loss timeout.</summary>
     private void Watch()
     {
         if (!_in[0].Lags && !_in[1].Lags)
@@ -370,7 +389,7 @@ internal sealed class FabricLink : IDisposable
         }
         else if (_lagsSince == 0 || _in[0].Position + _in[1].Position != _lagsAt)
         {
-            // Something has come since: it is not the same write that is late.
+            // The lag is new or reading has progressed, so restart the timeout.
             _lagsSince = Environment.TickCount64;
             _lagsAt = _in[0].Position + _in[1].Position;
         }
@@ -381,7 +400,9 @@ internal sealed class FabricLink : IDisposable
         }
     }
 
-    /// <summary>Over the control link, once per position: a write that was lost without a word is found out.</summary>
+    /// <summary>
+    /// Reports new write positions over the control link, so that the peer detects silently lost writes.
+    /// </summary>
     private void TellWritten()
     {
         ulong written = _out[0].Written + _out[1].Written;
@@ -443,7 +464,7 @@ internal sealed class FabricLink : IDisposable
             FabricSetup.FrameType, what, 0, _shared.Replica, Peer, term, sequence, correlation);
         if (!_shared.Control.TrySend(Peer, Lane.Control, header, body, default))
         {
-            // Only while it stands: a link that has just ended is heard of as an event.
+            // If the control link has ended instead, its down event follows.
             Break("the control link is full");
         }
 

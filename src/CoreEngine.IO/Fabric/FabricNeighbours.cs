@@ -5,12 +5,11 @@ using System.Threading;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>Endpoints over shared memory in one process, which end together.</summary>
+/// <summary>Defers closing a process's shm endpoints until none of them is in use.</summary>
 /// <remarks>
-/// libfabric's shm lets those of one process look into each other's memory without a mapping of their own (seen with
-/// 1.17): who closes first takes it from under the others, while they poll and even while they close. So an endpoint
-/// that is given up only rests; when the last one is, all forget each other, and then they are closed. What rests costs
-/// 16 MiB of /dev/shm, whose room is looked at before another is opened.
+/// libfabric's shm lets endpoints in one process access each other's memory without their own mapping (seen with 1.17),
+/// so closing one unmaps it while others poll or close. When the last is retired, all remove each other as peers and
+/// then close. Until then each holds 16 MiB of /dev/shm, whose free space is checked before opening another.
 /// </remarks>
 internal static class FabricNeighbours
 {
@@ -18,7 +17,6 @@ internal static class FabricNeighbours
     private static readonly List<(FabricEndpoint Endpoint, Action Released)> Resting = [];
     private static int _inUse;
 
-    /// <summary>One more is in use.</summary>
     internal static void Enter()
     {
         lock (Gate)
@@ -27,9 +25,8 @@ internal static class FabricNeighbours
         }
     }
 
-    /// <summary>One is given up: nobody will touch it again.</summary>
-    /// <param name="endpoint">Which.</param>
-    /// <param name="released">Called when it is closed: its memory may go.</param>
+    /// <summary>Retires an endpoint that will not be used again.</summary>
+    /// <param name="released">Called once the endpoint is closed and its memory may be freed.</param>
     internal static void Leave(FabricEndpoint endpoint, Action released)
     {
         lock (Gate)

@@ -10,7 +10,7 @@ namespace CoreEngine.IO.Fabric;
 /// <param name="Interface">See <see cref="FabricSource.Find"/>.</param>
 internal sealed record FabricOptions(string Provider, string? Interface = null)
 {
-    /// <summary>Between processes of one machine.</summary>
+    /// <summary>The provider that connects processes on one machine.</summary>
     internal const string SharedMemory = LoopbackRule.SharedMemoryProvider;
 
     internal bool IsSharedMemory => Provider == SharedMemory;
@@ -18,29 +18,26 @@ internal sealed record FabricOptions(string Provider, string? Interface = null)
     /// <summary>Tests set this to run as with a provider whose completion queue has no descriptor.</summary>
     public bool ForcesPolling { get; init; }
 
-    /// <summary>A link whose first write has not come through by then is begun anew, and the log says so.</summary>
+    /// <summary>A session whose first writes have not arrived within this time is restarted.</summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>A write that was announced and has not come whole by then is lost, and the link is begun
-    /// anew.</summary>
+    /// <summary>An announced write that is still incomplete after this time is lost; the session restarts.</summary>
     public TimeSpan LossTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// A region is closed when its life ends. Not over libfabric's tcp: there a late write to a closed region silences
-    /// the connection, and with it the peer's next life (seen with 1.17); a region stays open over memory that nobody
-    /// reads any more, until that is used again.
+    /// Whether an inbox region is closed when its session ends. With libfabric's tcp provider, a late write to a closed
+    /// region stalls the connection and the next session (seen with 1.17), so the unread region stays open until reuse.
     /// </summary>
     internal bool ClosesAtOnce => !Provider.Contains("tcp", StringComparison.Ordinal);
 
     /// <summary>
-    /// Bytes are written first, and a write without any rings for them. Over libfabric's tcp: there a write that rings
-    /// and is half received when its connection ends ends the process (seen with 1.17: the error bears no context, and
-    /// rxm reads from it).
+    /// Whether data and its notification are separate writes. With libfabric's tcp provider, the process crashes if the
+    /// connection ends amid a write with immediate data (seen with 1.17: rxm reads the error's missing context).
     /// </summary>
     internal bool RingsApart => Provider.Contains("tcp", StringComparison.Ordinal);
 
     /// <summary>Checks what can be known before anything is opened.</summary>
-    /// <exception cref="ArgumentException">A setting makes no sense; the message names it and the remedy.</exception>
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
     internal void Validate()
     {
         Require(Provider.Length is > 0 and < 100, "the fabric provider's name is empty or too long");
@@ -54,8 +51,10 @@ internal sealed record FabricOptions(string Provider, string? Interface = null)
         Require(LossTimeout > TimeSpan.Zero, "LossTimeout is not positive");
     }
 
-    /// <summary>Shared memory that is too small kills a process at its first touch, so it is measured before.</summary>
-    /// <exception cref="InvalidOperationException">Too little room; the message names the remedy.</exception>
+    /// <summary>
+    /// Checks the free space in /dev/shm, because touching a page that does not fit kills the process.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">There is too little space.</exception>
     internal void RequireRoom()
     {
         const string Place = "/dev/shm";

@@ -3,18 +3,15 @@ using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>Starts the writes of one link, each of which rings at the target.</summary>
-/// <param name="endpoint">Through which.</param>
-/// <param name="ringsApart">As <see cref="FabricOptions.RingsApart"/>.</param>
-/// <remarks>Shard's thread only.</remarks>
+/// <summary>Starts one link's remote writes, each of which notifies the target. Shard's thread only.</summary>
+/// <param name="ringsApart">See <see cref="FabricOptions.RingsApart"/>.</param>
 internal sealed class FabricPen(FabricEndpoint endpoint, bool ringsApart)
 {
     private NativeMethods.FabricWrite _owed;
 
-    /// <summary>Bytes are on their way for which nothing has rung.</summary>
+    /// <summary>Whether data has been written whose notification has yet to be sent.</summary>
     internal bool Owes { get; private set; }
 
-    /// <summary>A new life owes nothing.</summary>
     internal void Reset() => Owes = false;
 
     /// <summary>Starts a write: zero, <c>-EAGAIN</c> when nothing was started, or an error.</summary>
@@ -41,7 +38,7 @@ internal sealed class FabricPen(FabricEndpoint endpoint, bool ringsApart)
         return result == -Errno.WouldBlock ? 0 : result;
     }
 
-    /// <summary>Rings for what was written, should that be owed: zero, <c>-EAGAIN</c>, or an error.</summary>
+    /// <summary>Sends the pending notification, if any. Returns zero, <c>-EAGAIN</c> or an error.</summary>
     internal int Ring()
     {
         int result = Owes ? endpoint.Write(in _owed) : 0;

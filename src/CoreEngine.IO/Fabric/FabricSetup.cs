@@ -4,8 +4,9 @@ using System.Text;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>What the two sides of a link tell each other over the control connection before the first write: where the
-/// inbox is, and under which key and epoch it may be written for this life.</summary>
+/// <summary>
+/// The message, sent over the control link, that gives a peer the inbox address, key and epoch for a session.
+/// </summary>
 /// <remarks>
 /// Body, little endian: <c>u16 version | u16 reserved | u32 ringBytes | u32 link | i32 bellProcess | i32 bellFile |
 /// u16 addressBytes | u16 providerBytes | u64 epoch | u64 base | u64 key | address | provider</c>.
@@ -13,25 +14,27 @@ namespace CoreEngine.IO.Fabric;
 internal sealed record FabricSetup(
     ulong Epoch, ulong Base, ulong Key, int Link, int BellProcess, int BellFile, byte[] Address, string Provider)
 {
-    /// <summary>The type of these frames; no protocol's message has it.</summary>
+    /// <summary>The frame type of all fabric control messages. No protocol message uses it.</summary>
     internal const byte FrameType = byte.MaxValue;
 
-    /// <summary>In the flags: this is a setup.</summary>
+    /// <summary>Flags value: the body is a setup message.</summary>
     internal const ushort SetupFlag = 1;
 
-    /// <summary>In the flags: the first write of the other side has come. The term holds the epoch under which, the
-    /// sequence that of the speaker's setup.</summary>
+    /// <summary>
+    /// Flags value: the peer's first write has arrived. Term is the peer's epoch, and Sequence the sender's.
+    /// </summary>
     internal const ushort ReadyFlag = 2;
 
-    /// <summary>In the flags: how far the speaker has written, that a loss does not stay unseen. Term and sequence hold
-    /// the positions of the two lanes, the correlation the epoch.</summary>
+    /// <summary>
+    /// Flags value: a report of write positions, which reveals lost writes. Term and Sequence are the positions of the
+    /// control and bulk lanes, and Correlation is the peer's epoch.
+    /// </summary>
     internal const ushort WrittenFlag = 3;
 
     private const ushort Version = 1;
     private const int HeadBytes = 48;
     private const int ProviderBytesMax = 128;
 
-    /// <summary>The bytes.</summary>
     internal byte[] Encode()
     {
         byte[] provider = Encoding.UTF8.GetBytes(Provider);
@@ -51,8 +54,7 @@ internal sealed record FabricSetup(
         return body;
     }
 
-    /// <summary>Reads and judges what a peer sent.</summary>
-    /// <param name="reason">What is wrong, and whose settings to look at.</param>
+    /// <summary>Parses and validates a peer's setup; returns null and a reason if it is invalid.</summary>
     internal static FabricSetup? TryRead(ReadOnlySpan<byte> body, string ownProvider, out string reason)
     {
         reason = "its setup is too short";

@@ -4,7 +4,7 @@ using CoreEngine.IO.Transport;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>What the links of one transport share.</summary>
+/// <summary>State shared by the links of one fabric transport.</summary>
 internal sealed class FabricShared(
     FabricOptions options,
     TransportOptions transport,
@@ -18,10 +18,10 @@ internal sealed class FabricShared(
 
     internal FabricWatcher Watcher { get; } = watcher;
 
-    /// <summary>Carries hellos, setups and the news that a peer is gone.</summary>
+    /// <summary>The TCP transport that carries hellos and setup messages, and detects disconnection.</summary>
     internal PipeTransport Control { get; } = control;
 
-    /// <summary>The endpoint's own.</summary>
+    /// <summary>The local endpoint's provider address.</summary>
     internal byte[] Address { get; } = endpoint.Address();
 
     internal uint Replica => transport.Replica;
@@ -30,11 +30,11 @@ internal sealed class FabricShared(
 
     internal FrameRules Rules { get; } = FrameRules.ForMessages(FrameCodec.HashOf(transport.Cluster));
 
-    /// <summary>Writes that came for a life that is over. They counted for nothing.</summary>
+    /// <summary>Writes that were ignored because their session had ended.</summary>
     internal long StaleWrites { get; set; }
 
     internal void Log(LogEvent kind, string line) => transport.Log(kind, line);
 
-    /// <summary>Never zero, and not to be guessed.</summary>
+    /// <summary>Returns an unpredictable, nonzero epoch.</summary>
     internal ulong NextEpoch() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | 1;
 }

@@ -34,7 +34,7 @@ internal readonly record struct FabricSource(IPAddress? Address, string? Domain 
                 $"FabricInterface is {fabric.Interface}, but {LoopbackRule.Explain(LoopbackCause.Fabric)}");
     }
 
-    /// <summary>The place for a message, with a leading space; empty if the provider chooses.</summary>
+    /// <summary>The location for an error message, with a leading space; empty if the provider chooses.</summary>
     public override string ToString() =>
         Address is not null ? $" at {Address}" : Domain is not null ? $" on '{Domain}'" : string.Empty;
 

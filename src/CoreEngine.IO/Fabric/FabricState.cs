@@ -1,17 +1,17 @@
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>How far the link to a peer is.</summary>
+/// <summary>The state of the fabric link to one peer.</summary>
 internal enum FabricState : byte
 {
-    /// <summary>The control link does not stand.</summary>
+    /// <summary>The control link is down.</summary>
     Down = 0,
 
-    /// <summary>The two sides tell each other where to write, and try it.</summary>
+    /// <summary>The peers are exchanging inbox addresses and test writes.</summary>
     Greeting,
 
-    /// <summary>Both directions are proven.</summary>
+    /// <summary>A write has arrived in each direction.</summary>
     Up,
 
-    /// <summary>Given up: the control link is being taken down with it.</summary>
+    /// <summary>The session has failed, and the control link is being closed.</summary>
     Broken,
 }

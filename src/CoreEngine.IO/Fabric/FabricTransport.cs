@@ -8,26 +8,24 @@ using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 namespace CoreEngine.IO.Fabric;
 
 /// <summary>
-/// The transport through libfabric: frames are written by one-sided writes into inbox rings of the receiver, and ring
-/// there by immediate data. A TCP link beside it, with TLS if configured, authenticates the peer, carries addresses,
-/// region keys and epochs, and says when the peer is gone.
+/// The libfabric transport. One-sided writes put frames in the receiver's inbox rings and signal them with immediate
+/// data. A TCP control link, with TLS if configured, authenticates the peer, carries addresses, region keys and epochs,
+/// and detects disconnection.
 /// </summary>
 /// <remarks>
-/// Made, then <see cref="Start"/>ed, once. A link is up when the TCP link is, and a write has come through in both
-/// directions; it has the life of the TCP link. No order between writes is assumed, and no completion is believed:
-/// slots certify themselves (<see cref="SlotCodec"/>), the receiver's own word gives a ring's space back, and what was
-/// written for an earlier life bears the wrong epoch. There is no way around the fabric: where it does not connect,
-/// the link stays down and the log says why. A completed write is in the receiver's memory, not on its medium. It never
-/// waits for more: frames that were taken are to be answered first. Every look asks the provider itself, so a shard
-/// that looks again before it sleeps needs no wake; one that sleeps is woken by the <see cref="FabricWatcher"/>. All
-/// members but <see cref="Counters"/> belong to the shard's thread; nothing is allocated per frame.
+/// Call <see cref="Start"/> once. A link is up once the TCP link is up and a write has arrived in each direction; it
+/// ends with the TCP session. Write order and completions are not trusted: slots validate themselves
+/// (<see cref="SlotCodec"/>), only the receiver's acknowledgement frees ring space, and writes for an earlier session
+/// have the wrong epoch. There is no fallback to TCP: if the fabric fails to connect, the link stays down and the log
+/// says why. A completed write is in the receiver's memory, not on disk. Receiving never blocks. Each poll queries the
+/// provider directly, so only a sleeping shard needs the <see cref="FabricWatcher"/> to wake it. All members but
+/// <see cref="Counters"/> belong to the shard's thread, and nothing is allocated per frame.
 /// </remarks>
 internal sealed class FabricTransport : ITransport
 {
-    /// <summary>Links of one transport.</summary>
     internal const int LinksMax = Limits.ReplicasMax - 1;
 
-    /// <summary>After so many frames in a row the provider is looked at, that the control lane goes first.</summary>
+    /// <summary>The provider is polled at least this often, so that new control frames overtake bulk frames.</summary>
     private const int FramesPerLook = 16;
 
     private readonly TransportOptions _options;
@@ -46,11 +44,9 @@ internal sealed class FabricTransport : ITransport
     private int _hasControl;
     private bool _isDisposed;
 
-    /// <summary>Checks the options; opens nothing.</summary>
-    /// <param name="options">As for the transport over TCP.</param>
-    /// <param name="fabric">Which provider, and how.</param>
-    /// <param name="shared">Listens for this transport and others, and outlives them; null: it listens itself.</param>
-    /// <exception cref="ArgumentException">A setting makes no sense.</exception>
+    /// <summary>Validates the options. Opens nothing.</summary>
+    /// <param name="shared">The listener shared between shards, which outlives them, or null to create one.</param>
+    /// <exception cref="ArgumentException">A setting is invalid.</exception>
     internal FabricTransport(TransportOptions options, FabricOptions fabric, Acceptor? shared = null)
     {
         fabric.Validate();
@@ -75,10 +71,10 @@ internal sealed class FabricTransport : ITransport
         + $"into inbox rings, plaintext{(_shared?.Watcher.IsPolling == true ? ", polled every millisecond" : "")}; "
         + $"hellos by {_control.Description}";
 
-    /// <summary>Where peers reach this replica's control connection. Known after <see cref="Start"/>.</summary>
+    /// <summary>The control link's listen address. Valid after <see cref="Start"/>.</summary>
     internal IPEndPoint BoundEndpoint => _control.BoundEndpoint;
 
-    /// <summary>What happened so far; frames are those of the fabric, connections those of the control link.</summary>
+    /// <summary>Frame counters from the fabric, and all others from the control link.</summary>
     internal TransportCounters Counters
     {
         get
@@ -94,12 +90,11 @@ internal sealed class FabricTransport : ITransport
         }
     }
 
-    /// <summary>Writes that came for a life of a link that is over; they counted for nothing.</summary>
+    /// <summary>Writes that were ignored because their session had ended.</summary>
     internal long StaleWrites => _shared?.StaleWrites ?? 0;
 
-    /// <summary>Opens the provider, binds the listen address, begins to accept and to dial.</summary>
-    /// <exception cref="InvalidOperationException">libfabric, the provider or the port is not to be had; the message
-    /// names cause and remedy.</exception>
+    /// <summary>Opens the provider, binds the listen address, and starts accepting and dialing.</summary>
+    /// <exception cref="InvalidOperationException">libfabric, the provider or the port is unavailable.</exception>
     internal void Start()
     {
         Invariant.Holds(_shared is null);
@@ -151,7 +146,7 @@ internal sealed class FabricTransport : ITransport
             return false;
         }
 
-        // Room may have come back that nobody has looked for yet.
+        // If the ring is full, poll and retry once: a credit may have arrived.
         FrameWriter frame = new(body, records);
         if (!link.TrySend(lane, frame, header) && !(Poll() && link.IsOpen && link.TrySend(lane, frame, header)))
         {
@@ -240,8 +235,10 @@ internal sealed class FabricTransport : ITransport
         return false;
     }
 
-    /// <summary>Closes the links, then the endpoint: memory goes when nothing is written there any more. On the shard's
-    /// thread, or when it has ended.</summary>
+    /// <summary>
+    /// Closes the links and the endpoint, and frees memory only once nothing can write to it. Call on the shard's
+    /// thread, or after that has ended.
+    /// </summary>
     public void Dispose()
     {
         if (_isDisposed)
@@ -274,8 +271,8 @@ internal sealed class FabricTransport : ITransport
         return null;
     }
 
-    /// <summary>The control link has changed, and the fabric's follows.</summary>
-    /// <returns>True when the shard is to know.</returns>
+    /// <summary>Begins or ends a fabric session after a control link event.</summary>
+    /// <returns>True if the event must be reported to the shard.</returns>
     private bool TryFollow(in LinkEvent below, out LinkEvent change)
     {
 #pragma warning disable CA2000 // Disposed with the others.
@@ -300,7 +297,7 @@ internal sealed class FabricTransport : ITransport
     {
         if (_links.Length == LinksMax)
         {
-            // As many as may be are linked under this: one of these is of a replica that was forgotten.
+            // The control transport has the same link limit, so one of these links belongs to a forgotten peer.
             int free = Array.FindIndex(_links, link => link.State == FabricState.Down && !_control.Knows(link.Peer));
             Invariant.Holds(free >= 0);
             Invariant.Holds(_links[free].State == FabricState.Down);
@@ -315,7 +312,7 @@ internal sealed class FabricTransport : ITransport
         return link;
     }
 
-    /// <summary>Setups of peers. Nothing else comes this way.</summary>
+    /// <summary>Handles the control link's frames, which must all be fabric setup messages.</summary>
     private void TakeControl()
     {
         if (Volatile.Read(ref _hasControl) == 0)
@@ -391,8 +388,8 @@ internal sealed class FabricTransport : ITransport
         return true;
     }
 
-    /// <summary>Looks for more: at once, then once after arming the watcher.</summary>
-    /// <returns>True when something has come.</returns>
+    /// <summary>Polls; if nothing has arrived, advances the links, arms the watcher and polls again.</summary>
+    /// <returns>True if a poll returned an event.</returns>
     private bool Look()
     {
         if (Poll())
@@ -412,7 +409,7 @@ internal sealed class FabricTransport : ITransport
         return Poll();
     }
 
-    /// <returns>True when a write has come.</returns>
+    /// <returns>True if the provider returned an event.</returns>
     private bool Poll()
     {
         _sinceLook = 0;

@@ -4,11 +4,12 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>Wakes the shard when something has come while it looked away: a thread that waits for the completion
-/// queue's descriptor, or for the bell where the provider has none. A peer on another machine cannot ring the bell, so
-/// the thread then also wakes the shard every millisecond.</summary>
+/// <summary>
+/// A thread that wakes the shard when a write arrives. It waits on the completion queue's descriptor or, if there is
+/// none, on a doorbell. Remote machines cannot ring that, so it then also wakes the shard every millisecond.
+/// </summary>
 /// <remarks>
-/// <see cref="Arm"/> belongs to the shard, which looks once more afterwards. One wake per arming: a busy shard is not
+/// The shard calls <see cref="Arm"/> and then polls once more. Each arming allows one wake-up, so a busy shard is not
 /// disturbed.
 /// </remarks>
 internal sealed class FabricWatcher : IDisposable
@@ -51,14 +52,16 @@ internal sealed class FabricWatcher : IDisposable
         _thread.Start();
     }
 
-    /// <summary>What peers ring; null: the provider's queue can be waited for.</summary>
+    /// <summary>The doorbell that peers ring, or null if the completion queue is waited on instead.</summary>
     internal FabricBell? Bell { get; }
 
-    /// <summary>Nothing announces a peer's write.</summary>
+    /// <summary>Whether the shard is woken on a timer because nothing signals a peer's write.</summary>
     internal bool IsPolling { get; }
 
-    /// <summary>Something is under way that may not announce itself: a link that begins, a write that did not fit. The
-    /// shard is woken every two milliseconds.</summary>
+    /// <summary>
+    /// Whether to wake the shard every two milliseconds for work that raises no event, such as a handshake or a blocked
+    /// write.
+    /// </summary>
     internal bool NeedsAttention
     {
         get => _needsAttention;
@@ -73,7 +76,7 @@ internal sealed class FabricWatcher : IDisposable
         }
     }
 
-    /// <summary>The shard may park after one more look.</summary>
+    /// <summary>Enables the next wake-up. The shard must poll once more before it parks.</summary>
     internal void Arm()
     {
         if (Bell is not null)
@@ -86,7 +89,7 @@ internal sealed class FabricWatcher : IDisposable
         }
     }
 
-    /// <summary>Ends the thread; the endpoint is still there.</summary>
+    /// <summary>Stops the thread. Leaves the endpoint open.</summary>
     public void Dispose()
     {
         if (_isDisposed)
@@ -102,7 +105,7 @@ internal sealed class FabricWatcher : IDisposable
         _ = NativeMethods.Close(_stopFile);
     }
 
-    /// <summary>The thread looks at how long to wait.</summary>
+    /// <summary>Wakes the thread so that it recomputes its timeout.</summary>
     private void Kick()
     {
         if (Bell is not null)
@@ -159,7 +162,7 @@ internal sealed class FabricWatcher : IDisposable
                 return;
             }
 
-            // First the word, then the call: the shard arms anew when it has looked.
+            // Disarm before waking, because the shard rearms after it has polled.
             Interlocked.Exchange(ref _armed.Word, 0);
             _wake();
             if (result < 0)

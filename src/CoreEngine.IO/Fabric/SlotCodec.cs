@@ -5,21 +5,23 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Fabric;
 
-/// <summary>What a reader found at the place of the next slot.</summary>
+/// <summary>The result of reading the next slot's position in an inbox ring.</summary>
 internal enum SlotStatus : byte
 {
-    /// <summary>Not there, or not wholly there.</summary>
+    /// <summary>The slot has not arrived, or is incomplete.</summary>
     Absent = 0,
 
     /// <summary>A whole frame.</summary>
     Frame,
 
-    /// <summary>Nothing up to the ring's end.</summary>
+    /// <summary>The rest of the ring is unused; the next slot is at its start.</summary>
     Skip,
 }
 
-/// <summary>What stands around a frame in an inbox ring, so that it certifies itself: bytes may arrive in any order, in
-/// any pieces, and from a writer who should be gone.</summary>
+/// <summary>
+/// Encodes self-validating slots around the frames in an inbox ring, because bytes may arrive in any order, in
+/// fragments, or from a stale writer.
+/// </summary>
 /// <remarks>
 /// Little endian. Head, 40 B: <c>u64 epoch | u64 position | u32 frameBytes | u32 crc | u64 ackControl | u64
 /// ackBulk</c>; then the frame with its 64 B header; zeroes up to the tail, 24 B, at the slot's end: <c>u64 epoch |
@@ -37,7 +39,7 @@ internal static class SlotCodec
     /// <summary>Bytes at the slot's end.</summary>
     internal const int TailBytes = 24;
 
-    /// <summary>In the place of a length: the rest of the ring is not used.</summary>
+    /// <summary>A frame length that marks the rest of the ring as unused.</summary>
     internal const uint Skip = uint.MaxValue;
 
     private const int PositionAt = 8;
@@ -45,11 +47,12 @@ internal static class SlotCodec
     private const int ChecksumAt = 20;
     private const int AcksAt = 24;
 
-    /// <summary>Bytes of the slot of a frame.</summary>
     internal static int SlotBytes(int frameBytes) =>
         (HeadBytes + frameBytes + TailBytes + Alignment - 1) & ~(Alignment - 1);
 
-    /// <summary>Seals a slot in which the frame lies already; of a skip there is none.</summary>
+    /// <summary>
+    /// Writes the head and tail around a frame that is already in the slot. A skip slot has no frame.
+    /// </summary>
     /// <param name="slot">Exactly the slot.</param>
     internal static void Seal(
         Span<byte> slot, ulong epoch, ulong position, uint frameBytes, ulong ackControl, ulong ackBulk)
@@ -64,9 +67,9 @@ internal static class SlotCodec
         slot[..AcksAt].CopyTo(slot[^TailBytes..]);
     }
 
-    /// <summary>Judges the place at which the next slot is to come.</summary>
-    /// <param name="place">From there to the ring's end.</param>
-    /// <param name="frame">The whole frame, when there is one; its header and body are not judged here.</param>
+    /// <summary>Validates the slot expected at a position.</summary>
+    /// <param name="place">The bytes from that position to the ring's end.</param>
+    /// <param name="frame">The whole frame, if any. The caller must validate its header and body.</param>
     internal static SlotStatus Read(
         ReadOnlySpan<byte> place,
         ulong epoch,
@@ -108,7 +111,7 @@ internal static class SlotCodec
         return length == Skip ? SlotStatus.Skip : SlotStatus.Frame;
     }
 
-    /// <summary>Of head and frame header, but for the place of the checksum itself.</summary>
+    /// <summary>The checksum of the slot's head and the frame header, excluding the checksum field.</summary>
     private static uint ChecksumOf(ReadOnlySpan<byte> slot, uint frameBytes)
     {
         int end = HeadBytes + (frameBytes == Skip ? 0 : FrameCodec.HeaderBytes);
@@ -116,12 +119,12 @@ internal static class SlotCodec
     }
 }
 
-/// <summary>A cell beside the rings: the first sign of a peer, or how far it has read. 64 B, of which 40 count:
-/// <c>u64 epoch | u64 number | u64 ackControl | u64 ackBulk | u32 kind | u32 crc</c>.</summary>
-/// <param name="Kind">A <see cref="BellKind"/>.</param>
+/// <summary>
+/// A hello or a flow-control credit, stored beside the rings. It uses 40 of its 64 B: <c>u64 epoch | u64 number | u64
+/// ackControl | u64 ackBulk | u32 kind | u32 crc</c>.
+/// </summary>
 internal readonly record struct FabricCell(ulong Epoch, ulong Number, ulong AckControl, ulong AckBulk, BellKind Kind)
 {
-    /// <summary>Bytes of a cell's place.</summary>
     internal const int Bytes = 64;
 
     private const int KindAt = 32;
@@ -137,7 +140,7 @@ internal readonly record struct FabricCell(ulong Epoch, ulong Number, ulong AckC
         BinaryPrimitives.WriteUInt32LittleEndian(cell[ChecksumAt..], Crc32C.Compute(cell[..ChecksumAt]));
     }
 
-    /// <summary>False when it is torn, or another's.</summary>
+    /// <summary>Returns false if the cell is torn or has another epoch or kind.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> cell, ulong epoch, BellKind kind, out FabricCell read)
     {
         read = new FabricCell(
@@ -151,7 +154,7 @@ internal readonly record struct FabricCell(ulong Epoch, ulong Number, ulong AckC
     }
 }
 
-/// <summary>What a write says by its immediate data.</summary>
+/// <summary>The kind of a remote write, as given in its immediate data.</summary>
 internal enum BellKind : byte
 {
     /// <summary>Slots of the control lane.</summary>
@@ -160,15 +163,16 @@ internal enum BellKind : byte
     /// <summary>Slots of the bulk lane.</summary>
     Bulk = 1,
 
-    /// <summary>A cell: how far the other side has read.</summary>
+    /// <summary>A cell with the writer's read positions, which frees ring space.</summary>
     Credit = 2,
 
-    /// <summary>A cell: the first write of a link's life.</summary>
+    /// <summary>A cell that is the first write of a session.</summary>
     Hello = 3,
 }
 
-/// <summary>The four bytes that come up with a write: which link's, what, which cell; a hint that tells where to look,
-/// never what to believe.</summary>
+/// <summary>
+/// A write's four bytes of immediate data. They only hint where to look; the data is still validated.
+/// </summary>
 internal readonly record struct BellNote(int Link, BellKind Kind, int Cell, ushort EpochLow)
 {
     internal uint Pack() => ((uint)Link << 24) | ((uint)Kind << 22) | ((uint)Cell << 16) | EpochLow;

@@ -5,8 +5,7 @@ using CoreEngine.Protocol.Crdt.Control;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Wakes the documents that the control group's commands concern, and keeps on disk what a replica needs to
-/// open documents alone.</summary>
+/// <summary>Wakes documents after control commands, and snapshots what a replica needs to open them alone.</summary>
 /// <remarks>Runs in the control group's shard. After a restart, Raft applies no log entry until it hears from a leader,
 /// so a replica that is alone knows only what is in its snapshot.</remarks>
 internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, DocumentTurns turns)
@@ -30,7 +29,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     /// <summary>Called once, when some replica has used named documents.</summary>
     internal Action? PartitionsRegistered { get; set; }
 
-    /// <summary>A snapshot holds all members, actors and registrations that were applied.</summary>
+    /// <summary>Whether a snapshot holds all members, actors and registrations that were applied.</summary>
     internal bool IsSaved => _index == _machine.State.Index && _unsaved <= SavedIndex;
 
     private ulong SavedIndex => loop.Shard.Snapshots.Newest(control.Number)?.Manifest.Index ?? 0;
@@ -38,7 +37,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     /// <summary>Monotonic nanoseconds.</summary>
     internal long DeadlineNs => long.Min(_members.DeadlineNs, _unsaved == 0 ? long.MaxValue : _saveAtNs);
 
-    /// <summary>Another shard has documents.</summary>
+    /// <summary>Registers another shard that has documents, to be signalled after control commands.</summary>
     internal void Add(ControlLink shard)
     {
         if (!_otherShards.Contains(shard))
@@ -105,7 +104,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
 
         control.Snapshots.Ask(null);
 
-        // The next look only confirms the snapshot, unless it failed or there is more to save.
+        // The next check only confirms the snapshot, unless it failed or there is more to save.
         _saveAtNs = loop.Shard.Now + (4 * PauseFor(state));
     }
 

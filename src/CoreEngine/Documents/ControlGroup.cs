@@ -7,16 +7,14 @@ using CoreEngine.Protocol.Crdt.Control;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Group 0: what the documents of a cluster need one order for. Opened with an engine's first document, ended
-/// with the engine.</summary>
+/// <summary>Group 0, which decides everything for which documents need consensus.</summary>
 /// <remarks>
-/// A Raft group of all members of the engine, in the first shard. What it is asked may be asked again: the answer is
-/// the same, so whatever the log has not decided is proposed until it is, or the group ends. All members may be called
-/// from any thread.
+/// A Raft group of all engine members, in shard 0. It opens with the first document and ends with the engine. Requests
+/// other than ordered changes are idempotent, so they are retried until committed or the group ends. Thread-safe.
 /// </remarks>
 internal sealed class ControlGroup
 {
-    /// <summary>Its number: those of hosts begin at 1.</summary>
+    /// <summary>The control group's ID. Application group IDs start at 1.</summary>
     internal const uint Number = 0;
 
     internal const string Name = "coreengine.control";
@@ -30,10 +28,9 @@ internal sealed class ControlGroup
     {
     }
 
-    /// <summary>The group itself: its members are changed there.</summary>
+    /// <summary>The underlying group, through which membership is changed.</summary>
     internal Group Group => _group!;
 
-    /// <summary>How it is opened, on every replica.</summary>
     internal static GroupOptions Options { get; } = GroupOptions.Raft() with
     {
         Group = Number,
@@ -41,7 +38,6 @@ internal sealed class ControlGroup
         Snapshots = new SnapshotOptions { LogBytes = 4 * 1024 * 1024, KeptLogBytes = 4 * 1024 * 1024 },
     };
 
-    /// <param name="open">Opens the group with a machine.</param>
     internal static async Task<ControlGroup> OpenAsync(Func<IStateMachine, ValueTask<Group>> open)
     {
         var control = new ControlGroup();
@@ -51,10 +47,13 @@ internal sealed class ControlGroup
         return control;
     }
 
-    /// <summary>The actor under which an incarnation of this replica writes, in all documents. One that the replica
-    /// had before is retired by it. Waits until the replica is a member.</summary>
-    /// <returns>Done with the number; Fenced when this incarnation may not write any more; Full; None when the group
-    /// has ended.</returns>
+    /// <summary>
+    /// Waits until this replica is a member, then requests the actor ID that this incarnation uses in all documents.
+    /// This retires the replica's previous actor ID.
+    /// </summary>
+    /// <returns>
+    /// Done with the ID; Fenced if this incarnation may no longer write; Full; None if the group has ended.
+    /// </returns>
     /// <exception cref="OperationCanceledException">The wait was cancelled.</exception>
     internal async ValueTask<ControlReply> AssignAsync(ulong incarnation, CancellationToken cancellationToken)
     {
@@ -87,16 +86,15 @@ internal sealed class ControlGroup
         }
     }
 
-    /// <summary>A document has this number and this name; NameTaken when another one has the number.</summary>
+    /// <summary>Registers a document's ID and name. Replies NameTaken if another document has the ID.</summary>
     internal ValueTask<ControlReply> RegisterAsync(uint document, string name, CancellationToken cancellationToken) =>
         AskAsync(ControlCommand.Document(document, Encoding.UTF8.GetBytes(name)), cancellationToken);
 
-    /// <summary>This replica tells what it has of a document; to be told when it has changed.</summary>
+    /// <summary>Reports this replica's progress on a document. Call it when that has changed.</summary>
     internal ValueTask<ControlReply> ReportAsync(in ControlReport report, CancellationToken cancellationToken) =>
         AskAsync(ControlCommand.Report(report), cancellationToken);
 
-    /// <summary>The last event of the newest change that was ordered in a document before the call began. Refused where
-    /// no majority can be asked.</summary>
+    /// <summary>Reads, linearizably, the last event of a document's latest ordered change.</summary>
     internal static ValueTask<QueryResult<ulong>> LastOrderAsync(
         Group control, uint document, CancellationToken cancellationToken) =>
         control.QueryAsync<ControlMachine, uint, ulong>(
@@ -105,21 +103,19 @@ internal sealed class ControlGroup
             Read.Linearizable,
             cancellationToken);
 
-    /// <summary>Orders a change for all replicas of a document, once.</summary>
-    /// <param name="reply">Takes the <see cref="ControlReply"/>.</param>
+    /// <summary>Proposes an ordered change, which takes effect at most once.</summary>
+    /// <param name="reply">Receives the <see cref="ControlReply"/>.</param>
     internal static ValueTask<Receipt> OrderAsync(
         Group control, uint document, OrderedChange change, Memory<byte> reply, CancellationToken cancellationToken)
     {
-        // Whatever is proposed again on the way counts once: another copy would find itself in between.
+        // Deduplicate internal retries: a second copy would conflict with the first and be reported as stale.
         var key = IdempotencyKey.Of(Guid.NewGuid(), TimeSpan.FromMinutes(1));
         return control.ProposeAsync(ControlCommand.Strict(document, change), key, reply, cancellationToken);
     }
 
-    /// <summary>What is new for a document since a place in this group's log; null when nothing is.</summary>
-    /// <param name="document">Its number.</param>
-    /// <param name="since">Up to where the document has consumed.</param>
-    /// <param name="wanted">Up to where it must have: it is told then, though nothing is new.</param>
-    /// <param name="cancellationToken">Stops the wait.</param>
+    /// <summary>Returns a document's control updates after a log index, or null if there are none.</summary>
+    /// <param name="since">The control log index up to which the document has consumed updates.</param>
+    /// <param name="wanted">An index that the document must reach, even by an empty update.</param>
     internal async ValueTask<byte[]?> NewsAsync(
         uint document, ulong since, ulong wanted, CancellationToken cancellationToken)
     {
@@ -134,7 +130,7 @@ internal sealed class ControlGroup
         return news.Value;
     }
 
-    /// <summary>Calls back when there may be news, on the shard's thread of this group: quickly.</summary>
+    /// <summary>Registers a quick callback, run on the shard's thread, for possible control updates.</summary>
     internal void Watch(Action watcher)
     {
         lock (_gate)
@@ -162,12 +158,12 @@ internal sealed class ControlGroup
                 return default;
             }
 
-            // A refusal may come at once: it is not asked for again and again in one breath.
+            // A refusal can be immediate, so pause to avoid a busy loop.
             await Task.Delay(pause, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    /// <summary>The shard's thread: entries were taken in, the group's own too.</summary>
+    /// <summary>Notifies the watchers after a batch is applied. Shard's thread.</summary>
     private void OnApplied(ulong last)
     {
         foreach (Action watcher in Volatile.Read(ref _watchers))
@@ -187,7 +183,7 @@ internal sealed class ControlGroup
         return isMember;
     }
 
-    /// <summary>Looks at the state on its own thread.</summary>
+    /// <summary>Evaluates a predicate on the local state, on the thread that owns it.</summary>
     private async ValueTask<bool> LookAsync(
         Func<ControlState, ControlGroup, bool> look, CancellationToken cancellationToken)
     {

@@ -42,8 +42,10 @@ internal sealed class ControlLink
     /// <summary>Monotonic nanoseconds.</summary>
     internal long DeadlineNs => _isAnswerWanted ? _dialAtNs : long.MaxValue;
 
-    /// <summary>Whether a question is worth waiting for: a majority is connected and has a leader or is electing one,
-    /// or the engine has only just started to connect.</summary>
+    /// <summary>
+    /// Whether a request is worth waiting for: a majority is connected and has a leader or is electing one, or the
+    /// engine has only just started to connect.
+    /// </summary>
     internal bool MayAnswer()
     {
         _isAnswerWanted = true;
@@ -100,8 +102,7 @@ internal sealed class ControlLink
         return 2 * linked > voters;
     }
 
-    /// <summary>The lower ID dials, and after an outage it may be backing off for longer than a document waits.
-    /// </summary>
+    /// <summary>Dials members with lower IDs, whose own backoff may exceed a document's wait after an outage.</summary>
     private void DialMembers()
     {
         foreach (ConfigurationMember member in IsMajorityLinked() ? default : _control.Configuration.Members)

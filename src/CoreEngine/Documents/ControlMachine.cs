@@ -9,8 +9,8 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
 
-/// <summary>The control group's state behind its log, and what the documents of this replica read of it.</summary>
-/// <remarks>On the thread of the control group's shard, like every machine that is inline-safe.</remarks>
+/// <summary>The control group's state machine, which local documents also read directly.</summary>
+/// <remarks>Runs on the thread of the control group's shard.</remarks>
 internal sealed class ControlMachine : IStateMachine
 {
     /// <inheritdoc/>
@@ -21,10 +21,10 @@ internal sealed class ControlMachine : IStateMachine
 
     internal ControlState State { get; private set; } = new();
 
-    /// <summary>Told the last entry of every batch that was taken in. Quick, and set before the group opens.</summary>
+    /// <summary>Called with the last index of each applied batch. Must be quick.</summary>
     internal Action<ulong>? Applied { get; init; }
 
-    /// <summary>The newest command in the snapshot that the state was restored from; 0 if there was none.</summary>
+    /// <summary>The index of the last command in the restored snapshot; 0 if none was restored.</summary>
     internal ulong RestoredIndex { get; private set; }
 
     /// <summary>Held to change <see cref="State"/>, and to read it on another thread.</summary>
@@ -56,8 +56,7 @@ internal sealed class ControlMachine : IStateMachine
         Applied?.Invoke(batch.First + (ulong)batch.Count - 1);
     }
 
-    /// <summary>What a document must learn since the place up to which its replica has consumed the news: see
-    /// <see cref="ControlNews.Since"/>. Null when nothing is new, or the document is not registered.</summary>
+    /// <summary>Encodes a document's control updates; null if it has none or is not registered.</summary>
     internal byte[]? ReadSince(uint document, ulong since, ulong wanted, int bytesMax) =>
         State.Find(document) is { } found ? ControlNews.Since(found, since, State.Index, bytesMax, wanted) : null;
 

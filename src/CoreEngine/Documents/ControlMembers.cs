@@ -7,17 +7,14 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Tells the control group who its members are, since its machine does not see configurations: whoever leads
-/// does so after each change of them.</summary>
-/// <remarks>Shard's thread only.</remarks>
+/// <summary>Proposes each new membership as a command, because state machines do not see configurations.</summary>
 internal sealed class ControlMembers(ShardContext shard, GroupRuntime control)
 {
     private readonly ControlQuestion _question = new(shard, control);
 
-    /// <summary>When it wants to turn next. Monotonic nanoseconds.</summary>
+    /// <summary>The next time that a turn is needed, in monotonic nanoseconds.</summary>
     internal long DeadlineNs => _question.DeadlineNs;
 
-    /// <summary>Looks whether there is something to tell.</summary>
     internal void Turn()
     {
         _ = _question.TryTake(out _, out _);
@@ -33,8 +30,7 @@ internal sealed class ControlMembers(ShardContext shard, GroupRuntime control)
         }
     }
 
-    /// <summary>Who holds data, and so may have what others lack: voters and learners, of both halves while there are
-    /// two.</summary>
+    /// <summary>The members that hold data: voters and learners, from both halves of a joint configuration.</summary>
     private static ControlMember[] MembersOf(Configuration configuration)
     {
         List<ControlMember> members = [];

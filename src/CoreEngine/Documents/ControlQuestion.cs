@@ -6,15 +6,14 @@ using CoreEngine.Protocol.Crdt.Control;
 
 namespace CoreEngine.Documents;
 
-/// <summary>What a document asks of the control group: one command at a time, proposed until the group's log has
-/// decided it. Whatever is asked may be asked again.</summary>
+/// <summary>Proposes one idempotent command at a time to the control group, and retries until it commits.</summary>
 /// <remarks>
-/// A proposal that is handed to a leader and lost is decided by its timeout only, after many seconds: the question is
-/// put again before that, and late answers are passed over. Shard's thread only; nothing blocks.
+/// A lost forwarded proposal takes many seconds to time out, so the command is proposed again earlier and late replies
+/// are discarded. Shard's thread only; never blocks.
 /// </remarks>
 internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
 {
-    /// <summary>Proposals of one question that may be undecided at a time.</summary>
+    /// <summary>The limit on superseded proposals that are still in flight.</summary>
     private const int UndecidedMax = 8;
 
     private readonly byte[] _reply = new byte[ControlReply.Bytes];
@@ -24,13 +23,12 @@ internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
     private long _againNs;
     private long _lateNs;
 
-    /// <summary>An answer is waited for.</summary>
+    /// <summary>Whether a command is awaiting its reply.</summary>
     internal bool IsOpen => _command.Length > 0;
 
-    /// <summary>When to look again, at the latest. Monotonic nanoseconds.</summary>
+    /// <summary>The time of the next poll, in monotonic nanoseconds.</summary>
     internal long DeadlineNs => IsOpen ? _againNs : long.MaxValue;
 
-    /// <summary>Asks.</summary>
     internal void Ask(byte[] command)
     {
         Invariant.Holds(!IsOpen);
@@ -38,8 +36,8 @@ internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
         Propose();
     }
 
-    /// <summary>Takes the answer when it is there.</summary>
-    /// <param name="index">Where in the group's log the command stands.</param>
+    /// <summary>Returns the reply once the command has committed, and retries it when due.</summary>
+    /// <param name="index">The command's index in the control log.</param>
     internal bool TryTake(out ControlReply reply, out ulong index)
     {
         reply = default;
@@ -75,7 +73,7 @@ internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
         _asked = null;
         if (receipt.Outcome != Outcome.Committed)
         {
-            // No leader, or no majority: it is asked again, but not in one breath.
+            // There is no leader or no majority, so retry after a pause.
             _againNs = Soon();
             return false;
         }

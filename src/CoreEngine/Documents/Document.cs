@@ -88,7 +88,7 @@ public sealed class Document
         return Task.CompletedTask;
     }
 
-    /// <summary>The number under which this replica writes. Only within a read.</summary>
+    /// <summary>This replica's actor ID. Valid only inside the callback of a read.</summary>
     internal int Actor => _replication.Machine.State.Actor;
 
     /// <summary>Only inside the callback of a read.</summary>
@@ -269,7 +269,9 @@ public sealed class Document
         ReadOnlySpan<byte> version, DocumentRead read = default, CancellationToken cancellationToken = default) =>
         new DeltaExchange(this, cancellationToken).ExportAsync(version, read);
 
-    /// <summary>A change of one operation, to be given to <see cref="CommitAsync"/> by the same thread.</summary>
+    /// <summary>
+    /// Returns this thread's reusable change. Pass it to <see cref="CommitAsync"/> on the same thread.
+    /// </summary>
     internal static DocumentChange Rent() => (_single ??= new DocumentChange()).Clear();
 
     [ThreadStatic]
@@ -277,7 +279,7 @@ public sealed class Document
 
     /// <summary>Reads an object between two changes.</summary>
     /// <param name="path">Empty for the keyspace.</param>
-    /// <param name="look">Given the entries and the object's row, -1 when there is nothing in it.</param>
+    /// <param name="look">Gets the store and the object's row, which is -1 if the object is empty.</param>
     internal ValueTask<Reading<T>> ReadAsync<T>(
         byte[] path, Func<DotStore, int, T> look, DocumentRead read, CancellationToken cancellationToken) =>
         new ObjectRead<Func<DotStore, int, T>, T>(
@@ -298,10 +300,10 @@ public sealed class Document
             Scope = _scope,
         }.PeekAsync();
 
-    /// <summary>The host's types that it was opened with.</summary>
+    /// <summary>The custom types that the document was opened with.</summary>
     internal IReadOnlyList<IObjectType> Types => _replication.Machine.Types;
 
-    /// <summary>The kind of a host's type, which this document must know.</summary>
+    /// <summary>Returns a custom type's kind; throws if the document was opened without it.</summary>
     internal ObjectKind KindOf(IObjectType type)
     {
         ArgumentNullException.ThrowIfNull(type);
@@ -324,7 +326,7 @@ public sealed class Document
             nameof(kind));
     }
 
-    /// <summary>The change may have been filled at another replica, which knows other types.</summary>
+    /// <summary>Validates a change, which may have been built at a replica with other custom types.</summary>
     private void Check(DocumentChange change)
     {
         ArgumentNullException.ThrowIfNull(change);
@@ -336,7 +338,7 @@ public sealed class Document
         }
     }
 
-    /// <summary>What a host's type reads in an object. Runs as a query.</summary>
+    /// <summary>Reads an object of a custom type. Call only inside a query.</summary>
     internal byte[] ValueOf(DotStore store, int row, ReadOnlySpan<byte> path)
     {
         var value = new ArrayBufferWriter<byte>();

@@ -7,8 +7,7 @@ using CoreEngine.Protocol.Crdt.Sync;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Holds a large document's frames and requests while a worker has its state, and gives the frames that scan
-/// the whole state to that worker.</summary>
+/// <summary>Queues a large document's work while a worker owns its state, and offloads full-state scans.</summary>
 /// <remarks>Shard's thread, except that the handler of an offloaded frame emits its effects.</remarks>
 internal sealed class DocumentBacklog(DocumentReplication document)
 {
@@ -26,7 +25,9 @@ internal sealed class DocumentBacklog(DocumentReplication document)
     /// <summary>For each changed link: whether it was down at any time, and whether it is up now.</summary>
     private readonly Dictionary<uint, (bool WasDown, bool IsUp)> _links = [];
 
-    /// <summary>What an offloaded frame wants done on the shard, in order. False means that there is no room.</summary>
+    /// <summary>
+    /// Actions that an offloaded frame defers to the shard, in order. False means that the log is full.
+    /// </summary>
     private readonly Queue<Func<bool>> _effects = new();
     private int _frameBytes;
 
@@ -65,7 +66,7 @@ internal sealed class DocumentBacklog(DocumentReplication document)
         return true;
     });
 
-    /// <returns>True. If the link has no room later, the frame is lost and the peer asks again.</returns>
+    /// <returns>Always true. If the send fails later, the frame is lost and the peer requests it again.</returns>
     internal bool EmitFrame(uint peer, SyncMessage type, byte[] body)
     {
         Emit(() => ((ISyncPort)document).TrySend(peer, type, body));
@@ -79,8 +80,8 @@ internal sealed class DocumentBacklog(DocumentReplication document)
         return true;
     }
 
-    /// <summary>Runs what has waited. No worker may be in the state machine.</summary>
-    /// <returns>False if the document is still busy, with a frame or because its log has no room.</returns>
+    /// <summary>Runs the queued work. No worker may be in the state machine.</summary>
+    /// <returns>False if a frame is offloaded or the log is full.</returns>
     internal bool TryDrain()
     {
         if (IsOffloaded)

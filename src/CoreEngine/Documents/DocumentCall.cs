@@ -23,12 +23,12 @@ internal enum ChangeEffect : byte
     TypeThrew,
 }
 
-/// <summary>One change on its way: its command, and the room for the answer. Pooled.</summary>
+/// <summary>The pooled command and reply buffers of one change in flight.</summary>
 internal sealed class DocumentCall
 {
     private const int ReplyBytes = 64;
 
-    /// <summary>So many pooled calls may keep a large buffer.</summary>
+    /// <summary>A returned call keeps a large buffer only while the pool holds fewer calls than this.</summary>
     private const int LargeMax = 256;
     private const int LargeBytesMax = 64 * 1024;
     private const int SmallBytesMax = 2 * 1024;
@@ -36,8 +36,9 @@ internal sealed class DocumentCall
 
     internal ByteBuffer Command { get; private set; } = new(256);
 
-    /// <summary>Takes what the machine answers: <c>u8 refusal | u64 dot | u8 effect | first result | sum of
-    /// all</c>.</summary>
+    /// <summary>
+    /// The state machine's reply: <c>u8 refusal | u64 dot | u8 effect | first result | sum of all</c>.
+    /// </summary>
     internal Memory<byte> Reply => _reply;
 
     /// <summary>Valid once the change is applied.</summary>
@@ -56,7 +57,7 @@ internal sealed class DocumentCall
         CallPool<DocumentCall>.Return(this);
     }
 
-    /// <summary>What the local log's receipt and the machine's reply say together.</summary>
+    /// <summary>Combines the local log's receipt with the state machine's reply.</summary>
     internal DocumentReceipt ToReceipt(DocumentReplication document, in Receipt receipt)
     {
         if (receipt.Outcome != Outcome.Committed)

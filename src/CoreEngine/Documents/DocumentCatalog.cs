@@ -28,8 +28,10 @@ public sealed class DocumentCatalog
     }
 
     /// <summary>Opens the document with this name, and creates it if it does not exist on this replica.</summary>
-    /// <remarks>Replicas that create the same name apart get the same document. Each call returns a new handle, which
-    /// is cheap and need not be closed.</remarks>
+    /// <remarks>
+    /// Replicas that create the same name independently get the same document. Each call returns a new handle, which is
+    /// cheap and need not be closed.
+    /// </remarks>
     /// <param name="name">From 1 to 128 bytes of UTF-8.</param>
     /// <param name="cancellationToken">Cancels the wait. The document may still be created.</param>
     /// <exception cref="ArgumentException">The name is invalid.</exception>

@@ -21,7 +21,7 @@ public sealed partial class DocumentChange
 
     internal ReadOnlySpan<byte> Operations => _operations.Written;
 
-    /// <summary>Kinds of the hosts' types that it has operations of.</summary>
+    /// <summary>The kinds of the custom types that the operations use.</summary>
     internal IReadOnlyList<byte> Types => _types;
 
     /// <summary>The document that its objects belong to; null while it is empty.</summary>

@@ -13,10 +13,10 @@ namespace CoreEngine.Documents;
 /// <summary>Tracks the named documents in a partition's state, and drops the contents of deleted ones.</summary>
 /// <remarks>
 /// Each name has a generation in a top-level max-register: odd while the document exists, even otherwise. Creating and
-/// deleting add one, so replicas that do the same apart agree. A generation's objects are in a top-level map of their
-/// own. After each command, every map whose generation is below its register is dropped. That depends only on which
-/// events were applied, so it needs no events of its own and late writes cannot bring a document back.
-/// Used by whoever applies commands, unless a member says otherwise.
+/// deleting add one, so replicas that do the same independently agree. Each generation's objects are in their own
+/// top-level map. After each command, every map whose generation is below its register is dropped. That depends only on
+/// which events were applied, so it needs no events of its own and late writes cannot bring a document back. Belongs to
+/// the thread that applies commands, unless a member says otherwise.
 /// </remarks>
 internal sealed class DocumentDirectory
 {
@@ -161,7 +161,7 @@ internal sealed class DocumentDirectory
         return entry;
     }
 
-    /// <summary>The state has changed without events: looks at all of it.</summary>
+    /// <summary>Rescans the whole state after it has changed without events.</summary>
     private void Scan()
     {
         _scan++;
@@ -221,7 +221,6 @@ internal sealed class DocumentDirectory
         }
     }
 
-    /// <summary>One name.</summary>
     internal sealed class Entry
     {
         private ulong _generation;

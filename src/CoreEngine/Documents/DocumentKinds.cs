@@ -64,10 +64,10 @@ public enum DocumentMapKind
     KeepsKey = ObjectKind.UpdateWinsMap,
 }
 
-/// <summary>Kinds as the host names them, and as they stand in paths.</summary>
+/// <summary>Maps between the public kind enums and the <see cref="ObjectKind"/> stored in paths.</summary>
 internal static class DocumentKinds
 {
-    /// <summary>Every kind under which a document or a map may have an object of a name.</summary>
+    /// <summary>Every built-in kind that an object can have.</summary>
     internal static ReadOnlySpan<ObjectKind> Named =>
     [
         ObjectKind.GrowCounter, ObjectKind.Counter, ObjectKind.BoundedCounter, ObjectKind.EnableWinsFlag,
@@ -77,8 +77,9 @@ internal static class DocumentKinds
         ObjectKind.List, ObjectKind.Tree,
     ];
 
-    /// <summary>The method that leads to an object of a kind, with what it is to be given where that is not the
-    /// default.</summary>
+    /// <summary>
+    /// The name of a kind's accessor method, followed by its kind argument unless that is the default.
+    /// </summary>
     internal static string NameOf(ObjectKind kind) => kind switch
     {
         ObjectKind.LwwMap => nameof(Document.Fields),
@@ -105,8 +106,8 @@ internal static class DocumentKinds
         return name is null ? null : $"{method}.{name}";
     }
 
-    /// <summary>The kind that a host has named.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">There is none of that number.</exception>
+    /// <summary>Converts a public kind.</summary>
+    /// <exception cref="ArgumentOutOfRangeException">The value is not defined.</exception>
     internal static ObjectKind Of(DocumentCounterKind kind) => Of(kind, (int)kind);
 
     internal static ObjectKind Of(DocumentSetKind kind) => Of(kind, (int)kind);

@@ -14,16 +14,20 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
 
-/// <summary>The machine behind a document's own log: what the log holds is durable here, and what is applied may be
-/// told to others.</summary>
-/// <remarks>Runs on the shard's thread, or on a worker while the document is large. Snapshots are written beside it,
-/// from a view.</remarks>
+/// <summary>
+/// The state machine of a document's local log. Applied events are durable, so they may be replicated.
+/// </summary>
+/// <remarks>
+/// Runs on the shard's thread, or on a worker while the document is large. Snapshots are written concurrently.
+/// </remarks>
 internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 {
     /// <summary>Refusal and dot; the results follow.</summary>
     internal const int ReplyHeadBytes = 1 + sizeof(ulong);
 
-    /// <summary>Events that are gone may be had as a state; changes that nobody else has may not.</summary>
+    /// <summary>
+    /// The minimum budget for retaining local changes. Unlike events, they cannot be fetched from a peer.
+    /// </summary>
     private const long EditBytesMin = 1024 * 1024;
 
     private readonly ByteBuffer _reply = new(256);
@@ -37,7 +41,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     private ulong _latestStamp;
 
     /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
-    /// <param name="types">The host's own; each under its own kind.</param>
+    /// <param name="types">The custom types, with distinct kinds.</param>
     /// <param name="isPartition">The state holds named documents.</param>
     internal DocumentMachine(long eventBytesMax, IReadOnlyList<IObjectType>? types = null, bool isPartition = false)
     {
@@ -51,7 +55,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     /// <summary>Null unless the state holds named documents.</summary>
     internal DocumentDirectory? Directory { get; }
 
-    /// <summary>The host's types.</summary>
+    /// <summary>The custom types.</summary>
     internal IReadOnlyList<IObjectType> Types { get; }
 
     /// <summary>Belongs to the worker while <see cref="IsOnWorker"/>, and otherwise to the shard's thread.</summary>
@@ -79,10 +83,10 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         }
     }
 
-    /// <summary>Any thread: the hybrid clock of the next change is later than this.</summary>
+    /// <summary>Any thread: a lower bound on the HLC timestamp of the next change.</summary>
     internal ulong LatestStamp => Volatile.Read(ref _latestStamp);
 
-    /// <summary>Told on the shard's thread that commands were applied.</summary>
+    /// <summary>Called on the shard's thread after commands are applied. Null during recovery.</summary>
     internal Action? Moved { get; set; }
 
     /// <inheritdoc/>
@@ -199,8 +203,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         return state;
     }
 
-    /// <summary>Of the results of a change the first and the sum are answered: a change may have more operations than a
-    /// reply has room for.</summary>
+    /// <summary>Reduces a change's results to the first and the sum, so that the reply has a bounded size.</summary>
     private void Shorten(ReadOnlySpan<byte> command, ChangeEffect effect)
     {
         (long first, long sum) = ChangeResults.Summarize(
@@ -247,7 +250,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         return ChangeEffect.NoneAfterRemoteEvents;
     }
 
-    /// <summary>A piece stands behind its length, 4 bytes.</summary>
+    /// <summary>Reads one snapshot chunk, which has a 4-byte length prefix.</summary>
     private static bool TryTakePiece(ref ReadOnlySequence<byte> rest, out byte[] piece)
     {
         var reader = new SequenceReader<byte>(rest);
@@ -262,7 +265,7 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         return true;
     }
 
-    /// <summary>Views end on the thread that changes the state.</summary>
+    /// <summary>Closes disposed snapshot views, which only the thread that changes the state may do.</summary>
     private void CloseEnded()
     {
         while (_ended.TryDequeue(out DocumentSnapshot? ended))

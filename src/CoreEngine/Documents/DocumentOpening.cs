@@ -11,8 +11,7 @@ using CoreEngine.Protocol.Crdt.Sync;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Opens a document: its own log, its part in the shard's turns, and its word with the control
-/// group.</summary>
+/// <summary>Opens a document: recovers its log, starts replication and waits until it may write.</summary>
 /// <param name="partition">The shard whose named documents it stores; null for the application's own.</param>
 internal sealed class DocumentOpening(
     EngineHost host, ControlGroup control, string name, DocumentOptions options, int? partition = null)
@@ -68,7 +67,7 @@ internal sealed class DocumentOpening(
             [.. source.Types.Select(static type => (type.Kind, type.GetType()))];
     }
 
-    /// <summary>Says what the opening is waiting for.</summary>
+    /// <summary>Describes what the opening is waiting for.</summary>
     internal Task<string> ExplainAsync(CancellationToken cancellationToken)
     {
         var done = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -78,7 +77,7 @@ internal sealed class DocumentOpening(
         return done.Task.WaitAsync(cancellationToken);
     }
 
-    /// <summary>From here on the document takes part in the shard's turns. Shard's thread.</summary>
+    /// <summary>Creates the document's replication and adds it to the shard's turns. Shard's thread.</summary>
     internal static DocumentReplication Join(
         EngineLoop loop,
         GroupRuntime log,

@@ -9,15 +9,16 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Carries a document's changes that need one order to the control group: worked out on the newest ordered
-/// state, and anew when another one came first.</summary>
-/// <remarks>Any thread. One after the other: changes of one replica do not come in each other's way.</remarks>
+/// <summary>
+/// Commits ordered changes through the control group with optimistic concurrency: evaluates a change on the latest
+/// ordered state, and again if another change commits first.
+/// </summary>
+/// <remarks>Thread-safe. A replica's changes run one at a time, so they do not conflict with each other.</remarks>
 internal sealed class DocumentOrder(Group log, DocumentReplication document, Group control)
 {
-    /// <summary>Changes that wait here.</summary>
     internal const int WaitingMax = 1024;
 
-    /// <summary>Each time somebody else's change was ordered: so often in a row is no chance any more.</summary>
+    /// <summary>A change that loses to this many concurrent changes in a row is refused.</summary>
     private const int AttemptsMax = 64;
 
     private readonly Lock _gate = new();
@@ -27,7 +28,6 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
     /// <summary>Why the previous change failed, if the cluster was unavailable; otherwise default.</summary>
     private Refusal _unavailable;
 
-    /// <summary>Orders a change.</summary>
     internal async ValueTask<DocumentReceipt> CommitAsync(
         Document owner, byte[] operations, DocumentCondition? condition, CancellationToken cancellationToken)
     {
@@ -73,7 +73,9 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         }
     }
 
-    /// <summary>Who gives up leaves the line where it was.</summary>
+    /// <summary>
+    /// Leaves the queue, but only after the predecessor, so that a cancelled call keeps the order intact.
+    /// </summary>
     private async Task EndAsync(Task before, TaskCompletionSource ended)
     {
         await before.ConfigureAwait(false);
@@ -119,8 +121,8 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         return Refused(new Refusal(RefusalCode.OrderContended, AttemptsMax));
     }
 
-    /// <summary>Works the change out on a state that shows all that was ordered so far.</summary>
-    /// <param name="wanted">An event of the order that was missing the last time.</param>
+    /// <summary>Evaluates the change on a state that includes all earlier ordered changes.</summary>
+    /// <param name="wanted">The ordered event that the previous attempt lacked, or 0.</param>
     private async ValueTask<Refusal> WorkOutAsync(
         Attempt attempt, ulong wanted, CancellationToken cancellationToken)
     {
@@ -152,7 +154,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             return refusal;
         }
 
-        // All replicas will need what it rests on before they can go on: it must not be lost with this one.
+        // Every replica needs the change's local dependencies to apply it, so a majority must have them first.
         int majority = (document.Members / 2) + 1;
         DocumentToken own = document.TokenOf(attempt.Own);
         int held = await document.HeldByAsync(own, majority, cancellationToken).ConfigureAwait(false);
@@ -161,7 +163,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             : default;
     }
 
-    /// <summary>The change has its place: the call ends when it shows here.</summary>
+    /// <summary>Builds a committed change's receipt, and waits for the change to become visible locally.</summary>
     private async ValueTask<DocumentReceipt> ShowAsync(
         Attempt attempt, Receipt receipt, ulong last, CancellationToken cancellationToken)
     {
@@ -189,22 +191,21 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         _ => RefusalCode.OperationMalformed,
     };
 
-    /// <summary>One change, as it was worked out last.</summary>
+    /// <summary>One change and the result of its latest evaluation.</summary>
     private sealed class Attempt(Document owner, byte[] operations, DocumentCondition? condition)
     {
         internal OrderedChange? Change { get; private set; }
 
-        /// <summary>The newest event of this replica that the change comes after; not valid when there is
-        /// none.</summary>
+        /// <summary>The latest local event that the change depends on; not valid if there is none.</summary>
         internal Dot Own { get; private set; }
 
-        /// <summary>Of the first operation.</summary>
+        /// <summary>The first operation's result.</summary>
         internal long Result { get; private set; }
 
-        /// <summary>Of all together.</summary>
+        /// <summary>The sum of all operations' results.</summary>
         internal long Sum { get; private set; }
 
-        /// <summary>Runs as a query.</summary>
+        /// <summary>Evaluates the condition and the change. Call only inside a query.</summary>
         internal Refusal WorkOut(DocumentState state, DocumentReplication document)
         {
             if (owner.Ended is { Code: not RefusalCode.None } ended)

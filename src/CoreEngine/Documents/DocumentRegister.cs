@@ -76,7 +76,7 @@ public readonly record struct DocumentRegister : IDocumentObject, IHasHandle
         DocumentRead read = default, CancellationToken cancellationToken = default) =>
         Handle.Document.ReadAsync(Handle.Path, All, read, cancellationToken);
 
-    /// <summary>The value that shows.</summary>
+    /// <summary>Reads the register's winning value.</summary>
     internal static bool TryRead(DotStore store, int row, out ReadOnlySpan<byte> value)
     {
         bool isStamped = row >= 0 && store.Objects[row].Kind == ObjectKind.LwwRegister;

@@ -13,9 +13,8 @@ using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Joins a document's own log with the other replicas: what the log has applied is told, what others tell is
-/// proposed to the log.</summary>
-/// <remarks>Shard's thread, but for what is marked.</remarks>
+/// <summary>Connects a document's local log to its peers: sends applied events, and proposes received ones.</summary>
+/// <remarks>Shard's thread only, unless a member says otherwise.</remarks>
 internal sealed class DocumentReplication : ISyncPort
 {
     /// <summary>The minimum time between log lines about rejected events.</summary>
@@ -28,17 +27,32 @@ internal sealed class DocumentReplication : ISyncPort
     private readonly DocumentTurns _turns;
     private readonly GroupRuntime _log;
     private readonly DocumentMachine _machine;
+
+    /// <summary>The anti-entropy protocol. The shard must not use it while <see cref="IsBusy"/>.</summary>
     private readonly AntiEntropy _sync;
+
     private readonly DocumentWaits _waits;
+
+    /// <summary>Work deferred while <see cref="IsBusy"/>. Created on first use.</summary>
     private DocumentBacklog? _backlog;
+
+    /// <summary>Scratch space for <see cref="TryPropose"/>.</summary>
     private byte[] _batch = new byte[4096];
+
+    /// <summary>The state or the peers may have changed since anti-entropy was last notified.</summary>
     private bool _hasMoved = true;
+
     private int _members = 1;
 
-    /// <summary>A partition is written before the control group knows it, but not shared: the control group takes every
-    /// actor that was retired before the registration to have written nothing.</summary>
+    /// <summary>
+    /// Whether replication is enabled; never reset. A partition is writable before it is registered, but must not be
+    /// shared: the control group assumes that actors retired before the registration wrote nothing.
+    /// </summary>
     private bool _isShared;
+
+    /// <summary>The control group's membership epoch that the peer list reflects; 0 before the first.</summary>
     private ulong _membersEpoch;
+
     private (RejectReason Reason, long UntilNs) _warned;
 
     /// <summary>Belongs to <see cref="DocumentTurns"/>.</summary>
@@ -62,10 +76,8 @@ internal sealed class DocumentReplication : ISyncPort
 
     internal DocumentIdentity Identity { get; }
 
-    /// <summary>The document's number.</summary>
     internal uint Number => _log.Number;
 
-    /// <summary>The shard that it lives in.</summary>
     internal EngineLoop Loop => _loop;
 
     internal GroupRuntime Log => _log;
@@ -74,19 +86,18 @@ internal sealed class DocumentReplication : ISyncPort
 
     internal string Name => _log.Name;
 
-    /// <summary>Who hears of changes.</summary>
     internal DocumentWatches Watches { get; }
 
     /// <summary>Whether this replica may take from bounded counters.</summary>
     internal required RightsLease Rights { get; init; }
 
-    /// <summary>Its word with the control group; set before the first turn.</summary>
+    /// <summary>The control client, which talks to the control group. Set before the first turn.</summary>
     internal DocumentKeeper? Keeper { get; set; }
 
-    /// <summary>Ends when this replica may write: with null, or with the reason why it never will.</summary>
+    /// <summary>Completes with null once this replica may write, or with the reason why it never will.</summary>
     internal TaskCompletionSource<string?> Begun { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The control group's part here, which may run in another shard.</summary>
+    /// <summary>The local replica of the control group, which may run in another shard.</summary>
     internal GroupRuntime Control { get; }
 
     /// <summary>Any thread: the history that the dots belong to. The term is on disk, so it is known offline.</summary>
@@ -97,19 +108,16 @@ internal sealed class DocumentReplication : ISyncPort
 
     private ControlMachine ControlMachine => (ControlMachine)Control.Machine;
 
-    /// <summary>Any thread. Replicas that have the document, this one included.</summary>
+    /// <summary>Any thread: the number of anti-entropy peers plus one.</summary>
     internal int Members => Volatile.Read(ref _members);
 
-    /// <summary>What its replication has done so far.</summary>
     internal SyncCounters Counters => _sync.Counters;
 
-    /// <summary>Hosts that wait.</summary>
     internal DocumentWaits Waits => _waits;
 
-    /// <summary>What the document looks like now.</summary>
     internal DocumentStatus Status => DocumentStatus.Of(_machine.State, _sync);
 
-    /// <summary>When it wants to turn next. Monotonic nanoseconds.</summary>
+    /// <summary>The next time that a turn is needed, in monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; }
 
     /// <summary>The document was stopped with its state intact, so local reads are still served.</summary>
@@ -134,8 +142,7 @@ internal sealed class DocumentReplication : ISyncPort
 
     internal DocumentToken TokenOf(Dot dot) => new(Number, dot) { History = History };
 
-    /// <summary>Its part of a turn.</summary>
-    /// <returns>True when something was done.</returns>
+    /// <summary>Runs the document's part of a shard turn; false if it has stopped or is busy.</summary>
     internal bool Turn()
     {
         if (_log.Fault is not null)
@@ -211,7 +218,7 @@ internal sealed class DocumentReplication : ISyncPort
         }
     }
 
-    /// <summary>A replica takes part.</summary>
+    /// <summary>Adds a replication peer.</summary>
     internal void Add(uint peer)
     {
         _sync.Add(peer);
@@ -220,8 +227,9 @@ internal sealed class DocumentReplication : ISyncPort
         _hasMoved = true;
     }
 
-    /// <summary>Who has the document the control group's members decide; before it has named any, the engine's
-    /// options.</summary>
+    /// <summary>
+    /// Updates the peers from the control group's members. Until it has any, the configured peers apply.
+    /// </summary>
     private void FollowMembers(ControlState control)
     {
         if (control.Epoch == _membersEpoch)
@@ -263,7 +271,6 @@ internal sealed class DocumentReplication : ISyncPort
         return isAmong;
     }
 
-    /// <summary>A link came up or went down.</summary>
     internal void LinkChanged(uint peer, bool isUp)
     {
         isUp &= _isShared;
@@ -280,7 +287,7 @@ internal sealed class DocumentReplication : ISyncPort
 
     internal void DeliverLinkChange(uint peer, bool isUp) => _sync.LinkChanged(peer, isUp);
 
-    /// <summary>A message of another replica.</summary>
+    /// <summary>Handles a peer's message, or queues it if the document is busy or it needs a worker.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (_log.Fault is not null || !_isShared)
@@ -472,7 +479,7 @@ internal sealed class DocumentReplication : ISyncPort
         LogEvent.StateDiverged,
         $"{Identity}: replica {peer} has the same events but a different state. Repairing the difference.");
 
-    /// <summary>The log has applied something: others are told in a turn of its own, at once.</summary>
+    /// <summary>Schedules an immediate turn to replicate newly applied commands.</summary>
     internal void OnMoved()
     {
         _hasMoved = true;

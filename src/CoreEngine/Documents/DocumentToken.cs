@@ -113,7 +113,7 @@ public readonly struct DocumentToken : IEquatable<DocumentToken>
     /// <summary>Whether two tokens differ.</summary>
     public static bool operator !=(DocumentToken left, DocumentToken right) => !left.Equals(right);
 
-    /// <summary>A state that reflects a vector shows all that the token has seen.</summary>
+    /// <summary>Whether a state with this version vector includes everything that the token covers.</summary>
     internal bool IsCoveredBy(VersionVector vector) =>
         _dot.IsValid ? vector.Covers(_dot.Value) : _vector.IsCoveredBy(vector);
 

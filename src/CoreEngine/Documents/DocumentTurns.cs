@@ -19,19 +19,18 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     /// <summary>An entry counts only while it equals its document's <see cref="DocumentSchedule.TimerNs"/>.</summary>
     private readonly PriorityQueue<DocumentReplication, long> _timers = new();
 
-    /// <summary>Documents that wait for an answer of the control group, or for an actor ID.</summary>
+    /// <summary>Documents that wait for a reply from the control group, or for an actor ID.</summary>
     private readonly List<DocumentReplication> _awaitingControl = [];
     private long _wallOffsetNs;
 
     /// <summary>Any thread: the wall clock minus the monotonic clock, as of the last turn.</summary>
     internal long WallOffsetNs => Volatile.Read(ref _wallOffsetNs);
 
-    /// <summary>When some document wants to turn. Monotonic nanoseconds.</summary>
+    /// <summary>The next time that a turn is needed, in monotonic nanoseconds.</summary>
     public long NextDeadline => _ready.Count > 0 ? loop.Shard.Now : long.Min(
         _timers.TryPeek(out _, out long timerNs) ? timerNs : long.MaxValue,
         long.Min(Feed?.DeadlineNs ?? long.MaxValue, Link?.DeadlineNs ?? long.MaxValue));
 
-    /// <summary>The documents.</summary>
     internal IReadOnlyList<DocumentReplication> All => _all;
 
     /// <summary>Null unless the control group runs in this shard.</summary>
@@ -43,7 +42,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     /// <summary>How often a document has been visited.</summary>
     internal long Visits { get; private set; }
 
-    /// <summary>A document takes part from the next turn on.</summary>
+    /// <summary>Adds a document and schedules its first turn.</summary>
     internal void Add(DocumentReplication document)
     {
         _all.Add(document);
@@ -98,7 +97,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
         _awaitingControl.Clear();
     }
 
-    /// <summary>Tells others what is new, and takes in what they told.</summary>
+    /// <summary>Runs the turns of the documents that are woken or due.</summary>
     public bool Turn()
     {
         if (Link is null)
@@ -128,7 +127,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
         return any;
     }
 
-    /// <summary>All groups of the shard have stopped: hosts that wait for a document hear of that.</summary>
+    /// <summary>Fails the waiting callers after all of the shard's groups have stopped.</summary>
     internal void End() => _all.ForEach(static document => document.Turn());
 
     public void GroupStopping(GroupRuntime group) => Wake(group.Number);
@@ -144,7 +143,6 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
         }
     }
 
-    /// <summary>A link came up or went down.</summary>
     public void LinkChanged(in LinkEvent change)
     {
         foreach (DocumentReplication document in _all)

@@ -26,8 +26,7 @@ public readonly ref partial struct DocumentView
 
     private DotStore Store => _state.Store;
 
-    /// <summary>The row of an object; -1 when there is nothing in it, or it lies under a key that was removed.
-    /// </summary>
+    /// <summary>An object's row; -1 if the object is empty or lies under a removed key.</summary>
     internal static int RowOf(DotStore store, ReadOnlySpan<byte> path)
     {
         int row = store.Objects.Find(path);

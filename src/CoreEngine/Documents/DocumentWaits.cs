@@ -36,7 +36,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     private long _requestAtNs;
     private int _count;
 
-    /// <summary>1 while a request to look at the arrivals is on its way to the shard.</summary>
+    /// <summary>1 while a wake-up for new arrivals is posted to the shard.</summary>
     private int _isSignalled;
 
     /// <summary>The next timeout or repeated request. Monotonic nanoseconds.</summary>

@@ -6,8 +6,7 @@ using CoreEngine.Protocol.Crdt.Control;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Gives a document's keeper the shard's time, the document's own log, and the control group.</summary>
-/// <param name="control">The control group's replica here.</param>
+/// <summary>Gives a document's control client access to the clock, the local log and the control group.</summary>
 internal sealed class KeeperPort(EngineLoop loop, GroupRuntime control, DocumentReplication document) : IKeeperPort
 {
     private readonly ControlQuestion _question = new(loop.Shard, control);

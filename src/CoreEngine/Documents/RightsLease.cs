@@ -11,20 +11,19 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Documents;
 
-/// <summary>Keeps the rights of bounded counters out of two hands: until when this replica may use its own, and from
-/// when on those of retired writers are free.</summary>
+/// <summary>The lease that stops two replicas from spending the same bounded-counter rights.</summary>
 /// <remarks>
-/// A replica that is cut off may have been removed, and not know it. So it takes only for the length of the lease after
-/// it asked a majority of the control group and still wrote under its number. Whoever hands on the rights of a retired
-/// number waits for as long after it has heard of the end, which is later than that question. Each measures on its own
-/// monotonic clock, by the least and by the most that clocks may go wrong.
+/// A partitioned replica may have been removed without knowing it. So it may take from a counter only for one lease
+/// period after it asked a majority of the control group and its actor ID was still live. A replica that reassigns a
+/// retired actor's rights waits one lease period after learning of the retirement, which is later than that request.
+/// Each uses its own monotonic clock, with a margin for the worst allowed drift.
 /// </remarks>
 internal sealed class RightsLease
 {
-    /// <summary>So often in a lease its holder asks: when it is cut off, at most one such part has passed.</summary>
+    /// <summary>Renewals per lease period, so that at most this fraction has elapsed when a partition starts.</summary>
     private const int Parts = 4;
 
-    /// <summary>The pause after a question that was answered by no.</summary>
+    /// <summary>The retry interval while the lease is not fresh.</summary>
     private const long AgainNs = 1_000_000_000;
 
     private readonly ShardContext _shard;
@@ -33,23 +32,17 @@ internal sealed class RightsLease
     private readonly long _leaseNs;
     private readonly ClockBound _clock;
 
-    /// <summary>Retired writers, and when this process first heard of the end of each.</summary>
+    /// <summary>For each retired actor, when this process first learned of the retirement.</summary>
     private readonly Dictionary<int, long> _endedNs = [];
 
-    /// <summary>This replica may take until then, excluded. Written by whoever has an answer, read by any
-    /// thread.</summary>
+    /// <summary>The exclusive end of the lease, in monotonic nanoseconds. Written under the gate.</summary>
     private long _heldUntilNs = long.MinValue;
 
     private readonly Lock _gate = new();
 
-    /// <summary>How often this replica has heard that its own number ended.</summary>
+    /// <summary>Counts observed retirements of the local actor; each invalidates renewals in flight.</summary>
     private int _ownEnds;
 
-    /// <param name="shard">The shard.</param>
-    /// <param name="control">The control group.</param>
-    /// <param name="machine">The document's.</param>
-    /// <param name="lease">How long.</param>
-    /// <param name="clock">How far clocks are trusted.</param>
     internal RightsLease(
         ShardContext shard, Group control, DocumentMachine machine, TimeSpan lease, ClockBound clock)
     {
@@ -61,10 +54,10 @@ internal sealed class RightsLease
         _clock = clock;
     }
 
-    /// <summary>When the majority is asked next. Monotonic nanoseconds.</summary>
+    /// <summary>The time of the next renewal, in monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; }
 
-    /// <summary>Retired writers that may still be taking, as far as is known here. Shard's thread.</summary>
+    /// <summary>The retired actors whose leases may not have expired yet. Shard's thread.</summary>
     internal ICollection<int> Locked
     {
         get
@@ -83,13 +76,13 @@ internal sealed class RightsLease
         }
     }
 
-    /// <summary>Its part of a turn. Shard's thread.</summary>
+    /// <summary>Records retirements and renews the lease when due. Shard's thread.</summary>
     internal void Turn()
     {
         NoteEnds();
         if (_shard.Now >= DeadlineNs)
         {
-            // At the same instants for all documents of the shard: one round answers them all.
+            // Align the renewals of all the shard's documents, so that one read round serves them all.
             long period = _leaseNs / Parts;
             bool isFresh = Volatile.Read(ref _heldUntilNs) > _shard.Now + (2 * period);
             period = isFresh ? period : long.Min(period, AgainNs);
@@ -98,21 +91,22 @@ internal sealed class RightsLease
         }
     }
 
-    /// <summary>Any thread: the operations take nothing from a bounded counter, or this replica may. Where the clock
-    /// stands still while the machine is suspended a majority is asked each time.</summary>
+    /// <summary>
+    /// Any thread: whether the operations use no rights or the lease is held. If the monotonic clock stops during
+    /// suspension, the lease is not trusted and each use needs a renewal.
+    /// </summary>
     internal bool Allows(ReadOnlySpan<byte> operations) =>
         (MonotonicClock.CountsSuspension && IsHeld(_shard.FreshNow())) || !Takes(operations);
 
-    /// <summary>Any thread: the same, after they were allowed and have become durable.</summary>
+    /// <summary>Any thread: checks the lease again after the operations have become durable.</summary>
     internal bool AllowedUntilNow(ReadOnlySpan<byte> operations) =>
         IsHeld(_shard.FreshNow()) || !Takes(operations);
 
-    /// <summary>Any thread: this replica may take at a time of its monotonic clock.</summary>
+    /// <summary>Any thread: whether the lease covers this monotonic time.</summary>
     internal bool IsHeld(long nowNs) => nowNs < Volatile.Read(ref _heldUntilNs);
 
-    /// <summary>Any thread: asks a majority of the control group whether this replica still writes under its number.
-    /// </summary>
-    /// <returns>True when it does: the lease counts from before the question.</returns>
+    /// <summary>Any thread: confirms with a linearizable read that this replica's actor ID is still live.</summary>
+    /// <returns>Whether the lease, measured from before the read, is now held.</returns>
     internal async Task<bool> RenewAsync()
     {
         long askedNs = _shard.FreshNow();
@@ -132,7 +126,7 @@ internal sealed class RightsLease
         {
             if (_ownEnds != ends)
             {
-                // The answer is older than the word of the end.
+                // The retirement is newer than this reply.
                 return false;
             }
 
@@ -150,7 +144,7 @@ internal sealed class RightsLease
             return;
         }
 
-        // Not the time of the turn: the end may have come about after that began.
+        // Read the clock again: the retirement may have happened after this turn began.
         long nowNs = _shard.FreshNow();
         foreach (int actor in ends.Keys)
         {
@@ -159,7 +153,7 @@ internal sealed class RightsLease
 
         if (ends.ContainsKey(_machine.State.Actor))
         {
-            // What it took under a retired number nobody would count.
+            // Nobody would count what is taken under a retired actor ID.
             lock (_gate)
             {
                 _ownEnds++;

@@ -11,7 +11,7 @@ namespace CoreEngine.IO.Log;
 /// <remarks>
 /// Shard's thread only; allocates nothing per record or batch. <see cref="OnBatch"/> decides when a batch is durable,
 /// and <see cref="PumpTrim"/> when a segment is deleted. The first failed or short write stops the log
-/// (<see cref="Fault"/>). It is not retried, because the page cache cannot be trusted after a failed fsync (ATC'20).
+/// (<see cref="Fault"/>). The log never retries: the page cache cannot be trusted after a failed fsync (ATC'20).
 /// </remarks>
 internal sealed partial class SegmentedLog : IDisposable
 {

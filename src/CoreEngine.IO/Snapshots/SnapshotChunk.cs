@@ -7,7 +7,7 @@ namespace CoreEngine.IO.Snapshots;
 /// <summary>How a chunk's bytes are stored.</summary>
 internal enum SnapshotCodec : byte
 {
-    /// <summary>As they are.</summary>
+    /// <summary>Uncompressed.</summary>
     None = 0,
 
     /// <summary>One LZ4 block.</summary>
@@ -31,8 +31,7 @@ internal readonly record struct SnapshotChunk(
     /// <summary>Bytes in the file: header, stored bytes, padding.</summary>
     internal int Size => (HeaderBytes + Stored + 7) & ~7;
 
-    /// <summary>Writes the header before stored bytes that stand in their place, and clears the padding.</summary>
-    /// <returns>The chunk with its checksum.</returns>
+    /// <summary>Writes the header and padding around bytes already in place, and returns the chunk.</summary>
     internal static SnapshotChunk Seal(
         Span<byte> target, SnapshotSection section, SnapshotCodec codec, uint ordinal, int stored, int raw)
     {
@@ -52,8 +51,7 @@ internal readonly record struct SnapshotChunk(
         return chunk with { Checksum = checksum };
     }
 
-    /// <summary>Reads a header and judges its lengths, nothing else: the rest of the chunk may not be there
-    /// yet.</summary>
+    /// <summary>Parses a header and validates its fields. The chunk's body need not be present.</summary>
     internal static bool TryReadHeader(ReadOnlySpan<byte> source, out SnapshotChunk chunk)
     {
         chunk = default;
@@ -75,8 +73,7 @@ internal readonly record struct SnapshotChunk(
             && IsSound(chunk.Codec, chunk.Stored, chunk.Raw);
     }
 
-    /// <summary>Reads and checks the whole chunk at the start of <paramref name="source"/>.</summary>
-    /// <param name="stored">Its bytes as they are stored.</param>
+    /// <summary>Parses the chunk at the start of <paramref name="source"/> and verifies its checksum.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> source, out SnapshotChunk chunk, out ReadOnlySpan<byte> stored)
     {
         stored = default;
@@ -92,11 +89,11 @@ internal readonly record struct SnapshotChunk(
         return Crc32C.Compute(stored, Crc32C.Compute(head)) == chunk.Checksum;
     }
 
-    /// <summary>What is compressed has become shorter; what is not has its length.</summary>
+    /// <summary>A compressed chunk must be shorter than its contents; an uncompressed one has their length.</summary>
     private static bool IsSound(SnapshotCodec codec, int stored, int raw) =>
         (codec == SnapshotCodec.Lz4 && stored < raw) || (codec == SnapshotCodec.None && stored == raw);
 
-    /// <summary>Chains a chunk into the identity of a snapshot's contents.</summary>
+    /// <summary>Adds this chunk to the running hash of the snapshot's contents.</summary>
     internal ulong ChainTo(ulong content)
     {
         Span<byte> link = stackalloc byte[16];

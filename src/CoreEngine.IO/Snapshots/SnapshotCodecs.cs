@@ -2,19 +2,15 @@ using System;
 
 namespace CoreEngine.IO.Snapshots;
 
-/// <summary>Compresses and restores the contents of chunks.</summary>
-/// <remarks>Thread-safe: no state.</remarks>
+/// <summary>Compresses and decompresses chunks. Thread-safe.</summary>
 internal static class SnapshotCodecs
 {
-    /// <summary>A chunk that does not shrink by one part of so many is stored as it is: it is read faster.</summary>
+    /// <summary>A chunk that shrinks by less than 1/GainMin is stored uncompressed, which is faster to read.</summary>
     private const int GainMin = 32;
 
-    /// <summary>Stores a chunk's contents.</summary>
-    /// <param name="wanted">How, if it gains anything.</param>
+    /// <summary>Encodes a chunk, and returns the codec that was actually used.</summary>
     /// <param name="raw">At most <see cref="SnapshotFormat.ChunkBytesMax"/> bytes.</param>
     /// <param name="target">At least as long as <paramref name="raw"/>.</param>
-    /// <param name="stored">Bytes written.</param>
-    /// <returns>How they are stored.</returns>
     internal static SnapshotCodec Compress(
         SnapshotCodec wanted, ReadOnlySpan<byte> raw, Span<byte> target, out int stored)
     {
@@ -32,9 +28,7 @@ internal static class SnapshotCodecs
         return SnapshotCodec.None;
     }
 
-    /// <summary>Restores a chunk's contents.</summary>
-    /// <param name="raw">Exactly as many bytes as the chunk's header says.</param>
-    /// <returns>False when the stored bytes are not what they say.</returns>
+    /// <summary>Decodes a chunk; false unless it is valid and fills <paramref name="raw"/> exactly.</summary>
     internal static bool TryRestore(SnapshotCodec codec, ReadOnlySpan<byte> stored, Span<byte> raw)
     {
         switch (codec)

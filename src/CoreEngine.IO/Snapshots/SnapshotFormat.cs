@@ -3,16 +3,16 @@ using System.Globalization;
 
 namespace CoreEngine.IO.Snapshots;
 
-/// <summary>What a chunk of a snapshot belongs to.</summary>
+/// <summary>The part of a snapshot that a chunk belongs to.</summary>
 internal enum SnapshotSection : byte
 {
-    /// <summary>The group's configuration, as its core writes it.</summary>
+    /// <summary>The group's configuration, as its protocol core encodes it.</summary>
     Configuration = 1,
 
     /// <summary>Client sessions.</summary>
     Sessions = 2,
 
-    /// <summary>The host's machine.</summary>
+    /// <summary>The application's state machine.</summary>
     Machine = 3,
 
     /// <summary>The Merkle history and checkpoint signers of a group with keys.</summary>
@@ -25,25 +25,25 @@ internal enum SnapshotSection : byte
     Releases = 6,
 }
 
-/// <summary>Sizes and names of snapshot files: a page with the manifest, then chunks, one behind the other.</summary>
+/// <summary>Sizes and names of snapshot files, which hold a manifest page followed by chunks.</summary>
 /// <remarks>
-/// The manifest is written last, into the first page of a file under a temporary name; then file, name and directory
-/// are made durable in this order. So a file under its own name is whole.
+/// A file is written under a temporary name, with the manifest last. It is then fsynced and renamed, and the directory
+/// is fsynced, so a file with a final name is complete.
 /// </remarks>
 internal static class SnapshotFormat
 {
     internal const uint Version = 1;
 
-    /// <summary>Where the first chunk stands.</summary>
+    /// <summary>The file offset of the first chunk.</summary>
     internal const int FirstChunk = 4096;
 
-    /// <summary>Bytes of a chunk's contents before compression, at most.</summary>
+    /// <summary>The largest uncompressed chunk.</summary>
     internal const int ChunkBytesMax = 128 * 1024;
 
     /// <summary>Bytes of a slab that holds any chunk with its header.</summary>
     internal const int SlabBytes = ChunkBytesMax + 4096;
 
-    /// <summary>Bytes of the sessions at most: they are read into memory. The configuration is one chunk.</summary>
+    /// <summary>The limit on the checkpoint, certificate and release sections, which are read into memory.</summary>
     internal const int SmallSectionBytesMax = 64 * 1024 * 1024;
 
     /// <summary>Fits the session table with the largest key capacity and all its replies.</summary>
@@ -53,24 +53,24 @@ internal static class SnapshotFormat
     private const string TemporarySuffix = ".tmp";
     private const string IncomingSuffix = ".in";
 
-    /// <summary>Name of a whole snapshot.</summary>
+    /// <summary>The name of a complete snapshot.</summary>
     internal static string NameOf(uint group, ulong index) =>
         string.Create(CultureInfo.InvariantCulture, $"{Prefix}{group:x8}-{index:x16}");
 
-    /// <summary>Name of a group's own snapshot while it is written.</summary>
+    /// <summary>The name of a local snapshot while it is written.</summary>
     internal static string TemporaryOf(uint group) =>
         string.Create(CultureInfo.InvariantCulture, $"{Prefix}{group:x8}{TemporarySuffix}");
 
-    /// <summary>Name of a snapshot while it comes from another replica.</summary>
+    /// <summary>The name of a snapshot while it is received from another replica.</summary>
     internal static string IncomingOf(uint group) =>
         string.Create(CultureInfo.InvariantCulture, $"{Prefix}{group:x8}{IncomingSuffix}");
 
-    /// <summary>True for what a crash left half made.</summary>
+    /// <summary>Whether a name is that of an unfinished snapshot.</summary>
     internal static bool IsHalfMade(string name) => name.StartsWith(Prefix, StringComparison.Ordinal)
         && (name.EndsWith(TemporarySuffix, StringComparison.Ordinal)
             || name.EndsWith(IncomingSuffix, StringComparison.Ordinal));
 
-    /// <summary>Reads group and index from the name of a whole snapshot.</summary>
+    /// <summary>Parses the name of a complete snapshot.</summary>
     internal static bool TryParse(string name, out uint group, out ulong index)
     {
         group = 0;

@@ -6,10 +6,10 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.IO.Snapshots;
 
-/// <summary>Reads every snapshot of a directory through, for people. Changes nothing and needs no lock.</summary>
+/// <summary>Verifies every snapshot in a directory for an operator. Read-only; needs no lock.</summary>
 internal static class SnapshotInspector
 {
-    /// <summary>Looks at a directory's snapshots.</summary>
+    /// <summary><exception cref="IOException">The directory is missing.</exception></summary>
     /// <exception cref="IOException">The directory is missing.</exception>
     internal static IReadOnlyList<SnapshotVerdict> Verify(string directory)
     {
@@ -17,7 +17,6 @@ internal static class SnapshotInspector
         return Verify(ring);
     }
 
-    /// <summary>Looks at the snapshots of a ring's directory.</summary>
     internal static IReadOnlyList<SnapshotVerdict> Verify(IIoRing ring)
     {
         using var window = new AlignedSlab(SnapshotLook.WindowBytes);
@@ -34,7 +33,7 @@ internal static class SnapshotInspector
         return verdicts;
     }
 
-    /// <summary>One line: what it holds, and what is wrong with it.</summary>
+    /// <summary>Describes a snapshot and any corruption in one line.</summary>
     internal static string Describe(SnapshotVerdict verdict)
     {
         string state = verdict.IsSound ? "intact" : $"CORRUPT: {verdict.Complaint}; {Remedy(verdict)}";
@@ -51,8 +50,7 @@ internal static class SnapshotInspector
             + $"chunks, {verdict.Compressed} by LZ4: {state}");
     }
 
-    /// <summary>Its own proof of commitment names who held the entries: where that were others, they can send what is
-    /// lost.</summary>
+    /// <summary>The commit certificate shows whether other replicas held the entries and can send a snapshot.</summary>
     private static string Remedy(SnapshotVerdict verdict)
     {
         int voters = verdict.File is { } file ? BitOperations.PopCount(file.Manifest.Commit.Voters) : 0;

@@ -4,23 +4,18 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.IO.Snapshots;
 
-/// <summary>What a look at a snapshot's file came to.</summary>
-/// <param name="Name">The file.</param>
-/// <param name="Group">As the name says.</param>
-/// <param name="Index">As the name says.</param>
-/// <param name="File">Manifest and configuration as far as they could be read; null when not even the manifest
-/// could be.</param>
-/// <param name="Compressed">Chunks that are stored compressed.</param>
-/// <param name="Complaint">What is wrong with it; empty when every byte is what the manifest says.</param>
+/// <summary>The result of verifying a snapshot file. The group and index come from its name.</summary>
+/// <param name="File">The parts that could be read; null if the manifest is invalid.</param>
+/// <param name="Compressed">The number of compressed chunks.</param>
+/// <param name="Complaint">The error; empty if the file is intact.</param>
 internal sealed record SnapshotVerdict(
     string Name, uint Group, ulong Index, SnapshotFile? File, uint Compressed, string Complaint)
 {
-    /// <summary>Every byte is what the manifest says.</summary>
     internal bool IsSound => Complaint.Length == 0;
 }
 
-/// <summary>Reads a snapshot's file through, blocking: at an opening and for inspection.</summary>
-/// <remarks>Nothing is decompressed but the configuration; the checksums are over what is stored.</remarks>
+/// <summary>Verifies a whole snapshot file, at opening or for inspection. Blocks.</summary>
+/// <remarks>Only the configuration is decompressed, because checksums cover the stored bytes.</remarks>
 internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
 {
     /// <summary>Holds the first page and the first chunk, or any chunk.</summary>
@@ -28,8 +23,7 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
 
     private uint _compressed;
 
-    /// <summary>Looks at one file.</summary>
-    /// <param name="name">A name that <see cref="SnapshotFormat.TryParse"/> knows.</param>
+    /// <param name="name">A name that <see cref="SnapshotFormat.TryParse"/> accepts.</param>
     internal SnapshotVerdict Look(string name)
     {
         bool isWhole = SnapshotFormat.TryParse(name, out uint group, out ulong index);
@@ -94,8 +88,7 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
         return Model.Crc32C.Compute(trailer) == expected.Checksum ? trailer : [];
     }
 
-    /// <summary>Every chunk is what its checksum says, and all together are what the manifest says.</summary>
-    /// <returns>The first that is not; empty when all are.</returns>
+    /// <summary>Verifies each chunk and the manifest's content hash. Returns the first error, or empty.</summary>
     private string LookAtChunks(int file, in SnapshotManifest manifest)
     {
         long offset = SnapshotFormat.FirstChunk;

@@ -5,19 +5,14 @@ using CoreEngine.Model.Certificates;
 
 namespace CoreEngine.IO.Snapshots;
 
-/// <summary>What a snapshot holds, and the proof that it may stand for the log.</summary>
-/// <param name="Index">Last index of the log that it covers.</param>
-/// <param name="Term">Leader epoch of that entry.</param>
-/// <param name="Stamp">Hybrid clock, not below that of any entry covered.</param>
-/// <param name="Commit">Proves everything covered; its index may be above. Names group, contract and configuration
-/// epoch.</param>
-/// <param name="StateDigest">The machine's own digest at the index.</param>
-/// <param name="Content">Identity of the bytes: chained over the checksums of all chunks.</param>
-/// <param name="FileBytes">Bytes of the whole file.</param>
-/// <param name="ConfigurationBytes">Bytes of that section.</param>
-/// <param name="SessionsBytes">Bytes of that section.</param>
-/// <param name="MachineBytes">Bytes of that section.</param>
-/// <param name="Chunks">How many chunks follow.</param>
+/// <summary>Describes a snapshot, and proves that it may replace the log up to its index.</summary>
+/// <param name="Index">The last log index that it covers.</param>
+/// <param name="Term">That entry's term.</param>
+/// <param name="Stamp">An HLC timestamp, not below that of any covered entry.</param>
+/// <param name="Commit">Proves that all covered entries are committed; its index may be higher.</param>
+/// <param name="StateDigest">The state machine's digest at the index.</param>
+/// <param name="Content">A hash chained over the checksums of all chunks.</param>
+/// <param name="FileBytes">The file size without the trailer.</param>
 internal readonly record struct SnapshotManifest(
     ulong Index,
     ulong Term,
@@ -31,7 +26,7 @@ internal readonly record struct SnapshotManifest(
     long MachineBytes,
     uint Chunks)
 {
-    /// <summary>Bytes on the disk and on the wire, checksum included.</summary>
+    /// <summary>The size on disk and on the wire, including the checksum.</summary>
     internal const int Bytes = 160;
 
     private const ulong Magic = 0x31_50_41_4E_53_45_43_00;
@@ -42,7 +37,7 @@ internal readonly record struct SnapshotManifest(
 
     internal uint Group => Commit.Group;
 
-    /// <summary>What the snapshot proves about the log; T is its own index.</summary>
+    /// <summary>The proof that the log may be trimmed up to the snapshot's index.</summary>
     internal TrimCertificate Certificate => new(Index, Index, Term, StateDigest, 0, Commit);
 
     internal void Write(Span<byte> target)
@@ -70,8 +65,7 @@ internal readonly record struct SnapshotManifest(
         BinaryPrimitives.WriteUInt32LittleEndian(target[ChecksumOffset..], Crc32C.Compute(target[..ChecksumOffset]));
     }
 
-    /// <summary>Reads and judges a manifest.</summary>
-    /// <returns>False when it is short, damaged, of another version, or contradicts itself.</returns>
+    /// <summary>Parses a manifest; false if it is short, corrupt, inconsistent or of another version.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> source, out SnapshotManifest manifest)
     {
         manifest = default;

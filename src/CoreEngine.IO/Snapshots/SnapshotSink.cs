@@ -4,33 +4,32 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Snapshots;
 
-/// <summary>Where a sink stands.</summary>
 internal enum SinkState : byte
 {
-    /// <summary>Takes chunks.</summary>
+    /// <summary>Accepts chunks.</summary>
     Writing,
 
-    /// <summary>Everything was given: manifest, file, name and directory are being made durable.</summary>
+    /// <summary>The manifest is being written, and the file fsynced and renamed.</summary>
     Finishing,
 
-    /// <summary>Whole and durable under its name.</summary>
+    /// <summary>Complete and durable under its final name.</summary>
     Published,
 
-    /// <summary>Given up; the half-made file is being removed.</summary>
+    /// <summary>Aborted; the partial file is being deleted.</summary>
     GivenUp,
 
-    /// <summary>Nothing is left to do, and nothing is in flight.</summary>
+    /// <summary>Aborted and cleaned up.</summary>
     Closed,
 }
 
-/// <summary>Writes one snapshot's file: chunks in order, the manifest last, then the name.</summary>
+/// <summary>Writes one snapshot file: the chunks in order, then the manifest, then the final name.</summary>
 /// <remarks>
-/// Shard's thread only; two buffers, so that one is filled while the other is written. Written buffered and synced
-/// piece by piece, so that no large sync stands in the way of the log's.
+/// Shard's thread only; one buffer is filled while the other is written. Writes use the page cache with frequent
+/// fsyncs, so that no large fsync delays the log.
 /// </remarks>
 internal sealed class SnapshotSink : ISnapshotIo
 {
-    /// <summary>Bytes written between two syncs.</summary>
+    /// <summary>Bytes written between two fsyncs.</summary>
     private const long SyncBytes = 4 * 1024 * 1024;
 
     private const int OpenCode = 1;
@@ -64,7 +63,7 @@ internal sealed class SnapshotSink : ISnapshotIo
         Pump();
     }
 
-    /// <summary>What comes after the last chunk, in this order.</summary>
+    /// <summary>The steps after the last chunk, in order.</summary>
     private enum Step
     {
         None,
@@ -78,26 +77,25 @@ internal sealed class SnapshotSink : ISnapshotIo
 
     internal SinkState State { get; private set; }
 
-    /// <summary>Why the file was given up; zero when nobody had to.</summary>
+    /// <summary>The error that aborted the file; zero if there was none.</summary>
     internal int Errno { get; private set; }
 
-    /// <summary>Where the next chunk goes: bytes given so far, with the manifest's page.</summary>
+    /// <summary>The file offset of the next chunk.</summary>
     internal long Offset { get; private set; } = SnapshotFormat.FirstChunk;
 
-    /// <summary>The file is there to be written.</summary>
     internal bool IsOpen => _file != NoFile;
 
-    /// <summary>The whole file, once published.</summary>
+    /// <summary>Null until published.</summary>
     internal SnapshotFile? File { get; private set; }
 
-    /// <summary>A free buffer of <see cref="SnapshotFormat.SlabBytes"/>; null when both are being written.</summary>
+    /// <summary>A free buffer; null if none can be written now.</summary>
     internal AlignedSlab? TryTake(out int place)
     {
         place = _isTaken[0] ? 1 : 0;
         return State == SinkState.Writing && _file != NoFile && !_isTaken[place] && !_isSyncing ? SlabAt(place) : null;
     }
 
-    /// <summary>Writes a buffer behind what was written.</summary>
+    /// <summary>Appends a buffer's contents to the file.</summary>
     internal void Write(int place, int length)
     {
         Invariant.Holds(State == SinkState.Writing);
@@ -110,9 +108,8 @@ internal sealed class SnapshotSink : ISnapshotIo
         _store.BytesWritten += length;
     }
 
-    /// <summary>Everything was given: makes the file whole and durable.</summary>
-    /// <param name="manifest">Describes the chunks.</param>
-    /// <param name="trailer">What was written after them.</param>
+    /// <summary>Writes the manifest and makes the file durable under its final name.</summary>
+    /// <param name="trailer">The bytes that were written after the last chunk.</param>
     internal void Finish(in SnapshotManifest manifest, ReadOnlyMemory<byte> trailer = default)
     {
         Invariant.Holds(State == SinkState.Writing);
@@ -122,7 +119,7 @@ internal sealed class SnapshotSink : ISnapshotIo
         Pump();
     }
 
-    /// <summary>The file is not wanted any more.</summary>
+    /// <summary>Aborts the snapshot and deletes its file, unless the rename has begun.</summary>
     internal void GiveUp()
     {
         if (State is SinkState.Writing or SinkState.Finishing && _step < Step.Rename)
@@ -175,7 +172,7 @@ internal sealed class SnapshotSink : ISnapshotIo
         }
     }
 
-    /// <summary>Under which the whole file stands.</summary>
+    /// <summary>The file's final name.</summary>
     private string Name => SnapshotFormat.NameOf(_manifest.Group, _manifest.Index);
 
     private AlignedSlab SlabAt(int place) => place == 0 ? _first : _second;
@@ -234,7 +231,7 @@ internal sealed class SnapshotSink : ISnapshotIo
                 Enqueue(new IoOp(IoKind.Sync, IoFlags.Background, _file, 0, 0, 0), SyncCode);
                 break;
             case SinkState.Finishing when _step == Step.Close && !_store.TryClaim(Name):
-                // The store calls again when the last file of that name is gone.
+                // The store calls back once the older file with this name is deleted.
                 break;
             case SinkState.Finishing:
                 _step++;

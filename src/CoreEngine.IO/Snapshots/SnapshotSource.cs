@@ -4,8 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Snapshots;
 
-/// <summary>Reads the chunks of a whole snapshot one by one, from any chunk's start on.</summary>
-/// <remarks>Shard's thread only. The bytes of a chunk stay until the next <see cref="Read"/>.</remarks>
+/// <summary>Reads a complete snapshot chunk by chunk, starting at any chunk. Shard's thread only.</summary>
 internal sealed class SnapshotSource : ISnapshotIo
 {
     private const int OpenCode = 1;
@@ -33,20 +32,19 @@ internal sealed class SnapshotSource : ISnapshotIo
 
     internal SnapshotFile File { get; }
 
-    /// <summary>Why nothing more can be read; zero while all is well.</summary>
+    /// <summary>The first I/O error; zero if there was none.</summary>
     internal int Errno { get; private set; }
 
-    /// <summary>Where the chunk stands that is held or being read.</summary>
+    /// <summary>The file offset of the current or last read.</summary>
     internal long Offset { get; private set; }
 
-    /// <summary>Open, and no read is under way.</summary>
+    /// <summary>The file is open, without an error or a read in flight.</summary>
     internal bool IsReady => _file != NoFile && !_isReading && Errno == 0;
 
-    /// <summary>What the last read brought, from <see cref="Offset"/> on: at least one chunk in a sound
-    /// file.</summary>
+    /// <summary>The last read's bytes, valid until the next: at least one chunk if the file is intact.</summary>
     internal ReadOnlySpan<byte> Bytes => _slab.GetSpan()[.._length];
 
-    /// <summary>Starts to read at a chunk's start.</summary>
+    /// <summary>Starts a read at a chunk boundary.</summary>
     internal void Read(long offset)
     {
         Invariant.Holds(IsReady);
@@ -58,7 +56,7 @@ internal sealed class SnapshotSource : ISnapshotIo
         Enqueue(new IoOp(IoKind.Read, IoFlags.Background, _file, offset, _slab.Address, length), ReadCode);
     }
 
-    /// <summary>Closes the file; the buffer goes when nothing is in flight.</summary>
+    /// <summary>Closes the file, and frees the buffer once nothing is in flight.</summary>
     internal void Close()
     {
         _isClosed = true;

@@ -7,28 +7,26 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Snapshots;
 
-/// <summary>Whoever has operations of a snapshot's file under way.</summary>
+/// <summary>A reader or writer that issues file operations through the snapshot store.</summary>
 internal interface ISnapshotIo
 {
-    /// <summary>An operation ended.</summary>
+    /// <summary>Handles a completion.</summary>
     void OnEvent(int code, int result);
 
-    /// <summary>The shard has ended and nothing is in flight any more: gives memory back.</summary>
+    /// <summary>Frees the buffers; nothing may be in flight.</summary>
     void Free();
 
-    /// <summary>A name that was refused may be free by now: see <see cref="SnapshotStore.TryClaim"/>.</summary>
+    /// <summary>A file name that was busy may now be free; see <see cref="SnapshotStore.TryClaim"/>.</summary>
     void NameFreed()
     {
-        // Readers take no names.
+        // Readers claim no names.
     }
 }
 
-/// <summary>A whole snapshot in the data directory.</summary>
-/// <param name="Manifest">What it holds.</param>
-/// <param name="Name">In the data directory.</param>
+/// <summary>A complete snapshot in the data directory.</summary>
 internal sealed record SnapshotFile(SnapshotManifest Manifest, string Name)
 {
-    /// <summary>The configuration's section, read at the open: a replica must know it before it may vote.</summary>
+    /// <summary>The configuration section, read at opening because a replica needs it before it may vote.</summary>
     internal ReadOnlyMemory<byte> Configuration { get; init; }
 
     /// <summary>The certificate section, if any. Set once the file has been written or restored.</summary>
@@ -39,19 +37,18 @@ internal sealed record SnapshotFile(SnapshotManifest Manifest, string Name)
     internal ReadOnlyMemory<byte> Trailer { get; init; }
 }
 
-/// <summary>The snapshots of a shard's groups: files in its directory, reached through the ring.</summary>
+/// <summary>Manages the snapshot files of a shard's groups.</summary>
 /// <remarks>
-/// Shard's thread only. The newest snapshot of each group stays; the one before is removed when it is durable. A
-/// reader of a removed one keeps its open file.
+/// Shard's thread only. A group's snapshot is deleted once a newer one is durable. Its readers keep their open file.
 /// </remarks>
 internal sealed class SnapshotStore : IDisposable
 {
-    /// <summary>Top byte of every token; nobody else on the ring may use it.</summary>
+    /// <summary>The top byte of the store's tokens; no other user of the ring may use it.</summary>
     private const byte Owner = 0x53;
 
     private const int DeleteCode = 1;
 
-    /// <summary>Buffers kept for the next stream: those of one that is written and one that is read.</summary>
+    /// <summary>Enough pooled buffers for one snapshot being written and one being read.</summary>
     private const int SlabsKeptMax = 4;
 
     private readonly IIoRing _ring;
@@ -60,13 +57,13 @@ internal sealed class SnapshotStore : IDisposable
     private readonly List<ISnapshotIo?> _users = [null];
     private readonly Queue<string> _toDelete = new();
 
-    /// <summary>Names that new files are about to take: what was there under them is not removed any more.</summary>
+    /// <summary>Names that new files are about to take. Deletions of these names are held back.</summary>
     private readonly HashSet<string> _claimed = [];
 
     /// <summary>The temporary files that sinks are writing or deleting.</summary>
     private readonly HashSet<string> _temporaries = [];
 
-    /// <summary>The file that is being removed; null: none is.</summary>
+    /// <summary>The file whose deletion is in flight, if any.</summary>
     private string? _deleting;
 
     internal SnapshotStore(IIoRing ring, SlabPool? slabs = null)
@@ -74,18 +71,18 @@ internal sealed class SnapshotStore : IDisposable
         _ring = ring;
         Slabs = slabs;
 
-        // As the last stream left them: whoever takes one writes before it reads.
+        // Buffers are not cleared: every user writes before it reads.
         _slabs = new ColdPool<AlignedSlab>(
             () => new AlignedSlab(SnapshotFormat.SlabBytes, slabs), static _ => true, SlabsKeptMax);
     }
 
-    /// <summary>Where the memory of buffers comes from; null: the system.</summary>
+    /// <summary>The memory pool for buffers; null allocates from the system.</summary>
     internal SlabPool? Slabs { get; }
 
-    /// <summary>Snapshots that cannot be read, by group: manifest and configuration as far as they could be.</summary>
+    /// <summary>The readable parts of the corrupt snapshots found at opening, by group.</summary>
     private readonly Dictionary<uint, SnapshotFile> _damaged = [];
 
-    /// <summary>What was found at the open and is not as it should be, for people.</summary>
+    /// <summary>Describes the problems found at opening.</summary>
     internal List<string> Notes { get; } = [];
 
     /// <summary>Bytes that sinks have started to write since the store was opened.</summary>
@@ -102,10 +99,9 @@ internal sealed class SnapshotStore : IDisposable
     internal IReadOnlyCollection<uint> Groups => _newest.Keys;
 
     /// <summary>
-    /// Looks at a directory: reads every snapshot through, keeps the newest sound one of each group, removes what is
-    /// half made or outdated. Blocking; before anybody else uses the ring.
+    /// Verifies all snapshots, keeps each group's newest intact one, and deletes unfinished and outdated files. Blocks,
+    /// and needs exclusive use of the ring.
     /// </summary>
-    /// <param name="isReadOnly">Nothing is removed.</param>
     internal static SnapshotStore Open(IIoRing ring, SlabPool? slabs = null, bool isReadOnly = false)
     {
         var store = new SnapshotStore(ring, slabs);
@@ -120,7 +116,7 @@ internal sealed class SnapshotStore : IDisposable
             SnapshotVerdict? verdict = isWhole ? look.Look(name) : null;
             if (verdict is { IsSound: true, File: { } found })
             {
-                // Names are sorted: a later one of a group is newer, but for a group that began anew in between.
+                // Names sort by index, so a later one is newer unless the group was reset in between.
                 SnapshotFile? before = store._newest.GetValueOrDefault(group);
                 bool isNewer = before is null || found.Manifest.Term >= before.Manifest.Term;
                 old = isNewer ? before?.Name : name;
@@ -147,15 +143,12 @@ internal sealed class SnapshotStore : IDisposable
         return store;
     }
 
-    /// <summary>The newest snapshot of a group; null when there is none.</summary>
     internal SnapshotFile? Newest(uint group) => _newest.GetValueOrDefault(group);
 
-    /// <summary>What is left of a group's snapshot that cannot be read; null when none was found. Its manifest is
-    /// default when not even that can be.</summary>
+    /// <summary>The readable parts of a group's corrupt snapshot, if any. Even its manifest may be default.</summary>
     internal SnapshotFile? Remains(uint group) => _damaged.GetValueOrDefault(group);
 
-    /// <summary>A snapshot turned out to be damaged: it counts as none. Its file stays until a newer one is
-    /// durable.</summary>
+    /// <summary>Forgets a snapshot. Its file is queued for deletion, which this call does not start.</summary>
     internal void Discard(SnapshotFile file)
     {
         if (_newest.TryGetValue(file.Manifest.Group, out SnapshotFile? newest) && newest == file)
@@ -183,10 +176,10 @@ internal sealed class SnapshotStore : IDisposable
             .Any(name => SnapshotFormat.TryParse(name, out uint owner, out _) && owner == group);
     }
 
-    /// <summary>A whole file is about to take a name: until it is published, or the name released, nothing is removed
-    /// under it.</summary>
-    /// <returns>False while an older file of that name is being removed: that would take the new one as
-    /// well.</returns>
+    /// <summary>
+    /// Protects a name from deletion until a new file is published under it or the claim is released.
+    /// </summary>
+    /// <returns>False while a deletion of that name is in flight, since it could hit the new file.</returns>
     internal bool TryClaim(string name)
     {
         if (name == _deleting)
@@ -207,7 +200,7 @@ internal sealed class SnapshotStore : IDisposable
         AnnounceFreeName();
     }
 
-    /// <summary>No file takes the name after all.</summary>
+    /// <summary>Withdraws a claim.</summary>
     internal void Release(string name)
     {
         if (_claimed.Remove(name))
@@ -216,7 +209,7 @@ internal sealed class SnapshotStore : IDisposable
         }
     }
 
-    /// <summary>A snapshot is durable under its name: an older one of the group goes.</summary>
+    /// <summary>Registers a durable snapshot, and deletes the older of it and the group's previous one.</summary>
     internal void Publish(SnapshotFile file)
     {
         _ = _claimed.Remove(file.Name);
@@ -224,7 +217,7 @@ internal sealed class SnapshotStore : IDisposable
         SnapshotFile? old = _newest.GetValueOrDefault(group);
         if (old is not null && old.Manifest.Index > file.Manifest.Index)
         {
-            // It came from elsewhere, and was overtaken on the way.
+            // A newer snapshot was published while this one was being received.
             _toDelete.Enqueue(file.Name);
         }
         else
@@ -245,7 +238,7 @@ internal sealed class SnapshotStore : IDisposable
 
         for (int i = _toDelete.Count; i > 0; i--)
         {
-            // A name that was to go may have come anew.
+            // The new file may reuse a name that is queued for deletion.
             string name = _toDelete.Dequeue();
             if (name != file.Name)
             {
@@ -259,20 +252,18 @@ internal sealed class SnapshotStore : IDisposable
         }
     }
 
-    /// <summary>A buffer of another size; the caller frees it when nothing is in flight on it.</summary>
+    /// <summary>Allocates a buffer, which the caller frees once no I/O uses it.</summary>
     internal AlignedSlab NewSlab(int bytes) => new(bytes, Slabs);
 
-    /// <summary>The buffers of streams; all are given back before the store ends.</summary>
+    /// <summary>The pooled chunk buffers; all must be returned before the store is disposed.</summary>
     internal ColdPool<AlignedSlab> StreamSlabs => _slabs;
 
-    /// <summary>A buffer for any chunk, which holds whatever its last user left; the caller gives it back when nothing
-    /// is in flight on it.</summary>
+    /// <summary>Rents an uncleared chunk buffer, which the caller returns once no I/O uses it.</summary>
     internal AlignedSlab RentSlab() => _slabs.Rent();
 
-    /// <summary>The counterpart of <see cref="RentSlab"/>.</summary>
     internal void Return(AlignedSlab slab) => _slabs.Return(slab);
 
-    /// <summary>Gives a user of the ring its number.</summary>
+    /// <summary>Assigns a slot, which routes completions to the user.</summary>
     internal int Register(ISnapshotIo user)
     {
         int slot = _users.IndexOf(null, 1);
@@ -286,13 +277,13 @@ internal sealed class SnapshotStore : IDisposable
         return slot;
     }
 
-    /// <summary>The user has nothing in flight and comes no more.</summary>
+    /// <summary>Frees the slot of a user that has nothing in flight.</summary>
     internal void Forget(int slot) => _users[slot] = null;
 
     internal bool TryEnqueue(int slot, in IoOp op, int code) =>
         _ring.TryEnqueue(in op, ((ulong)Owner << 56) | ((ulong)slot << 8) | (uint)code);
 
-    /// <summary>Takes an event of the ring if it is one of a snapshot's.</summary>
+    /// <summary>Handles a completion; returns false if its token is not the store's.</summary>
     internal bool OnEvent(in IoEvent ended)
     {
         if ((byte)(ended.Token >> 56) != Owner)
@@ -315,7 +306,7 @@ internal sealed class SnapshotStore : IDisposable
         return true;
     }
 
-    /// <summary>Frees the memory; the ring has ended before.</summary>
+    /// <summary>Frees the buffers. Dispose the ring first.</summary>
     public void Dispose()
     {
         foreach (ISnapshotIo? user in _users)
@@ -335,7 +326,7 @@ internal sealed class SnapshotStore : IDisposable
         }
     }
 
-    /// <summary>Removes outdated files one by one. One that stays is found at the next open.</summary>
+    /// <summary>Deletes queued files one at a time. A failed deletion is left to the next opening.</summary>
     private void PumpDeletions()
     {
         for (int left = _toDelete.Count; left > 0 && _deleting is null; left--)

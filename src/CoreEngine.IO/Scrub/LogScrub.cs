@@ -4,11 +4,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Scrub;
 
-/// <summary>Walks a running log from its oldest segment to what is durable, and names what cannot be read any
-/// more.</summary>
+/// <summary>Scans the durable part of an open log for corruption.</summary>
 /// <remarks>
-/// Shard's thread only. The rules are those of the scan at an opening (<see cref="LogScanner"/>), but everything here
-/// is known to have been durable: whatever is not sound is damage. What was found before is passed over.
+/// Shard's thread only. Unlike in <see cref="LogScanner"/>, all data is known to have been durable, so every bad batch
+/// is corrupt. Known corruption is skipped.
 /// </remarks>
 internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
 {
@@ -18,24 +17,23 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
     private ulong _lsn;
     private ulong _end;
 
-    /// <summary>Looks for the next batch's header behind a bad one; 0: puts a batch together.</summary>
+    /// <summary>The next LSN to search for a header after a bad batch; 0 while not searching.</summary>
     private ulong _resync;
 
-    /// <summary>The stream in the reader's window: [from, to).</summary>
+    /// <summary>The LSNs in the reader's window: [from, to).</summary>
     private ulong _from;
     private ulong _to;
 
-    /// <summary>The stream that is being read.</summary>
+    /// <summary>The LSNs of the read in flight.</summary>
     private ulong _askedFrom;
     private ulong _askedTo;
     private bool _isAsked;
     private bool _isBatchBegun;
 
-    /// <summary>A window could not be read: its pages, or compressed blocks, are tried one by one up to here.</summary>
+    /// <summary>After a failed read, pages or compressed blocks are read one at a time up to this LSN.</summary>
     private ulong _singlyUntil;
     private bool _isSingle;
 
-    /// <summary>A pass is under way.</summary>
     internal bool IsRunning { get; private set; }
 
     /// <summary>Begins a pass over everything that is durable now.</summary>
@@ -48,8 +46,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         GoTo(log.Segments.Oldest.Base);
     }
 
-    /// <summary>Goes on with the pass as far as the bytes at hand reach, and starts at most one read.</summary>
-    /// <returns>The next damaged place; null: none was met so far.</returns>
+    /// <summary>Checks the buffered pages and starts at most one read. Returns any corruption found.</summary>
     internal LogDamage? Step()
     {
         Invariant.Holds(IsRunning);
@@ -62,7 +59,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
 
             if (_lsn < log.Segments.Oldest.Base)
             {
-                // Given up meanwhile: nobody needs to know how it was.
+                // The segment was deleted meanwhile, so its state no longer matters.
                 GoTo(log.Segments.Oldest.Base);
             }
 
@@ -124,18 +121,18 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
 
     private void Ask(ulong lsn)
     {
-        // It may have been sealed meanwhile, and then its file may be a compressed one.
+        // The segment may have been sealed and compressed meanwhile.
         _ = log.Segments.TryFind(_lsn, out _segment);
         _isSingle = lsn < _singlyUntil;
         (ulong from, ulong to) = _isSingle && _segment.IsPlain
             ? (lsn, lsn + LogFormat.StreamBytes)
             : _segment.WindowAt(lsn, _isSingle ? CompressedBlock.Bytes : log.Options.CursorBytes);
 
-        // Of a sealed segment also what lies behind the end of this pass: half a block cannot be restored.
+        // In a sealed segment, read beyond the end of the pass: half a block cannot be decompressed.
         to = ulong.Min(to, _segment.End == ulong.MaxValue ? _end : _segment.End);
         if (to <= lsn)
         {
-            // A length that makes no sense: what lies behind the segment's end belongs to no batch of it.
+            // The batch's length is invalid: it extends past the end of the segment.
             (from, to) = (lsn, lsn + LogFormat.StreamBytes);
         }
 
@@ -156,12 +153,12 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         }
         else
         {
-            // Some page of it, or none: a read may fail once and go well the next time.
+            // The error may be transient or limited to some pages.
             _singlyUntil = _askedTo;
         }
     }
 
-    /// <summary>A page of the window; empty when it cannot be read.</summary>
+    /// <summary>A page in the window; empty if it is unreadable.</summary>
     private ReadOnlySpan<byte> PageAt(ulong lsn)
     {
         int place = (int)((lsn - _from) / LogFormat.StreamBytes) * LogFormat.PageBytes;
@@ -191,14 +188,14 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         return damage;
     }
 
-    /// <summary>Looks for a page with which a batch begins.</summary>
+    /// <summary>Checks whether a batch starts at this page.</summary>
     private LogDamage? Resync(ReadOnlySpan<byte> page)
     {
         Span<byte> stream = stackalloc byte[BatchHeader.Bytes];
         ulong at = _resync;
         if (Page.Check(page, _segment.Life, at) == PageFinding.Sound)
         {
-            // The header ends before the first sector does: no stamp stands in it.
+            // The header ends before the first sector tag, so it can be read directly.
             page.Slice(LogFormat.TagBytes, BatchHeader.Bytes).CopyTo(stream);
             if (BatchHeader.TryRead(stream, out BatchHeader header) && header.Lsn == at)
             {
@@ -212,7 +209,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         return null;
     }
 
-    /// <summary>Nothing of the segment is left: the next one's first batch may name what is lost.</summary>
+    /// <summary>Stops at the end of the segment or pass. The next segment may identify the lost records.</summary>
     private void EndResyncAt(ulong lsn)
     {
         if (lsn >= ulong.Min(_segment.End, _end))

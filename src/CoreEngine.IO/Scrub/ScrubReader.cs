@@ -6,11 +6,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Scrub;
 
-/// <summary>Reads parts of files through the ring, one at a time, for somebody who only wants to look.</summary>
-/// <remarks>
-/// Shard's thread only; its operations are the background's. Past the system's cache where the file system allows it;
-/// elsewhere what that cache holds is read, and the medium only after it was forgotten there.
-/// </remarks>
+/// <summary>Reads file ranges for scrubbing, one background operation at a time.</summary>
+/// <remarks>Shard's thread only. Without direct I/O, pages that are cached are not read from disk.</remarks>
 internal sealed class ScrubReader : ISnapshotIo
 {
     private const int OpenCode = 1;
@@ -35,25 +32,21 @@ internal sealed class ScrubReader : ISnapshotIo
         _slot = store.Register(this);
     }
 
-    /// <summary>Something is under way: ask again after the next events.</summary>
+    /// <summary>An operation is in flight; retry after the next completions.</summary>
     internal bool IsBusy { get; private set; }
 
-    /// <summary>Where in the file the bytes stand.</summary>
+    /// <summary>The file offset of <see cref="Bytes"/>.</summary>
     internal long Offset { get; private set; }
 
-    /// <summary>What was asked for, as far as the file holds it; nothing when it cannot be read.</summary>
+    /// <summary>The last read's bytes: short at the end of the file, and empty after an error.</summary>
     internal ReadOnlySpan<byte> Bytes => _slab.GetSpan()[..Length];
 
-    /// <summary>How many.</summary>
     internal int Length { get; private set; }
 
-    /// <summary>Bytes that were asked of the medium since the start.</summary>
+    /// <summary>Total bytes requested from the disk.</summary>
     internal long BytesRead { get; private set; }
 
-    /// <summary>Starts to read; nothing may be under way.</summary>
-    /// <param name="name">In the data directory.</param>
-    /// <param name="offset">A multiple of 4 KiB.</param>
-    /// <param name="length">Another, not above the window.</param>
+    /// <summary>Starts a read. The offset and length are multiples of 4 KiB.</summary>
     internal void Read(string name, long offset, int length)
     {
         Invariant.Holds(!IsBusy);
@@ -63,7 +56,7 @@ internal sealed class ScrubReader : ISnapshotIo
         Pump();
     }
 
-    /// <summary>The pass is over, or another file may stand under the name: the file is closed.</summary>
+    /// <summary>Closes the file, at the end of a pass or because it may have been replaced.</summary>
     internal void Release()
     {
         Invariant.Holds(!IsBusy);
@@ -73,7 +66,7 @@ internal sealed class ScrubReader : ISnapshotIo
         Pump();
     }
 
-    /// <summary>What was read is a segment's: its compressed pages become what they were.</summary>
+    /// <summary>Decompresses the segment blocks that were read, in place.</summary>
     internal void RestoreBlocks() => CompressedBlock.RestoreAll(_slab.GetSpan()[..Length], Offset, ref _scratch);
 
     public void OnEvent(int code, int result)

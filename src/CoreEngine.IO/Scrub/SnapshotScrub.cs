@@ -4,25 +4,24 @@ using CoreEngine.IO.Snapshots;
 
 namespace CoreEngine.IO.Scrub;
 
-/// <summary>What a look at a whole snapshot came to.</summary>
+/// <summary>The result of scrubbing a snapshot.</summary>
 internal enum SnapshotFinding : byte
 {
-    /// <summary>Not through yet.</summary>
+    /// <summary>Not finished yet.</summary>
     None,
 
-    /// <summary>Every byte is what the manifest says.</summary>
+    /// <summary>Intact.</summary>
     Sound,
 
-    /// <summary>Some are not, or cannot be read.</summary>
+    /// <summary>Corrupt or unreadable.</summary>
     Damaged,
 }
 
-/// <summary>Reads one snapshot's file and checks the manifest, every chunk, and that together they are what the
-/// manifest says.</summary>
-/// <remarks>Shard's thread only. Nothing is decompressed: the checksums are over what is stored.</remarks>
+/// <summary>Verifies a snapshot file's manifest, chunks and content hash without blocking.</summary>
+/// <remarks>Shard's thread only. Nothing is decompressed, because checksums cover the stored bytes.</remarks>
 internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
 {
-    /// <summary>Holds any chunk wherever in a page it begins.</summary>
+    /// <summary>Fits any chunk that starts in the window's first page.</summary>
     internal const int WindowBytes = SnapshotFormat.SlabBytes + LogFormat.PageBytes;
 
     private long _next;
@@ -33,7 +32,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
 
     internal SnapshotFile File => file;
 
-    /// <summary>Goes on as far as the bytes at hand reach, and starts at most one read.</summary>
+    /// <summary>Checks the buffered bytes and starts at most one read.</summary>
     internal SnapshotFinding Step()
     {
         if (reader.IsBusy)
@@ -68,7 +67,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
         long end = long.Min(reader.Offset + WindowBytes, file.Manifest.FileBytes);
         if (reader.Offset + bytes.Length < end)
         {
-            // A read may fail once and go well the next time.
+            // The error may be transient, so read once more.
             bool isSecond = _hasFailed;
             _hasFailed = true;
             return isSecond ? SnapshotFinding.Damaged : SnapshotFinding.None;
@@ -98,7 +97,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
             bool mayFollow = reader.Offset + bytes.Length < file.Manifest.FileBytes && place > LogFormat.PageBytes;
             if (!isWhole && mayFollow)
             {
-                // Its end is not in the window; once it begins in the window's first page, it must be.
+                // The chunk ends outside the window. It must fit once the window starts at its page.
                 return SnapshotFinding.None;
             }
 

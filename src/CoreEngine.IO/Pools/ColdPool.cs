@@ -6,16 +6,12 @@ using Microsoft.Extensions.ObjectPool;
 
 namespace CoreEngine.IO.Pools;
 
-/// <summary>
-/// Objects that are dear to make and seldom needed: snapshot streams' buffers, clients' sessions. Not for the hot path,
-/// whose objects have places of their own.
-/// </summary>
+/// <summary>Pools expensive, rarely needed objects, such as snapshot buffers. Not for the hot path.</summary>
 /// <remarks>
-/// Thread-safe. What is rented is returned exactly once, and all of it before <see cref="Dispose"/>, which asserts so:
-/// that is how a leak is found. A second return is found at once where the pool is <c>isChecked</c>, as it is in debug
-/// builds; there it would hand one object to two users.
+/// Thread-safe. Each rented object must be returned exactly once; <see cref="Dispose"/> asserts this to find leaks. A
+/// checked pool (the default in debug builds) detects a double return at once, before two users share the object.
 /// </remarks>
-/// <typeparam name="T">Disposed when the pool keeps it no longer, if it can be.</typeparam>
+/// <typeparam name="T">If disposable, it is disposed when the pool drops it.</typeparam>
 internal sealed class ColdPool<T> : IDisposable
     where T : class
 {
@@ -27,18 +23,16 @@ internal sealed class ColdPool<T> : IDisposable
 
     private readonly ObjectPool<T> _pool;
 
-    /// <summary>What is out now; null: not watched.</summary>
+    /// <summary>The rented objects; null unless the pool is checked.</summary>
     private readonly HashSet<T>? _out;
     private readonly Lock _gate = new();
     private long _rented;
     private long _returned;
     private long _made;
 
-    /// <param name="make">Makes one more.</param>
-    /// <param name="isReusable">Brings a returned one into the state of a new one; false: it cannot be, and is thrown
-    /// away.</param>
-    /// <param name="keptMax">So many wait for their next user.</param>
-    /// <param name="isChecked">Every object that is out is known, so that a second return is found at once.</param>
+    /// <param name="isReusable">Resets a returned object; false discards it.</param>
+    /// <param name="keptMax">The most idle objects to keep.</param>
+    /// <param name="isChecked">Tracks rented objects to detect a double return.</param>
     internal ColdPool(Func<T> make, Func<T, bool> isReusable, int keptMax, bool isChecked = IsDebug)
     {
         Invariant.Holds(keptMax > 0);
@@ -47,16 +41,15 @@ internal sealed class ColdPool<T> : IDisposable
         _out = isChecked ? new HashSet<T>(ReferenceEqualityComparer.Instance) : null;
     }
 
-    /// <summary>Times that one was taken.</summary>
+    /// <summary>The total number of rentals.</summary>
     internal long Rented => Volatile.Read(ref _rented);
 
-    /// <summary>Times that one was given back. Equal to <see cref="Rented"/> when nobody has one.</summary>
+    /// <summary>The total number of returns.</summary>
     internal long Returned => Volatile.Read(ref _returned);
 
-    /// <summary>Objects made, for none was waiting: does not grow any more once the pool is warm.</summary>
+    /// <summary>Objects created; stops growing once the pool is warm.</summary>
     internal long Made => Volatile.Read(ref _made);
 
-    /// <summary>Takes an object, which is the caller's until <see cref="Return"/>.</summary>
     internal T Rent()
     {
         T item = _pool.Get();
@@ -73,7 +66,9 @@ internal sealed class ColdPool<T> : IDisposable
         return item;
     }
 
-    /// <summary>Gives it back; the caller forgets it.</summary>
+    /// <summary>
+    /// <exception cref="InvariantException">The object was returned twice, or never rented.</exception>
+    /// </summary>
     /// <exception cref="InvariantException">It is not out: returned twice, or never rented.</exception>
     internal void Return(T item)
     {
@@ -89,11 +84,11 @@ internal sealed class ColdPool<T> : IDisposable
         Invariant.Holds(Returned < Rented);
         _pool.Return(item);
 
-        // Last: who sees that all are back finds them there.
+        // Count last, so that a thread that sees the count also finds the object in the pool.
         Interlocked.Increment(ref _returned);
     }
 
-    /// <summary>Asserts that nothing is out, and lets go of what waits.</summary>
+    /// <summary><exception cref="InvariantException">An object is still rented.</exception></summary>
     /// <exception cref="InvariantException">Somebody has kept one.</exception>
     public void Dispose()
     {
@@ -111,7 +106,7 @@ internal sealed class ColdPool<T> : IDisposable
     {
         public T Create() => make();
 
-        /// <summary>What is refused here, or does not fit any more, the pool disposes of.</summary>
+        /// <summary>The pool disposes of objects that are rejected here or exceed its capacity.</summary>
         public bool Return(T obj) => isReusable(obj);
     }
 }

@@ -4,16 +4,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Memory outside the managed heap, aligned to 4 KiB as direct I/O wants it; zeroed but from a pool.</summary>
+/// <summary>Unmanaged memory, aligned to 4 KiB for direct I/O.</summary>
 /// <remarks>
-/// The owner frees it after the last operation on it was reaped: the kernel writes to the address until then. There is
-/// no finalizer
-/// on purpose: a forgotten slab is a leak, a finalized one would be memory that the kernel overwrites after it went to
-/// somebody else.
+/// The owner frees it only after its last operation is reaped. It deliberately has no finalizer: a leak is better than
+/// the kernel writing to memory that has been reused.
 /// </remarks>
 internal sealed unsafe class AlignedSlab : MemoryManager<byte>
 {
-    /// <summary>Alignment of the first byte.</summary>
     internal const int Alignment = 4096;
 
     private readonly int _length;
@@ -21,10 +18,7 @@ internal sealed unsafe class AlignedSlab : MemoryManager<byte>
     private byte* _memory;
 
     /// <param name="length">Bytes; a multiple of <see cref="Alignment"/>.</param>
-    /// <param name="pool">
-    /// Where the memory comes from and goes back to, and then it holds what its last user left; null: the system's, and
-    /// zeroed.
-    /// </param>
+    /// <param name="pool">Supplies uncleared memory and takes it back; null allocates zeroed memory.</param>
     internal AlignedSlab(int length, SlabPool? pool = null)
     {
         Invariant.Holds(length > 0);
@@ -34,10 +28,8 @@ internal sealed unsafe class AlignedSlab : MemoryManager<byte>
         _memory = (byte*)(pool?.Take(length) ?? SlabPool.Allocate(length));
     }
 
-    /// <summary>Bytes of the slab.</summary>
     internal int Length => _length;
 
-    /// <summary>Where the slab starts, for operations of a ring.</summary>
     internal nint Address
     {
         get
@@ -47,14 +39,13 @@ internal sealed unsafe class AlignedSlab : MemoryManager<byte>
         }
     }
 
-    // In bounds: pointer and length are those of the one allocation, and a disposed slab is refused.
+    // In bounds: the pointer and length describe one allocation, and a disposed slab is rejected.
     public override Span<byte> GetSpan()
     {
         Invariant.Holds(_memory != null);
         return new Span<byte>(_memory, _length);
     }
 
-    /// <summary>A part of the slab.</summary>
     internal Span<byte> Slice(int start, int length) => GetSpan().Slice(start, length);
 
     public override MemoryHandle Pin(int elementIndex = 0)
@@ -69,7 +60,7 @@ internal sealed unsafe class AlignedSlab : MemoryManager<byte>
     {
     }
 
-    /// <summary>Gives the memory back. Nothing may be in flight on it.</summary>
+    /// <summary>Frees the memory; no I/O on it may be in flight.</summary>
     internal void Free() => ((IDisposable)this).Dispose();
 
     protected override void Dispose(bool disposing)

@@ -3,9 +3,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// Drives a ring one operation at a time: for format, recovery and inspection, while nobody else uses the ring.
-/// </summary>
+/// <summary>Blocking I/O for formatting, recovery and inspection. Needs exclusive use of the ring.</summary>
 internal sealed class BlockingIo(IIoRing ring)
 {
     private const ulong FirstToken = 0xB10C_0000_0000_0000;
@@ -16,8 +14,7 @@ internal sealed class BlockingIo(IIoRing ring)
     private readonly int[] _ended = new int[16];
     private readonly bool[] _hasEnded = new bool[16];
 
-    /// <summary>Runs one operation to its end.</summary>
-    /// <returns>As the ring: bytes, file number or a negative errno.</returns>
+    /// <returns>A byte count, a file number or a negative errno.</returns>
     internal int Run(in IoOp op)
     {
         Start(in op);

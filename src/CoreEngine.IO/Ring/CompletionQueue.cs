@@ -3,12 +3,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// Hands slot numbers of ended operations back to the shard's thread: many producers, one consumer, bounded.
-/// </summary>
-/// <remarks>
-/// It cannot overflow: it has a cell for every slot, and a slot is reused only after it was taken from here.
-/// </remarks>
+/// <summary>A bounded multi-producer queue that passes completed slots to the shard's thread.</summary>
+/// <remarks>It cannot overflow: it has a cell per slot, and a slot is reused only after it is dequeued.</remarks>
 internal sealed class CompletionQueue
 {
     /// <summary>Slot number + 1; zero is empty.</summary>
@@ -26,10 +22,9 @@ internal sealed class CompletionQueue
         _cells = new int[capacity];
     }
 
-    /// <summary>True when the next number can be taken.</summary>
     internal bool HasNext => Volatile.Read(ref _cells[_head & (_cells.Length - 1)]) != 0;
 
-    /// <summary>Publishes a number together with everything written before.</summary>
+    /// <summary>Enqueues a slot with release semantics, so earlier writes are visible to the consumer.</summary>
     internal void Publish(int slot)
     {
         Invariant.Holds(slot >= 0);
@@ -37,7 +32,6 @@ internal sealed class CompletionQueue
         Volatile.Write(ref _cells[place & (_cells.Length - 1)], slot + 1);
     }
 
-    /// <summary>Takes the next number.</summary>
     internal bool TryTake(out int slot)
     {
         ref int cell = ref _cells[_head & (_cells.Length - 1)];

@@ -4,12 +4,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// Holds a data directory for this process by locking its LOCK file; the system releases it when the process ends.
-/// </summary>
+/// <summary>An exclusive lock on a data directory, which the system releases when the process exits.</summary>
 internal sealed class DirectoryLock : IDisposable
 {
-    /// <summary>The file's name. It stays when the lock is released: removing it would let two owners in.</summary>
+    /// <summary>Never deleted, because two processes could then lock different files with this name.</summary>
     internal const string FileName = "LOCK";
 
     private readonly SafeFileHandle _file;

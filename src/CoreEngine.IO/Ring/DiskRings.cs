@@ -2,14 +2,11 @@ using System.IO;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Chooses the ring of a directory.</summary>
 internal static class DiskRings
 {
-    /// <summary>io_uring where the kernel, the file system and the native library grant it; else the portable ring,
-    /// with the reason.</summary>
-    /// <param name="directory">Exists.</param>
-    /// <param name="reason">Why io_uring is not used; empty when it is.</param>
-    /// <exception cref="IOException">Nothing durable can be written there.</exception>
+    /// <summary>Opens an io_uring ring if the system supports it, and the portable ring otherwise.</summary>
+    /// <param name="reason">Why io_uring is not used; empty if it is.</param>
+    /// <exception cref="IOException">The directory is missing or does not support durable writes.</exception>
     internal static IIoRing OpenBest(string directory, out string reason)
     {
         IIoRing? ring = UringIoRing.TryOpen(directory, out reason);

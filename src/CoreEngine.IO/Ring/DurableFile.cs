@@ -5,7 +5,7 @@ namespace CoreEngine.IO.Ring;
 /// <summary>Makes a file that was written with ordinary streams durable, and checks every step.</summary>
 internal static class DurableFile
 {
-    /// <summary>Syncs a closed file, renames it and syncs its directory. Blocking.</summary>
+    /// <summary>Fsyncs a closed file, renames it and fsyncs its directory. Blocks.</summary>
     /// <exception cref="IOException">A step failed.</exception>
     internal static void Publish(string directory, string temporary, string name)
     {

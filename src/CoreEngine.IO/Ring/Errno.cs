@@ -3,9 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// The error numbers of Linux that code here tells apart; alike on x64 and arm64. Rings return them negated.
-/// </summary>
+/// <summary>Linux error numbers, which are the same on x64 and arm64. Rings return them negated.</summary>
 internal static class Errno
 {
     internal const int NoEntry = 2;
@@ -27,13 +25,13 @@ internal static class Errno
     internal const int QuotaExceeded = 122;
     internal const int Cancelled = 125;
 
-    /// <summary>True when the medium is full rather than broken.</summary>
+    /// <summary>Whether the disk is full rather than broken.</summary>
     internal static bool IsOutOfSpace(int errno) => errno is NoSpace or QuotaExceeded;
 
     /// <summary>True when the process or the system has no free file descriptor.</summary>
     internal static bool IsOutOfDescriptors(int errno) => errno is SystemFileLimit or ProcessFileLimit;
 
-    /// <summary>Number and the system's words for it.</summary>
+    /// <summary>The native error code and its message.</summary>
     internal static string Text(int errno)
     {
         int code = SystemErrors.ToNative(errno);

@@ -4,17 +4,16 @@ using System.Threading;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>One word on which threads of this process sleep and wake each other, alone on its cache line.</summary>
+/// <summary>A futex word on its own cache line.</summary>
 /// <remarks>
-/// A futex wakes exactly one thread with one call and needs no drain, where an eventfd needs a write, a poll and a
-/// read.
-/// The word lives in a pinned array, so a late wake never touches freed memory.
+/// A futex wakes exactly one thread with one call, whereas an eventfd needs a write, a poll and a read. The word is in
+/// a pinned array, so a late wake-up never touches freed memory.
 /// </remarks>
 internal sealed class Futex
 {
     private const int LineInts = 16;
 
-    // Twice two lines, the word in the middle: no neighbour shares its line wherever the array starts.
+    // Four cache lines with the word in the middle, so it shares no line however the array is aligned.
     private readonly int[] _line = GC.AllocateArray<int>(4 * LineInts, pinned: true);
 
     /// <summary>Replaces the system call on Windows and macOS.</summary>
@@ -23,12 +22,11 @@ internal sealed class Futex
     /// <summary>The word. Use Volatile and Interlocked.</summary>
     internal ref int Word => ref _line[2 * LineInts];
 
-    // Pinned for its life and kept alive by the field: the address stays valid as long as this object.
+    // The array is pinned, so the address is valid for as long as this object is alive.
     private unsafe nint Address => (nint)Unsafe.AsPointer(ref Word);
 
-    /// <summary>Sleeps while the word is <paramref name="expected"/>; may return without reason.</summary>
-    /// <param name="expected">Sleep only if the word still holds this.</param>
-    /// <param name="timeoutNs">Longest sleep; negative: without an end.</param>
+    /// <summary>Sleeps while the word is <paramref name="expected"/>; may wake spuriously.</summary>
+    /// <param name="timeoutNs">Negative for no timeout.</param>
     internal void Wait(int expected, long timeoutNs)
     {
         if (!OperatingSystem.IsLinux())

@@ -3,7 +3,7 @@ using System.Collections.Generic;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>What a ring can do. Every path is relative to the ring's directory.</summary>
+/// <summary>A file operation. Paths are relative to the ring's directory.</summary>
 internal enum IoKind : byte
 {
     /// <summary>Opens <see cref="IoOp.Path"/>; the result is the file's number in this ring.</summary>
@@ -12,23 +12,16 @@ internal enum IoKind : byte
     /// <summary>Closes <see cref="IoOp.File"/>.</summary>
     Close,
 
-    /// <summary>
-    /// Reads <see cref="IoOp.Length"/> bytes at <see cref="IoOp.Offset"/>; the result is the bytes read.
-    /// </summary>
+    /// <summary>Reads <see cref="IoOp.Length"/> bytes at <see cref="IoOp.Offset"/>; returns the count.</summary>
     Read,
 
-    /// <summary>
-    /// Writes; with <see cref="IoFlags.Durable"/> the completion proves that the bytes are on the medium.
-    /// </summary>
+    /// <summary>Writes a buffer; durable on completion only with <see cref="IoFlags.Durable"/>.</summary>
     Write,
 
     /// <summary>fdatasync of <see cref="IoOp.File"/>.</summary>
     Sync,
 
-    /// <summary>
-    /// Makes the file <see cref="IoOp.Offset"/> + <see cref="IoOp.Length"/> bytes long with written zeroes from the
-    /// offset on (not merely allocated).
-    /// </summary>
+    /// <summary>Writes zeroes to a range (not just allocates it), and extends the file if needed.</summary>
     Zero,
 
     /// <summary>
@@ -37,23 +30,25 @@ internal enum IoKind : byte
     /// </summary>
     Rename,
 
-    /// <summary>Removes <see cref="IoOp.Path"/>.</summary>
+    /// <summary>Deletes <see cref="IoOp.Path"/>.</summary>
     Delete,
 
-    /// <summary>fsync of the directory itself: makes creations, renames and removals last.</summary>
+    /// <summary>fsync of the directory, which makes creations, renames and deletions durable.</summary>
     SyncDirectory,
 }
 
-/// <summary>How an operation is to be done.</summary>
 [Flags]
 internal enum IoFlags : byte
 {
     None = 0,
 
-    /// <summary>Write: RWF_DSYNC, or a sync before the completion.</summary>
+    /// <summary>
+    /// Write: completes only after the data is on stable storage, using RWF_DSYNC or an fsync.
+    /// <c>SegmentedLog.OnBatch</c> decides when a log write counts as durable.
+    /// </summary>
     Durable = 1,
 
-    /// <summary>Open: bypass the page cache where the file system can; buffers and offsets are 4 KiB aligned.</summary>
+    /// <summary>Open: bypass the page cache if possible. Buffers and offsets must be 4 KiB aligned.</summary>
     Direct = 2,
 
     /// <summary>Open: create the file.</summary>
@@ -66,7 +61,7 @@ internal enum IoFlags : byte
     Background = 16,
 }
 
-/// <summary>One operation. The buffer belongs to the ring from enqueue until its event was reaped.</summary>
+/// <summary>One operation. The ring owns the buffer from enqueuing until the completion is reaped.</summary>
 internal readonly record struct IoOp(
     IoKind Kind,
     IoFlags Flags,
@@ -77,42 +72,37 @@ internal readonly record struct IoOp(
     string? Path = null,
     string? TargetPath = null);
 
-/// <summary>An operation ended.</summary>
-/// <param name="Token">As given at enqueue.</param>
-/// <param name="Result">Bytes or file number; a negative errno when it failed.</param>
+/// <summary>The completion of an operation.</summary>
+/// <param name="Result">A byte count, a file number or a negative errno.</param>
 internal readonly record struct IoEvent(ulong Token, int Result);
 
-/// <summary>Submits, reaps, wakes: the one way to the disk. Portable, io_uring or simulated stand behind it.</summary>
+/// <summary>The asynchronous interface for a shard's disk I/O: portable, io_uring or simulated.</summary>
 /// <remarks>
-/// <see cref="Wake"/> may be called by any thread, the rest belongs to the shard's.
-/// Completions may come in any order. After an operation failed the caller stops the shard; the ring never retries a
-/// failed write or sync.
+/// Only <see cref="Wake"/> may be called outside the shard's thread. Completions may arrive in any order. A failed
+/// write or fsync is reported, not retried; <see cref="RetryingRing"/> describes the one exception.
 /// </remarks>
 internal interface IIoRing : IDisposable
 {
-    /// <summary>
-    /// What stands behind durable writes here: the directory, direct I/O or not and why. One line for logs and INFO.
-    /// </summary>
+    /// <summary>One line for logs and INFO: the directory, and how writes are made durable.</summary>
     string Description { get; }
 
     /// <summary>Names of the files in the directory, sorted (ordinal). Blocking, for recovery only.</summary>
     IReadOnlyList<string> ListFiles();
 
-    /// <summary>Queues an operation. False when the ring is full: reap, then try again.</summary>
+    /// <summary>Queues an operation. False if the ring is full: reap, then retry.</summary>
     bool TryEnqueue(in IoOp op, ulong token);
 
-    /// <summary>Starts what is queued and takes nothing: for a caller that has other work to do meanwhile.</summary>
+    /// <summary>Starts the queued operations without reaping completions.</summary>
     void Submit()
     {
         // Many rings start an operation when it is queued.
     }
 
-    /// <summary>Starts what is queued, takes what has ended, and parks when nothing has.</summary>
-    /// <param name="timeoutNs">0 polls; otherwise the longest time to park. <see cref="Wake"/> ends the
-    /// parking.</param>
-    /// <returns>How many events were written.</returns>
+    /// <summary>Starts the queued operations and reaps completions; parks if there are none.</summary>
+    /// <param name="timeoutNs">The longest time to park; 0 polls.</param>
+    /// <returns>The number of events written.</returns>
     int SubmitAndReap(Span<IoEvent> events, long timeoutNs);
 
-    /// <summary>Ends the current or the next parking. Cheap when nobody is parked.</summary>
+    /// <summary>Ends the current or next park. Cheap if the thread is not parked.</summary>
     void Wake();
 }

@@ -1,21 +1,20 @@
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Who is told what becomes of a socket in a ring. All on the ring's thread, while completions are
-/// taken.</summary>
+/// <summary>Receives a socket's io_uring events, on the ring's thread.</summary>
 internal interface IUringSocket
 {
-    /// <summary>Bytes came. The buffer is the receiver's until it gives it back.</summary>
+    /// <summary>Data has arrived. The receiver owns the buffer until it returns it.</summary>
     void Received(int buffer, int length);
 
-    /// <summary>No buffer was left; receiving goes on when some are given back.</summary>
+    /// <summary>No buffer was free; receiving resumes when enough are returned.</summary>
     void Starved();
 
-    /// <summary>Nothing more will come: 0 when the other side has ended, else a negative errno.</summary>
+    /// <summary>Receiving has ended: 0 if the peer closed the connection, else a negative errno.</summary>
     void ReceiveEnded(int result);
 
-    /// <summary>The send has ended: bytes taken, or a negative errno. The memory is the sender's again.</summary>
+    /// <summary>A send completed with a byte count or a negative errno. The sender owns its memory again.</summary>
     void Sent(int result);
 
-    /// <summary>The ring has nothing to do with the socket any more, and the kernel with its memory.</summary>
+    /// <summary>The ring has detached the socket, and the kernel no longer uses its memory.</summary>
     void Released();
 }

@@ -4,13 +4,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// Carries out one operation by blocking system calls and returns bytes, a file number or a negative errno.
-/// </summary>
+/// <summary>Executes file operations with blocking Linux system calls, because .NET hides a failed fsync.</summary>
 /// <remarks>
-/// Thread-safe: its state is fixed before the threads start. Nothing that failed is tried again; an interrupted call is
-/// repeated only
-/// where it cannot have had an effect (open, read). The base library is not used: it hides a failed sync.
+/// Thread-safe: its state is fixed before the threads start. Failed writes are never retried, and an interrupted call
+/// is repeated only if it cannot have had an effect (open, read).
 /// </remarks>
 internal sealed class IoExecutor : IDisposable
 {
@@ -22,11 +19,11 @@ internal sealed class IoExecutor : IDisposable
     private readonly AlignedSlab _zeroes = new(ZeroChunkBytes);
     private readonly bool _isReadOnly;
 
-    /// <summary>False where RWF_DSYNC is missing: a durable write is then a write and a sync.</summary>
+    /// <summary>False if RWF_DSYNC is unsupported; a durable write is then a write and an fdatasync.</summary>
     private bool _hasWriteSync = true;
 
     /// <summary>
-    /// False where the file system refuses O_DIRECT: buffered, and still flushed before the completion.
+    /// False if the file system rejects O_DIRECT. Durable writes are then buffered, and still fsynced.
     /// </summary>
     private bool _hasDirect = true;
 
@@ -36,15 +33,13 @@ internal sealed class IoExecutor : IDisposable
         _isReadOnly = isReadOnly;
     }
 
-    /// <summary>How durable writes are done here, found by <see cref="Probe"/>.</summary>
+    /// <summary>Describes how writes are made durable; set by <see cref="Probe"/>.</summary>
     internal string Method { get; private set; } = "read only";
 
-    /// <summary>True where one call writes and flushes.</summary>
+    /// <summary>Whether RWF_DSYNC is supported.</summary>
     internal bool HasWriteSync => _hasWriteSync;
 
-    /// <summary>Flags for opening a file of this ring's directory.</summary>
-    /// <param name="flags">What is wanted.</param>
-    /// <param name="isDirect">O_DIRECT is among them.</param>
+    /// <summary>Translates flags for open(2), and reports whether they include O_DIRECT.</summary>
     internal int ModeOf(IoFlags flags, out bool isDirect)
     {
         bool readOnly = _isReadOnly || (flags & IoFlags.ReadOnly) != 0;
@@ -55,8 +50,8 @@ internal sealed class IoExecutor : IDisposable
             | (isDirect ? NativeMethods.OpenDirect : 0);
     }
 
-    /// <summary>Finds out, on a scratch file, what the file system can do.</summary>
-    /// <returns>Zero, or a negative errno when nothing durable can be written here.</returns>
+    /// <summary>Tests on a scratch file whether O_DIRECT and RWF_DSYNC work.</summary>
+    /// <returns>Zero, or a negative errno if the directory does not support durable writes.</returns>
     internal int Probe()
     {
         int file = OpenFile(ProbeFile, IoFlags.Create | IoFlags.Direct, out _hasDirect);
@@ -71,7 +66,7 @@ internal sealed class IoExecutor : IDisposable
         int result = WriteDurable(file, _zeroes.Address, AlignedSlab.Alignment, 0);
         if (result is -Errno.NotSupported or -Errno.NoSystemCall or -Errno.Invalid)
         {
-            // Refused before anything was done, so this is not a second try of a failed write.
+            // The call was rejected before any I/O, so this does not retry a failed write.
             _hasWriteSync = false;
             result = WriteDurable(file, _zeroes.Address, AlignedSlab.Alignment, 0);
         }
@@ -166,7 +161,7 @@ internal sealed class IoExecutor : IDisposable
         return done;
     }
 
-    /// <summary>Writes to the page cache or past it, without a promise; goes on after a short write.</summary>
+    /// <summary>Writes without an fsync, and continues after a short write.</summary>
     private static int WriteFull(int file, nint buffer, int length, long offset)
     {
         int done = 0;
@@ -185,7 +180,7 @@ internal sealed class IoExecutor : IDisposable
     }
 
     /// <summary>
-    /// A short durable write is an error: what is on the medium is then unknown, and nobody may ask a second time.
+    /// Writes and fsyncs. A short RWF_DSYNC write is an error, because the disk's contents are then unknown.
     /// </summary>
     private int WriteDurable(int file, nint buffer, int length, long offset)
     {
@@ -228,7 +223,7 @@ internal sealed class IoExecutor : IDisposable
         int done = 0;
         while (done < length)
         {
-            // Small pieces, so that a foreground write waits behind one of them at most.
+            // Small chunks, so that a foreground write waits for at most one.
             int chunk = Math.Min(ZeroChunkBytes, length - done);
             int result = WriteFull(file, _zeroes.Address, chunk, offset + done);
             if (result < 0)

@@ -4,10 +4,11 @@ using System.Diagnostics;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Elapsed time that goes on while the machine is suspended: what leases and ages are measured by.</summary>
-/// <remarks>CLOCK_MONOTONIC, which <see cref="Stopwatch"/> reads, stands still in a suspended machine: a lease would
-/// seem young after any night. CLOCK_BOOTTIME does not, nor does either of them for a process that was merely
-/// stopped.</remarks>
+/// <summary>A monotonic clock that includes time spent suspended; used for leases and ages.</summary>
+/// <remarks>
+/// <see cref="Stopwatch"/> reads CLOCK_MONOTONIC, which stops while the computer is suspended, so an expired lease
+/// would look valid. CLOCK_BOOTTIME keeps running. Both run while only the process is stopped.
+/// </remarks>
 internal static class MonotonicClock
 {
     private const int BootTime = 7;
@@ -15,11 +16,11 @@ internal static class MonotonicClock
     /// <summary>CLOCK_MONOTONIC_RAW, which on macOS keeps running during sleep.</summary>
     private const int MacMonotonicRaw = 4;
 
-    /// <summary>True when suspension counts; where it does not, no lease may be used.</summary>
+    /// <summary>Whether the clock includes suspended time. Leases must not be used otherwise.</summary>
     internal static bool CountsSuspension =>
         OperatingSystem.IsLinux() || OperatingSystem.IsWindows() || OperatingSystem.IsMacOS();
 
-    /// <summary>Nanoseconds since some fixed moment, never falling. Any thread.</summary>
+    /// <summary>Nanoseconds since an arbitrary origin; never decreases. Thread-safe.</summary>
     internal static long Now()
     {
         if (!OperatingSystem.IsLinux() && !OperatingSystem.IsMacOS())

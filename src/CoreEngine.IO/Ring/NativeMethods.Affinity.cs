@@ -3,15 +3,14 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Keeps threads on named cores: one that wanders finds its caches cold, and disturbs others.</summary>
+/// <summary>Pins threads to cores, which keeps their caches warm and avoids disturbing other threads.</summary>
 internal static partial class NativeMethods
 {
-    /// <summary>Cores that the kernel's mask has room for here.</summary>
+    /// <summary>The size of the affinity mask in bits.</summary>
     internal const int CoresMax = 1024;
 
-    /// <summary>The calling thread runs on these cores only.</summary>
-    /// <param name="cores">As the system numbers them, below <see cref="CoresMax"/>.</param>
-    /// <returns>Zero, or the errno: there is none of these cores, or this process may not use them.</returns>
+    /// <summary>Restricts the calling thread to these cores, each below <see cref="CoresMax"/>.</summary>
+    /// <returns>Zero, or the errno if none of the cores exists or is permitted.</returns>
     internal static int PinThisThread(ReadOnlySpan<int> cores)
     {
         if (!OperatingSystem.IsLinux())

@@ -3,13 +3,13 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>libfabric and bells through the C library, as native/coreengine_native.h has them.</summary>
+/// <summary>Bindings for libfabric and doorbells; see native/coreengine_native.h.</summary>
 internal static partial class NativeMethods
 {
-    /// <summary>Why libfabric cannot be used from here; empty when it can. Loads it, once.</summary>
+    /// <summary>Why libfabric is unavailable; empty if it is available. Loads it on first use.</summary>
     internal static string FabricReason => FabricBinding.Calls.Reason;
 
-    /// <summary>The functions. Only without a <see cref="FabricReason"/>.</summary>
+    /// <summary>Usable only if <see cref="FabricReason"/> is empty.</summary>
     internal static NativeFabricCalls Fabric => FabricBinding.Calls;
 
     private static unsafe NativeFabricCalls BindFabric()
@@ -51,7 +51,7 @@ internal static partial class NativeMethods
         };
     }
 
-    /// <summary>The functions of one library; zero for one that it lacks. They come and go together.</summary>
+    /// <summary>Looks up exports; zero for a missing one. The fabric exports are all present or all absent.</summary>
     private readonly struct Exports(nint library)
     {
         internal nint Find(string name) => NativeLibrary.TryGetExport(library, name, out nint found) ? found : 0;
@@ -64,7 +64,7 @@ internal static partial class NativeMethods
         _ => $"libfabric.so.1 cannot be loaded ({Errno.Text(-result)})",
     };
 
-    /// <summary>Bound when it is first asked for, after the library itself.</summary>
+    /// <summary>Binds on first use, after the native library has loaded.</summary>
     private static class FabricBinding
     {
         internal static readonly NativeFabricCalls Calls = BindFabric();
@@ -82,7 +82,7 @@ internal static partial class NativeMethods
         internal ProviderName Provider;
     }
 
-    /// <summary>Text, ended by a zero.</summary>
+    /// <summary>A zero-terminated string.</summary>
     [InlineArray(104)]
     internal struct ProviderName
     {

@@ -4,9 +4,7 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// The calls of the C library that the base library lacks or whose errors it hides (a failed fsync, above all).
-/// </summary>
+/// <summary>The libc calls that .NET lacks or whose errors it hides, above all a failed fsync.</summary>
 internal static partial class NativeMethods
 {
     internal const int OpenReadOnly = 0;
@@ -34,13 +32,11 @@ internal static partial class NativeMethods
 
     private static long FutexCall => IsArm64 ? 98 : 202;
 
-    /// <summary>
-    /// Sleeps while the word holds <paramref name="expected"/>. Returns early without reason at times: check again.
-    /// </summary>
+    /// <summary>Sleeps while the word holds <paramref name="expected"/>; may wake spuriously.</summary>
     internal static void FutexWait(nint word, int expected, in TimeSpec timeout) =>
         _ = FutexWaitTimed(FutexCall, word, FutexWaitPrivate, expected, in timeout);
 
-    /// <summary>Sleeps while the word holds <paramref name="expected"/>, without an end of its own.</summary>
+    /// <summary>Sleeps while the word holds <paramref name="expected"/>, without a timeout.</summary>
     internal static void FutexWait(nint word, int expected) =>
         _ = FutexPlain(FutexCall, word, FutexWaitPrivate, expected, 0);
 
@@ -52,7 +48,7 @@ internal static partial class NativeMethods
     internal static nint PWriteV2(int file, in IoVector vector, int count, long offset, int flags) =>
         PWriteV2Call(IsArm64 ? 287 : 328, file, in vector, count, offset, 0, flags);
 
-    /// <summary>Reads a clock of the kernel without entering it.</summary>
+    /// <summary>Reads a kernel clock through the vDSO, without a system call.</summary>
     [LibraryImport(Libc, EntryPoint = "clock_gettime")]
     [SuppressGCTransition]
     internal static partial int ClockGetTime(int clock, out TimeSpec now);

@@ -5,7 +5,7 @@ using System.Runtime.InteropServices;
 namespace CoreEngine.IO.Ring;
 
 /// <summary>
-/// The optional C library: aligned durable writes and syncs with the error in the return value. See native/README.md.
+/// The optional native library: durable writes and fsyncs that return their errno (native/README.md).
 /// </summary>
 internal static partial class NativeMethods
 {
@@ -14,9 +14,7 @@ internal static partial class NativeMethods
 
     private static readonly NativeLibraryCalls Calls = Load();
 
-    /// <summary>
-    /// True when the library is loaded and of our version; otherwise the C library is called directly.
-    /// </summary>
+    /// <summary>Whether the library is loaded and has the expected ABI. If not, libc is called directly.</summary>
     internal static bool HasNative => Calls.Reason.Length == 0;
 
     /// <summary>Why the library is not used; empty when it is.</summary>
@@ -88,7 +86,7 @@ internal static partial class NativeMethods
     {
         internal string Reason { get; } = reason;
 
-        /// <summary>Where further functions are looked up; zero when there is none.</summary>
+        /// <summary>The handle for looking up further exports; zero if the library is not used.</summary>
         internal nint Library { get; init; }
 
         internal delegate* unmanaged<int, nint, nuint, long, long> WriteDurable { get; init; }

@@ -3,8 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Calls of the C library on sockets that a ring serves: a send that never waits, and a pair for
-/// trials.</summary>
+/// <summary>The libc socket calls that rings need: a non-blocking send, and a socket pair for probing.</summary>
 internal static partial class NativeMethods
 {
     private const int LocalFamily = 1;
@@ -16,7 +15,7 @@ internal static partial class NativeMethods
     /// <summary>Two connected sockets: zero, or -1 with the error set.</summary>
     internal static unsafe int SocketPair(out int near, out int far)
     {
-        // Two numbers, as the call writes.
+        // socketpair writes two descriptors.
         int* pair = stackalloc int[2];
         int result = SocketPair(LocalFamily, StreamKind | CloseOnExecKind, 0, pair);
         near = result < 0 ? -1 : pair[0];
@@ -24,12 +23,10 @@ internal static partial class NativeMethods
         return result;
     }
 
-    /// <summary>Hands over what the socket takes without waiting.</summary>
-    /// <returns>Bytes taken; -1 with the error set.</returns>
+    /// <summary>Sends without blocking. Returns the bytes accepted, or -1 with the error set.</summary>
     internal static nint SendNow(int socket, nint address, int length) =>
         Send(socket, address, (nuint)length, SendNoWait | SendNoSignal);
 
-    /// <summary>As the other, of bytes that may be anywhere.</summary>
     internal static unsafe nint SendNow(int socket, ReadOnlySpan<byte> bytes)
     {
         // Pointer and length come from the same span, pinned for the call.

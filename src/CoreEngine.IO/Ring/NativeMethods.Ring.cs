@@ -2,39 +2,33 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>io_uring through the C library: set-up, enter, and the descriptor that wakes who is parked.</summary>
+/// <summary>Bindings for io_uring and for the eventfd that wakes a parked thread.</summary>
 internal static partial class NativeMethods
 {
     private static readonly NativeRingCalls RingCalls = BindRing(Calls.Library);
 
-    /// <summary>Why io_uring cannot be used from here; empty when the library offers it.</summary>
+    /// <summary>Why the native library cannot provide io_uring; empty if it can. Check it before any call.</summary>
     internal static string RingReason => RingCalls.Reason;
 
-    /// <summary>Sets a ring up and maps it: zero, or a negative errno. Only without a
-    /// <see cref="RingReason"/>.</summary>
+    /// <summary>Creates and maps a ring. Returns zero or a negative errno.</summary>
     internal static unsafe int RingCreate(uint entries, out MappedRing ring) => RingCalls.Create(entries, out ring);
 
-    /// <summary>Submits, and waits for completions: entries taken, or a negative errno.</summary>
-    /// <param name="file">The ring.</param>
-    /// <param name="submit">Entries to take.</param>
+    /// <summary>Calls io_uring_enter. Returns the number of entries submitted, or a negative errno.</summary>
     /// <param name="wait">Completions to wait for; 0 does not wait.</param>
-    /// <param name="look">Runs what is due, also without waiting.</param>
-    /// <param name="timeoutNs">Longest wait; negative: without an end.</param>
+    /// <param name="look">Runs pending task work even without waiting.</param>
+    /// <param name="timeoutNs">Negative for no timeout.</param>
     internal static unsafe int RingEnter(int file, uint submit, uint wait, bool look, long timeoutNs) =>
         RingCalls.Enter(file, submit, wait, look ? 1 : 0, timeoutNs);
 
-    /// <summary>Registers files or buffer rings: what the kernel says, or a negative errno.</summary>
-    /// <param name="file">The ring.</param>
-    /// <param name="what">A number of the kernel's interface.</param>
-    /// <param name="argument">Of the size that it wants; read or written before the call returns.</param>
-    /// <param name="count">As the kernel counts it.</param>
+    /// <summary>Calls io_uring_register. Returns its result or a negative errno.</summary>
+    /// <param name="argument">Accessed only during the call.</param>
     internal static unsafe int RingRegister(int file, uint what, nint argument, uint count) =>
         RingCalls.Register(file, what, argument, count);
 
     /// <summary>Unmaps and closes; a second call does nothing.</summary>
     internal static unsafe void RingDestroy(ref MappedRing ring) => RingCalls.Destroy(ref ring);
 
-    /// <summary>A new event descriptor, or a negative errno.</summary>
+    /// <summary>Returns a new eventfd, or a negative errno.</summary>
     internal static unsafe int EventOpen() => RingCalls.EventOpen();
 
     /// <summary>Makes the descriptor readable: zero, or a negative errno. Any thread.</summary>
@@ -69,7 +63,7 @@ internal static partial class NativeMethods
         };
     }
 
-    /// <summary>A mapped ring, as <c>struct ce_ring</c> of native/coreengine_native.h has it.</summary>
+    /// <summary>Mirrors <c>struct ce_ring</c> in native/coreengine_native.h.</summary>
     [StructLayout(LayoutKind.Sequential)]
     internal struct MappedRing
     {

@@ -7,15 +7,14 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>The ring for every platform: a few disk threads, each blocked in its own system call.</summary>
+/// <summary>The ring for every platform: a few disk threads that make blocking system calls.</summary>
 /// <remarks>
-/// Reads and durable writes go to the foreground threads, operations marked <see cref="IoFlags.Background"/> to one
-/// thread of their own. Nothing is allocated per operation on any thread. Parking: store the flag, full fence, recheck,
-/// sleep.
+/// <see cref="IoFlags.Background"/> operations have a thread of their own. Nothing is allocated per operation. To park
+/// without losing a wake-up: set the flag, issue a full fence, recheck, then sleep.
 /// </remarks>
 internal sealed class PortableIoRing : IIoRing
 {
-    /// <summary>Operations that may be under way at once.</summary>
+    /// <summary>The limit on operations in flight.</summary>
     internal const int SlotsMax = 256;
 
     private const int ForegroundThreads = 4;
@@ -31,12 +30,10 @@ internal sealed class PortableIoRing : IIoRing
     private readonly ulong[] _tokens = new ulong[SlotsMax];
     private readonly int[] _results = new int[SlotsMax];
 
-    /// <summary>Numbers of unused slots: a stack. Shard's thread only.</summary>
+    /// <summary>A stack of free slots. Shard's thread only.</summary>
     private readonly int[] _free = new int[SlotsMax];
 
-    /// <summary>
-    /// Slots that were enqueued and not yet handed to a thread, in order: a ring. Shard's thread only.
-    /// </summary>
+    /// <summary>A circular queue of slots not yet passed to a thread. Shard's thread only.</summary>
     private readonly int[] _pending = new int[SlotsMax];
 
     private readonly WorkQueue _foreground = new(QueueCells);
@@ -45,7 +42,7 @@ internal sealed class PortableIoRing : IIoRing
     private readonly Futex _park = new();
     private readonly Thread[] _threads = new Thread[ForegroundThreads + 1];
 
-    /// <summary>Files opened and not yet closed: closed at the end. Shard's thread only.</summary>
+    /// <summary>Open files, which are closed on disposal. Shard's thread only.</summary>
     private readonly List<int> _files = new(64);
 
     private ExceptionDispatchInfo? _failure;
@@ -76,12 +73,12 @@ internal sealed class PortableIoRing : IIoRing
     /// <inheritdoc/>
     public string Description { get; }
 
-    /// <summary>Opens the ring of a directory and finds out how to write durably there.</summary>
+    /// <summary>Opens a directory's ring, and probes how to write durably there.</summary>
     /// <exception cref="IOException">The directory is missing, or nothing durable can be written to it.</exception>
     /// <exception cref="PlatformNotSupportedException">The platform is not supported.</exception>
     internal static PortableIoRing Open(string directory) => Open(directory, isReadOnly: false);
 
-    /// <summary>Opens a ring that can only look: for inspection of a directory, also of one that is in use.</summary>
+    /// <summary>Opens a read-only ring, for inspecting a directory that may be in use.</summary>
     /// <exception cref="IOException">The directory is missing.</exception>
     internal static PortableIoRing OpenReadOnly(string directory) => Open(directory, isReadOnly: true);
 
@@ -128,7 +125,7 @@ internal sealed class PortableIoRing : IIoRing
     /// <inheritdoc/>
     public void Wake()
     {
-        // What the caller published must be visible before it is decided that nobody needs waking.
+        // The caller's writes must be visible before the check for a parked thread.
         Interlocked.MemoryBarrier();
         if (Volatile.Read(ref _park.Word) != Signalled && Interlocked.Exchange(ref _park.Word, Signalled) == Parked)
         {
@@ -136,7 +133,7 @@ internal sealed class PortableIoRing : IIoRing
         }
     }
 
-    /// <summary>Waits for what is under way, ends the threads, closes the files.</summary>
+    /// <summary>Waits for operations in flight, stops the threads and closes the files.</summary>
     public void Dispose()
     {
         if (_isDisposed)
@@ -158,7 +155,7 @@ internal sealed class PortableIoRing : IIoRing
             thread.Join();
         }
 
-        // An open that ended unreaped still owns a file.
+        // An open that completed but was not reaped still holds a file.
         while (_ended.TryTake(out int slot))
         {
             TrackFile(_ops[slot], _results[slot]);
@@ -269,9 +266,7 @@ internal sealed class PortableIoRing : IIoRing
         }
     }
 
-    /// <summary>
-    /// A bug here must not end the host's process: the shard's thread meets the exception at its next turn.
-    /// </summary>
+    /// <summary>A bug here must not crash the process: the shard's thread rethrows it in its next turn.</summary>
     private int ExecuteGuarded(int slot)
     {
         try

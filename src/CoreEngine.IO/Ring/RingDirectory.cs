@@ -5,7 +5,7 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>The directory of a ring: open, and asked how it can be written to durably.</summary>
+/// <summary>A ring's open directory on Linux, probed for how to write durably.</summary>
 internal sealed class RingDirectory : IBlockingDirectory
 {
     private RingDirectory(string path, int file, IoExecutor executor)
@@ -19,10 +19,9 @@ internal sealed class RingDirectory : IBlockingDirectory
 
     public string Method => Executor.Method;
 
-    /// <summary>Number of the open directory: paths of operations are relative to it.</summary>
+    /// <summary>The directory's descriptor; paths of operations are relative to it.</summary>
     internal int File { get; }
 
-    /// <summary>Carries operations out by blocking calls, and knows what its probe found.</summary>
     internal IoExecutor Executor { get; }
 
     /// <exception cref="IOException">The directory is missing, or nothing durable can be written to it.</exception>

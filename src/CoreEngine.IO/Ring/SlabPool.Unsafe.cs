@@ -5,12 +5,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Keeps the memory of slabs for the next one of the same size, across the lives of logs.</summary>
-/// <remarks>
-/// For whoever opens logs by the thousand: a process that opens one has no use for it. Not thread-safe. Memory comes
-/// back as its last user left it. Unsafe: addresses only, never read or written here; each is of one allocation and in
-/// one place, a slab or the pool.
-/// </remarks>
+/// <summary>Reuses slab memory by size, for processes that open thousands of logs. Not thread-safe.</summary>
+/// <remarks>Reused memory is not cleared. Each allocation belongs to either one slab or the pool.</remarks>
 internal sealed unsafe class SlabPool : IDisposable
 {
     private readonly Dictionary<int, Stack<nint>> _free = [];
@@ -28,7 +24,7 @@ internal sealed unsafe class SlabPool : IDisposable
         }
     }
 
-    /// <summary>Zeroed memory of the system.</summary>
+    /// <summary>Allocates zeroed, aligned memory.</summary>
     internal static nint Allocate(int length)
     {
         void* memory = NativeMemory.AlignedAlloc((nuint)length, AlignedSlab.Alignment);

@@ -6,11 +6,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>A group of equal buffers that the kernel receives into: it takes one, the shard gives it back.</summary>
+/// <summary>An io_uring provided-buffer ring: equal buffers that the kernel receives into.</summary>
 /// <remarks>
-/// Owner's thread only. A buffer is the kernel's until a completion names it, then the shard's until
-/// <see cref="Return"/>; given back twice it would be received into while somebody reads it, so that is an invariant.
-/// The ring of entries is memory of this side's, with the tail where entry 0 has a reserved word.
+/// Owner's thread only. The kernel owns a buffer until a completion names it, and the shard then owns it until
+/// <see cref="Return"/>. A double return is asserted against, because the kernel could overwrite a buffer that is being
+/// read. The ring's tail overlays the reserved field of entry 0.
 /// </remarks>
 internal sealed unsafe class UringBuffers : IDisposable
 {
@@ -19,16 +19,16 @@ internal sealed unsafe class UringBuffers : IDisposable
 
     private readonly AlignedSlab _entries;
 
-    /// <summary>Pinned, and not touched before it is received into: what is never used is never resident.</summary>
+    /// <summary>Pinned and uninitialized, so unused buffers never become resident.</summary>
     private readonly byte[] _memory;
     private readonly bool[] _isOut;
     private readonly int _bytes;
     private readonly int _ringOffset;
     private ushort _tail;
 
-    /// <param name="group">Its number in the ring.</param>
-    /// <param name="count">Buffers: a power of two.</param>
-    /// <param name="bytes">Of each.</param>
+    /// <param name="group">The buffer group ID.</param>
+    /// <param name="count">The number of buffers; a power of two.</param>
+    /// <param name="bytes">The size of each buffer.</param>
     /// <param name="pageBytes">The page size; null for that of this system.</param>
     internal UringBuffers(ushort group, int count, int bytes, int? pageBytes = null)
     {
@@ -52,10 +52,10 @@ internal sealed unsafe class UringBuffers : IDisposable
 
     internal int Count => _isOut.Length;
 
-    /// <summary>Buffers that the kernel may still take, as far as completions were seen.</summary>
+    /// <summary>Buffers that the kernel owns, according to the completions reaped so far.</summary>
     internal int Free { get; private set; }
 
-    /// <summary>Gives all of them to a ring that has just been set up.</summary>
+    /// <summary>Registers all buffers with a new io_uring.</summary>
     /// <returns>Zero, or a negative errno.</returns>
     internal int Register(UringQueues queues)
     {
@@ -72,7 +72,7 @@ internal sealed unsafe class UringBuffers : IDisposable
         return result;
     }
 
-    /// <summary>A completion names a buffer: it is the shard's.</summary>
+    /// <summary>Takes ownership of the buffer that a completion names.</summary>
     internal void Take(int buffer)
     {
         Invariant.Holds(!_isOut[buffer]);
@@ -80,7 +80,7 @@ internal sealed unsafe class UringBuffers : IDisposable
         Free--;
     }
 
-    /// <summary>What was received; readable until the buffer is given back.</summary>
+    /// <summary>Received bytes, valid until the buffer is returned.</summary>
     internal ReadOnlySpan<byte> Bytes(int buffer, int start, int length)
     {
         Invariant.Holds(_isOut[buffer]);
@@ -88,14 +88,14 @@ internal sealed unsafe class UringBuffers : IDisposable
         return _memory.AsSpan((buffer * _bytes) + start, length);
     }
 
-    /// <summary>The kernel may receive into the buffer again.</summary>
+    /// <summary>Gives a buffer back to the kernel.</summary>
     internal void Return(int buffer)
     {
         Invariant.Holds(_isOut[buffer]);
         _isOut[buffer] = false;
         Free++;
 
-        // In bounds by the mask. The fields one by one: the last two bytes of entry 0 are the tail.
+        // In bounds by the mask. Fields are written separately, because the last two bytes of entry 0 are the tail.
         byte* entry = (byte*)RingAddress + ((_tail & (Count - 1)) * EntryBytes);
         nint address = Marshal.UnsafeAddrOfPinnedArrayElement(_memory, buffer * _bytes);
         Unsafe.WriteUnaligned(entry, (ulong)address);
@@ -105,6 +105,6 @@ internal sealed unsafe class UringBuffers : IDisposable
         Volatile.Write(ref Unsafe.AsRef<ushort>((byte*)RingAddress + TailAt), _tail);
     }
 
-    /// <summary>After the ring is gone: nobody receives any more.</summary>
+    /// <summary>Call only after the io_uring has been destroyed.</summary>
     public void Dispose() => _entries.Free();
 }

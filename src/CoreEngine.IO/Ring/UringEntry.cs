@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>What io_uring is asked to do; the numbers of the kernel's interface.</summary>
+/// <summary>The kernel's IORING_OP_* opcodes.</summary>
 internal enum UringOp : byte
 {
     Nothing = 0,
@@ -23,10 +23,10 @@ internal enum UringOp : byte
 [StructLayout(LayoutKind.Explicit, Size = 64)]
 internal struct UringEntry
 {
-    /// <summary>IOSQE_ASYNC: to a worker of the kernel at once, never on the submitting thread.</summary>
+    /// <summary>IOSQE_ASYNC: runs on a kernel worker, never on the submitting thread.</summary>
     internal const byte Async = 1 << 4;
 
-    /// <summary>IOSQE_FIXED_FILE: the file is a place in the ring's table.</summary>
+    /// <summary>IOSQE_FIXED_FILE: the file is an index into the registered file table.</summary>
     internal const byte FixedFile = 1 << 0;
 
     /// <summary>IOSQE_BUFFER_SELECT: the kernel takes a buffer of <see cref="BufferGroup"/>.</summary>
@@ -41,8 +41,7 @@ internal struct UringEntry
     /// <summary>MSG_NOSIGNAL: a broken connection is an error, not a signal.</summary>
     internal const uint NoSignal = 0x4000;
 
-    /// <summary>IORING_NOP_INJECT_RESULT (Linux 6.10): ends with <see cref="Length"/> as its result. For
-    /// tests.</summary>
+    /// <summary>IORING_NOP_INJECT_RESULT (Linux 6.10), for tests: the result is <see cref="Length"/>.</summary>
     internal const uint InjectResult = 1;
 
     /// <summary>IORING_CQE_F_BUFFER: the upper half of the flags names a buffer.</summary>
@@ -51,7 +50,7 @@ internal struct UringEntry
     /// <summary>IORING_CQE_F_MORE: further completions of the same entry will come.</summary>
     internal const uint HasMore = 1 << 1;
 
-    /// <summary>Where the number of the buffer begins in the flags of a completion.</summary>
+    /// <summary>The position of the buffer ID in a completion's flags.</summary>
     internal const int BufferShift = 16;
 
     /// <summary>IORING_FSYNC_DATASYNC.</summary>
@@ -66,7 +65,7 @@ internal struct UringEntry
     [FieldOffset(1)]
     internal byte Flags;
 
-    /// <summary>Flags of receiving.</summary>
+    /// <summary>The ioprio field, which holds the flags of a receive.</summary>
     [FieldOffset(2)]
     internal ushort Priority;
 
@@ -81,7 +80,7 @@ internal struct UringEntry
     [FieldOffset(16)]
     internal ulong Address;
 
-    /// <summary>Bytes; the mode of a new file; the directory of the new path.</summary>
+    /// <summary>A byte count, the mode of a new file, or the target directory of a rename.</summary>
     [FieldOffset(24)]
     internal uint Length;
 
@@ -93,7 +92,7 @@ internal struct UringEntry
     [FieldOffset(32)]
     internal ulong UserData;
 
-    /// <summary>From which buffers the kernel takes one.</summary>
+    /// <summary>The buffer group that the kernel selects from.</summary>
     [FieldOffset(40)]
     internal ushort BufferGroup;
 }

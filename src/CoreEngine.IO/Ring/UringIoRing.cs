@@ -7,19 +7,18 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>The ring on io_uring: one system call starts what is queued and awaits what has ended.</summary>
+/// <summary>The io_uring ring: one system call submits operations and waits for completions.</summary>
 /// <remarks>
-/// The kernel's ring belongs to the thread that uses it (SINGLE_ISSUER, DEFER_TASKRUN): it is set up when a thread
-/// first submits, and again when another takes over, which it may only while nothing is under way. Slots carry a
-/// generation, so that a late completion cannot end another operation. Nothing is allocated per operation: paths are
-/// copied into memory of the ring.
+/// The kernel's ring belongs to one thread (SINGLE_ISSUER, DEFER_TASKRUN). It is created on first use, and again if
+/// another thread takes over, which is allowed only with nothing in flight. Slots have a generation, so a late
+/// completion cannot complete another operation. Nothing is allocated per operation.
 /// </remarks>
 internal sealed class UringIoRing : IIoRing
 {
-    /// <summary>Operations that may be under way at once.</summary>
+    /// <summary>The limit on operations in flight.</summary>
     internal const int SlotsMax = UringSlots.Count;
 
-    /// <summary>More entries than slots: the one that wakes takes a place too, and there is always room.</summary>
+    /// <summary>More entries than slots, because the wake-up poll needs one too.</summary>
     private const uint Entries = 2 * SlotsMax;
     private const ulong WakeMark = ulong.MaxValue;
     private const int Running = 0;
@@ -31,7 +30,7 @@ internal sealed class UringIoRing : IIoRing
     private readonly UringSlots _slots;
     private readonly int _wake;
 
-    /// <summary>Files opened and not yet closed: closed at the end. Owner's thread only.</summary>
+    /// <summary>Open files, which are closed on disposal. Owner's thread only.</summary>
     private readonly List<int> _files = new(64);
 
     private UringQueues? _queues;
@@ -56,10 +55,10 @@ internal sealed class UringIoRing : IIoRing
     /// <inheritdoc/>
     public string Description { get; }
 
-    /// <summary>Completions of operations that were no longer known. Zero, or something is broken.</summary>
+    /// <summary>Completions that matched no operation. Nonzero indicates a bug.</summary>
     internal long Strays { get; private set; }
 
-    /// <summary>Opens the ring of a directory; null with the reason where io_uring cannot be used.</summary>
+    /// <summary>Opens a directory's ring; null, with a reason, if io_uring is unavailable.</summary>
     /// <exception cref="IOException">The directory is missing, or nothing durable can be written to it.</exception>
     /// <exception cref="PlatformNotSupportedException">The platform is not supported.</exception>
     internal static UringIoRing? TryOpen(string directory, out string reason)
@@ -86,10 +85,8 @@ internal sealed class UringIoRing : IIoRing
         return new UringIoRing(opened, wake, method);
     }
 
-    /// <summary>Makes room for sockets beside the files; null with the reason where the kernel does not grant what
-    /// they need. Once, and before they are used; ends with the ring.</summary>
-    /// <param name="groups">Makes the buffers to receive into, which the ring owns.</param>
-    /// <param name="reason">Empty when there is one.</param>
+    /// <summary>Adds socket support, at most once; null, with a reason, if the kernel lacks it.</summary>
+    /// <param name="groups">Creates the receive buffers, which the ring then owns.</param>
     internal UringNetwork? TryOpenNetwork(Func<UringBuffers[]> groups, out string reason)
     {
         Invariant.Holds(_network is null);
@@ -114,11 +111,10 @@ internal sealed class UringIoRing : IIoRing
         _network?.Bind();
     }
 
-    /// <summary>Queues an entry for a socket; it leaves with the next system call.</summary>
+    /// <summary>Queues a socket entry, which the next system call submits.</summary>
     internal void PushNetwork(in UringEntry entry) => Push(Own(), in entry);
 
-    /// <summary>Waits until no socket is attached. Operations on files that end meanwhile are dropped: the end of the
-    /// shard.</summary>
+    /// <summary>Waits at shutdown until no socket is attached. File completions are discarded meanwhile.</summary>
     internal void DrainNetwork() => Drain(Own(), static ring => ring._network!.Attached);
 
     /// <inheritdoc/>
@@ -170,7 +166,7 @@ internal sealed class UringIoRing : IIoRing
     /// <inheritdoc/>
     public void Wake()
     {
-        // What the caller published must be visible before it is decided that nobody needs waking.
+        // The caller's writes must be visible before the check for a parked thread.
         Interlocked.MemoryBarrier();
         if (Volatile.Read(ref _word) != Signalled && Interlocked.Exchange(ref _word, Signalled) == Parked)
         {
@@ -179,8 +175,8 @@ internal sealed class UringIoRing : IIoRing
         }
     }
 
-    /// <summary>Waits for what is under way, unmaps the rings, closes the files.</summary>
-    /// <remarks>On the owner's thread; on any other while nothing is under way.</remarks>
+    /// <summary>Waits for operations in flight, unmaps the rings and closes the files.</summary>
+    /// <remarks>Must run on the owner's thread if anything is in flight.</remarks>
     public void Dispose()
     {
         if (_isDisposed)
@@ -209,7 +205,7 @@ internal sealed class UringIoRing : IIoRing
         _directory.Dispose();
     }
 
-    /// <summary>What the kernel grants; null with the reason when that is nothing.</summary>
+    /// <summary>Describes the kernel's io_uring mode; null, with a reason, if it refuses io_uring.</summary>
     private static string? Probe(out string reason)
     {
         using UringQueues? probed = UringQueues.TryCreate(Entries, out int result);
@@ -217,7 +213,7 @@ internal sealed class UringIoRing : IIoRing
         return probed?.Method;
     }
 
-    /// <summary>The rings of this thread.</summary>
+    /// <summary>Returns the queues, and recreates them if the calling thread is not their owner.</summary>
     internal UringQueues Own()
     {
         if (_queues is not null && ReferenceEquals(_owner, Thread.CurrentThread))
@@ -225,7 +221,7 @@ internal sealed class UringIoRing : IIoRing
             return _queues;
         }
 
-        // The kernel lets one thread in; what is under way belongs to it.
+        // The kernel allows one submitting thread, and operations in flight belong to it.
         Invariant.Holds(_underWay == 0);
         Invariant.Holds(_network is null || _network.Attached == 0);
         _queues?.Dispose();
@@ -246,7 +242,7 @@ internal sealed class UringIoRing : IIoRing
         }
     }
 
-    /// <summary>Sockets may ask for more at once than there are entries: then what is queued leaves first.</summary>
+    /// <summary>Sockets can overfill the submission queue; the queued entries are then submitted first.</summary>
     private void Push(UringQueues queues, in UringEntry entry)
     {
         if (!queues.HasRoom)
@@ -257,7 +253,7 @@ internal sealed class UringIoRing : IIoRing
         queues.Push(in entry);
     }
 
-    /// <returns>False when there was no time to park: somebody has called.</returns>
+    /// <returns>False if a pending wake-up prevented parking.</returns>
     private bool Park(UringQueues queues, long timeoutNs)
     {
         bool parks = Interlocked.CompareExchange(ref _word, Parked, Running) == Running;
@@ -271,7 +267,7 @@ internal sealed class UringIoRing : IIoRing
         return parks;
     }
 
-    /// <summary>A call while this thread is parked shows as a completion.</summary>
+    /// <summary>Polls the eventfd, so that a wake-up arrives as a completion.</summary>
     private void ArmWake(UringQueues queues)
     {
         if (_isArmed)
@@ -290,12 +286,12 @@ internal sealed class UringIoRing : IIoRing
         Push(queues, in entry);
     }
 
-    /// <param name="look">Also runs what has completed, so that it can be taken.</param>
+    /// <param name="look">Also runs pending task work, which posts completions.</param>
     private void Enter(UringQueues queues, uint wait, long timeoutNs, bool look = true)
     {
         int result = queues.Enter(wait, look, timeoutNs);
 
-        // Interrupted and out of time are ends of waiting; busy and not now: completions are to be taken first.
+        // EINTR and ETIME just end the wait. EBUSY and EAGAIN mean that completions must be reaped first.
         bool isFine = result >= 0
             || result is -Errno.Interrupted or -Errno.TimedOut or -Errno.Busy or -Errno.WouldBlock;
         if (!isFine)
@@ -328,7 +324,7 @@ internal sealed class UringIoRing : IIoRing
         return count;
     }
 
-    /// <returns>False when the operation goes on, or nobody knows it.</returns>
+    /// <returns>False if the operation continues or is unknown.</returns>
     private bool TakeEnd(UringQueues queues, ulong userData, int result, out IoEvent ended)
     {
         ended = default;
@@ -363,8 +359,9 @@ internal sealed class UringIoRing : IIoRing
         }
     }
 
-    /// <summary>Buffers go back to their owners after this: until then the kernel may write to them. Nobody but the
-    /// owner can learn when it has ended.</summary>
+    /// <summary>
+    /// Waits until the kernel can no longer write to any buffer. Only the owner's thread can do this.
+    /// </summary>
     private void Drain(UringQueues queues, Func<UringIoRing, int> left)
     {
         Span<IoEvent> events = stackalloc IoEvent[16];

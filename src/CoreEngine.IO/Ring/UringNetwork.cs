@@ -4,19 +4,17 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Changes an entry on its way to the kernel: how tests make sends short and receives fail.</summary>
+/// <summary>Changes an entry before submission; tests use it to shorten sends and fail receives.</summary>
 internal delegate void EntryRewriter(ref UringEntry entry);
 
-/// <summary>The sockets of a ring: registered files, receives that go on by themselves into buffers of the ring, sends,
-/// and an end after which the kernel touches nothing of theirs.</summary>
+/// <summary>Socket I/O on an io_uring, with registered files and multishot receives into provided buffers.</summary>
 /// <remarks>
-/// Owner's thread only. A slot is used again only when each of its entries has ended, and carries a generation beside:
-/// a late completion can neither reach another socket nor free its memory. Entries are pushed here and leave with the
-/// disk's, in one system call.
+/// Owner's thread only. A slot has a generation and is reused only after all its entries complete, so a late completion
+/// cannot affect another socket. Entries are submitted in the same system call as disk I/O.
 /// </remarks>
 internal sealed class UringNetwork
 {
-    /// <summary>Sockets at a time.</summary>
+    /// <summary>The limit on attached sockets.</summary>
     internal const int SlotsMax = 256;
 
     private const ulong Mark = 1ul << 31;
@@ -31,12 +29,12 @@ internal sealed class UringNetwork
     private readonly int[] _starved;
     private readonly Slot[] _slots = new Slot[SlotsMax];
 
-    /// <summary>Numbers of unused slots: a stack.</summary>
+    /// <summary>A stack of free slots.</summary>
     private readonly int[] _free = new int[SlotsMax];
     private int _freeCount;
     private UringQueues? _bound;
 
-    /// <summary>Keeps what the kernel writes to, should nobody else: set while sockets are here.</summary>
+    /// <summary>Keeps the buffers alive while the kernel may write to them; held from binding to closing.</summary>
     private GCHandle _root;
 
     internal UringNetwork(UringIoRing ring, UringBuffers[] groups)
@@ -50,25 +48,22 @@ internal sealed class UringNetwork
         }
     }
 
-    /// <summary>Sockets that are attached, or on their way out.</summary>
+    /// <summary>Sockets that are attached or still detaching.</summary>
     internal int Attached => SlotsMax - _freeCount;
 
-    /// <summary>Completions that meant no socket. Zero, or something is broken.</summary>
+    /// <summary>Completions that matched no socket. Nonzero indicates a bug.</summary>
     internal long Strays { get; private set; }
 
-    /// <summary>Changes entries before they are pushed; null: nothing does.</summary>
     internal EntryRewriter? Rewriter { get; set; }
 
-    /// <summary>True when a completion is one of these.</summary>
+    /// <summary>Whether a completion belongs to a socket.</summary>
     internal static bool Owns(ulong userData) => (userData & Mark) != 0;
 
-    /// <summary>Takes a socket in; <see cref="Receive"/> begins to receive. The descriptor stays the caller's, who
-    /// keeps it open until <see cref="Detach"/>.</summary>
+    /// <summary>Registers a socket. The caller keeps its descriptor open until <see cref="Detach"/>.</summary>
     /// <param name="file">A connected stream socket in blocking mode.</param>
-    /// <param name="group">The buffers that it receives into.</param>
-    /// <param name="socket">Who is told.</param>
-    /// <param name="number">Names the socket here.</param>
-    /// <returns>False when there are too many, or the kernel takes no more files.</returns>
+    /// <param name="group">The buffer group that it receives into.</param>
+    /// <param name="number">The socket's slot, for later calls.</param>
+    /// <returns>False if no slot is free or the kernel refuses the file.</returns>
     internal bool TryAttach(int file, int group, IUringSocket socket, out int number)
     {
         Bind();
@@ -86,14 +81,14 @@ internal sealed class UringNetwork
         return true;
     }
 
-    /// <summary>Receives from now on.</summary>
+    /// <summary>Starts or resumes receiving.</summary>
     internal void Receive(int number)
     {
         _slots[number].IsWanted = true;
         Arm(number);
     }
 
-    /// <summary>Receives nothing more, but what the kernel has taken already: a targeted cancel.</summary>
+    /// <summary>Cancels the receive. Data that the kernel has already received is still delivered.</summary>
     internal void StopReceiving(int number)
     {
         ref Slot slot = ref _slots[number];
@@ -107,8 +102,10 @@ internal sealed class UringNetwork
         Push(number, Cancelling, new UringEntry { Op = UringOp.Cancel, Address = MarkOf(number, Receiving) });
     }
 
-    /// <summary>Sends; one at a time. The memory is the kernel's until <see cref="IUringSocket.Sent"/> or
-    /// <see cref="IUringSocket.Released"/>.</summary>
+    /// <summary>
+    /// Starts a send; only one may be in flight. The kernel owns the memory until <see cref="IUringSocket.Sent"/> or
+    /// <see cref="IUringSocket.Released"/>.
+    /// </summary>
     internal void Send(int number, nint address, int length)
     {
         ref Slot slot = ref _slots[number];
@@ -127,8 +124,7 @@ internal sealed class UringNetwork
         Push(number, Sending, entry);
     }
 
-    /// <summary>Ends everything on the socket; the call of <see cref="IUringSocket.Released"/> follows, at once when
-    /// nothing is under way.</summary>
+    /// <summary>Cancels the socket's I/O and then calls <see cref="IUringSocket.Released"/>, at once if idle.</summary>
     internal void Detach(int number)
     {
         ref Slot slot = ref _slots[number];
@@ -150,14 +146,13 @@ internal sealed class UringNetwork
         Push(number, Cancelling, entry);
     }
 
-    /// <summary>What was received; readable until <see cref="Return"/>.</summary>
+    /// <summary>Received bytes, valid until <see cref="Return"/>.</summary>
     internal ReadOnlySpan<byte> Bytes(int group, int buffer, int start, int length) =>
         _groups[group].Bytes(buffer, start, length);
 
-    /// <summary>Buffers of a group.</summary>
     internal int BuffersOf(int group) => _groups[group].Count;
 
-    /// <summary>Gives a buffer back; who found none receives again when a quarter is there.</summary>
+    /// <summary>Returns a buffer. Starved sockets resume once a quarter of the group is free.</summary>
     internal void Return(int group, int buffer)
     {
         UringBuffers buffers = _groups[group];
@@ -179,7 +174,7 @@ internal sealed class UringNetwork
         }
     }
 
-    /// <summary>An entry has come to an end, or has yielded something and goes on.</summary>
+    /// <summary>Handles a completion, which may be one of many for a multishot receive.</summary>
     internal void Complete(ulong userData, int result, uint flags)
     {
         int number = (int)(userData & ushort.MaxValue);
@@ -210,15 +205,14 @@ internal sealed class UringNetwork
                 break;
         }
 
-        // Whoever was told may have ended the socket meanwhile, and the slot may be another's.
+        // The callback may have detached the socket, and the slot may have been reused.
         if (slot.Generation == generation && slot.IsDetaching && slot.UnderWay == 0)
         {
             Release(number);
         }
     }
 
-    /// <summary>Ends all sockets and waits for the kernel to be through with them. On the thread that attached
-    /// them.</summary>
+    /// <summary>Detaches all sockets and waits for the kernel to release them. Owner's thread only.</summary>
     internal void Close()
     {
         for (int i = 0; i < SlotsMax; i++)
@@ -241,7 +235,7 @@ internal sealed class UringNetwork
         }
     }
 
-    /// <summary>The ring is gone.</summary>
+    /// <summary>Call only after the io_uring has been destroyed.</summary>
     internal void FreeBuffers()
     {
         Invariant.Holds(Attached == 0);
@@ -253,7 +247,7 @@ internal sealed class UringNetwork
 
     private static bool HasEnough(UringBuffers buffers) => 4 * buffers.Free >= buffers.Count;
 
-    /// <summary>Registers the table of files and the buffers with a ring that was set up since.</summary>
+    /// <summary>Registers the file table and buffers, if the io_uring is new.</summary>
     internal void Bind()
     {
         UringQueues queues = _ring.Own();
@@ -391,19 +385,19 @@ internal sealed class UringNetwork
         internal uint Generation;
         internal int Group;
 
-        /// <summary>Entries that have not ended.</summary>
+        /// <summary>Entries in flight.</summary>
         internal int UnderWay;
 
         /// <summary>The owner wants to receive.</summary>
         internal bool IsWanted;
 
-        /// <summary>The kernel receives.</summary>
+        /// <summary>A multishot receive is active.</summary>
         internal bool IsReceiving;
 
-        /// <summary>It was asked to stop.</summary>
+        /// <summary>That receive is being cancelled.</summary>
         internal bool IsStopping;
 
-        /// <summary>It found no buffer.</summary>
+        /// <summary>The last receive found no free buffer.</summary>
         internal bool IsStarved;
         internal bool IsSending;
         internal bool IsDetaching;

@@ -3,8 +3,9 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>Whether the kernel serves sockets as <see cref="UringNetwork"/> needs it: found out by a trial, since
-/// versions say little where a sandbox answers.</summary>
+/// <summary>
+/// Tests whether the kernel supports <see cref="UringNetwork"/>. Version numbers are unreliable in sandboxes.
+/// </summary>
 internal static class UringNetworkProbe
 {
     private const uint Entries = 8;
@@ -13,7 +14,7 @@ internal static class UringNetworkProbe
 
     private static readonly Lazy<string> Tried = new(Try);
 
-    /// <summary>Why sockets cannot be served; empty when they can. Tried once per process.</summary>
+    /// <summary>Why sockets are unsupported; empty if they are supported. Probed once per process.</summary>
     internal static string Reason => Tried.Value;
 
     private static string Try()
@@ -45,8 +46,10 @@ internal static class UringNetworkProbe
         }
     }
 
-    /// <summary>One byte must arrive in a buffer of the ring through a registered file, and the entry go on; the end of
-    /// the other side ends it.</summary>
+    /// <summary>
+    /// A multishot receive on a registered file must deliver one byte into a provided buffer, stay active, and end when
+    /// the peer closes.
+    /// </summary>
     private static string Try(UringQueues queues, UringBuffers buffers, int near, int far)
     {
         int files = queues.RegisterFiles(UringNetwork.SlotsMax);
@@ -73,7 +76,7 @@ internal static class UringNetworkProbe
         int received = Await(queues, out uint first);
         _ = NativeMethods.Close(far);
 
-        // The memory is given back after this: the entry must have ended.
+        // The buffers are freed next, so the receive must have ended.
         uint last = first;
         int ended = received;
         while (ended >= 0 && (last & UringEntry.HasMore) != 0)

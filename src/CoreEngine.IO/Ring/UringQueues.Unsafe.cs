@@ -5,12 +5,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// The two rings that the kernel shares with one thread: entries are written and completions read in place, a system
-/// call only starts and awaits them.
-/// </summary>
-/// <remarks>The thread that created it alone may use it (SINGLE_ISSUER), but for <see cref="Dispose"/>. The kernel
-/// writes completion tail and submission head, this side the two others; each with release order.</remarks>
+/// <summary>The submission and completion queues of an io_uring, in memory shared with the kernel.</summary>
+/// <remarks>
+/// Only the creating thread may use them (SINGLE_ISSUER), except for <see cref="Dispose"/>. The kernel writes the
+/// completion tail and submission head, and this class the other two counters, all with release ordering.
+/// </remarks>
 internal sealed unsafe class UringQueues : IDisposable
 {
     private const uint SetupDeferTaskRun = 1 << 13;
@@ -40,7 +39,7 @@ internal sealed unsafe class UringQueues : IDisposable
         _tail = ReadCounter(ring.SubmissionTail);
     }
 
-    /// <summary>How the kernel runs what completes here, for logs.</summary>
+    /// <summary>Describes the task-run mode, for logs.</summary>
     internal string Method => (_ring.Flags & SetupDeferTaskRun) != 0
         ? "single issuer, deferred task run"
         : "cooperative task run, no single issuer before Linux 6.1";
@@ -58,30 +57,30 @@ internal sealed unsafe class UringQueues : IDisposable
     internal bool NeedsLook =>
         (Volatile.Read(ref Word(_ring.SubmissionFlags)) & (FlagOverflow | FlagTaskRun)) != 0;
 
-    /// <summary>Sets up and maps; null with a negative errno when the kernel or a sandbox refuses.</summary>
+    /// <summary>Creates and maps the queues; null, with a negative errno, if the kernel or a sandbox refuses.</summary>
     internal static UringQueues? TryCreate(uint entries, out int result, uint counterStart = 0)
     {
         result = NativeMethods.RingCreate(entries, out NativeMethods.MappedRing ring);
         return result < 0 ? null : new UringQueues(in ring, counterStart);
     }
 
-    /// <summary>Writes an entry; there must be room: the caller counts what is under way.</summary>
+    /// <summary>Queues an entry; the caller must ensure that there is space.</summary>
     internal void Push(in UringEntry entry)
     {
         Invariant.Holds(HasRoom);
 
-        // In bounds by the mask; the kernel reads the place only behind the tail, which is published after it.
+        // In bounds by the mask. The kernel reads the entry only after the new tail is published.
         ((UringEntry*)_ring.Submissions)[KernelValue(_tail) & _submissionMask] = entry;
         _tail = unchecked(_tail + 1);
         Volatile.Write(ref Word(_ring.SubmissionTail), KernelValue(_tail));
     }
 
-    /// <summary>Starts what was pushed, and waits.</summary>
+    /// <summary>Submits the queued entries, and optionally waits for completions.</summary>
     /// <returns>Entries taken, or a negative errno.</returns>
     internal int Enter(uint wait, bool look, long timeoutNs) =>
         NativeMethods.RingEnter(_ring.File, Unsubmitted, wait, look, timeoutNs);
 
-    /// <summary>Gives the ring a table of files, all places empty.</summary>
+    /// <summary>Registers an empty file table.</summary>
     /// <returns>Zero, or a negative errno.</returns>
     internal int RegisterFiles(uint count)
     {
@@ -92,23 +91,23 @@ internal sealed unsafe class UringQueues : IDisposable
         return NativeMethods.RingRegister(_ring.File, RegisterFilesSparse, (nint)table, 4 * sizeof(ulong));
     }
 
-    /// <summary>Puts a file into a place of the table, or with -1 takes it out.</summary>
+    /// <summary>Sets an entry of the file table; -1 clears it.</summary>
     /// <returns>1, or a negative errno.</returns>
     internal int SetFile(int place, int file)
     {
-        // struct io_uring_rsrc_update: the place, and the address of the file's number. As above.
+        // struct io_uring_rsrc_update: the index, and the descriptor's address. Read before the call returns.
         ulong* update = stackalloc ulong[2];
         update[0] = (uint)place;
         update[1] = (ulong)(nint)(&file);
         return NativeMethods.RingRegister(_ring.File, UpdateFiles, (nint)update, 1);
     }
 
-    /// <summary>Gives the ring a group of buffers to receive into.</summary>
+    /// <summary>Registers a provided-buffer ring.</summary>
     /// <param name="ring">Entries of 16 bytes, at an address that is aligned to a page.</param>
     /// <returns>Zero, or a negative errno.</returns>
     internal int RegisterBuffers(ushort group, nint ring, uint entries)
     {
-        // struct io_uring_buf_reg: address, entries, group, and words that stay zero. As above.
+        // struct io_uring_buf_reg: address, entries, group, and zero words. Read before the call returns.
         ulong* registration = stackalloc ulong[5];
         new Span<ulong>(registration, 5).Clear();
         registration[0] = (ulong)ring;
@@ -128,7 +127,7 @@ internal sealed unsafe class UringQueues : IDisposable
             return false;
         }
 
-        // In bounds by the mask; the kernel does not write the place again before the head has passed it.
+        // In bounds by the mask. The kernel does not reuse the entry until the head has passed it.
         byte* completion = (byte*)_ring.Completions + ((KernelValue(head) & _completionMask) * CompletionBytes);
         userData = Unsafe.ReadUnaligned<ulong>(completion);
         result = Unsafe.ReadUnaligned<int>(completion + sizeof(ulong));

@@ -4,9 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// The operations under way in an io_uring: what each was, how far it has come, and what the kernel is asked for it.
-/// </summary>
+/// <summary>Tracks the file operations in flight on an io_uring, and builds their submission entries.</summary>
 /// <remarks>Owner's thread only. Each slot has at most one entry with the kernel at a time.</remarks>
 internal sealed class UringSlots : IDisposable
 {
@@ -19,14 +17,14 @@ internal sealed class UringSlots : IDisposable
     private readonly RingDirectory _directory;
     private readonly AlignedSlab _zeroes = new(ZeroChunkBytes);
 
-    /// <summary>Two paths for each slot, each ended by a zero.</summary>
+    /// <summary>Two zero-terminated paths per slot.</summary>
     private readonly AlignedSlab _paths = new(Count * 2 * PathBytes);
     private readonly Slot[] _slots = new Slot[Count];
 
-    /// <summary>Numbers of unused slots: a stack.</summary>
+    /// <summary>A stack of free slots.</summary>
     private readonly int[] _free = new int[Count];
 
-    /// <summary>Slots that were taken and not yet started, in order: a ring.</summary>
+    /// <summary>A circular queue of slots that are not yet submitted.</summary>
     private readonly int[] _pending = new int[Count];
     private int _freeCount = Count;
     private int _pendingHead;
@@ -44,7 +42,7 @@ internal sealed class UringSlots : IDisposable
     /// <summary>Sets the initial generation of every slot, before any is in use.</summary>
     internal void StartGenerationsAt(uint start) => Array.Fill(_slots, new Slot { Generation = start });
 
-    /// <summary>Takes a slot; false when all are under way.</summary>
+    /// <summary>Takes a slot; false if none is free.</summary>
     internal bool TryTake(in IoOp op, ulong token)
     {
         if (_freeCount == 0)
@@ -80,7 +78,7 @@ internal sealed class UringSlots : IDisposable
         return true;
     }
 
-    /// <summary>The slot that a completion means; false when that use of it is over.</summary>
+    /// <summary>Finds a completion's slot; false if its generation is stale.</summary>
     internal bool TryFind(ulong userData, out int number)
     {
         number = unchecked((int)userData);
@@ -100,9 +98,8 @@ internal sealed class UringSlots : IDisposable
     }
 
     /// <summary>
-    /// An entry has completed. True when the operation needs another one; otherwise <paramref name="result"/> becomes
-    /// the operation's. Nothing that may have had an effect is done twice: a durable write that is short or fails has
-    /// failed.
+    /// Handles a completion. Returns true if the operation needs another entry; otherwise <paramref name="result"/> is
+    /// its final result. A short or failed durable write is never continued.
     /// </summary>
     internal bool TryContinue(int number, ref int result, out UringEntry entry)
     {
@@ -135,7 +132,7 @@ internal sealed class UringSlots : IDisposable
         return false;
     }
 
-    /// <summary>Goes on after a part; a read may also find the end of the file.</summary>
+    /// <summary>Continues after a partial transfer. Only a read may end early, at the end of the file.</summary>
     private static bool Advance(ref Slot slot, ref int result, bool mayEnd)
     {
         if (mayEnd && result == -Errno.Interrupted)
@@ -188,7 +185,7 @@ internal sealed class UringSlots : IDisposable
                 entry.OpFlags = isDurable ? NativeMethods.WriteDataSync : 0u;
                 break;
             case IoKind.Zero:
-                // Small pieces, so that a foreground write waits behind one of them at most.
+                // Small chunks, so that a foreground write waits for at most one.
                 entry.Op = UringOp.Write;
                 entry.Address = (ulong)_zeroes.Address;
                 entry.Length = (uint)int.Min(ZeroChunkBytes, op.Length - slot.Done);
@@ -237,12 +234,12 @@ internal sealed class UringSlots : IDisposable
         }
     }
 
-    /// <summary>Copies a path to where the kernel reads it.</summary>
+    /// <summary>Copies a path to memory that the kernel can read.</summary>
     private nint PathOf(int place, string path)
     {
         Span<byte> target = _paths.Slice(place * PathBytes, PathBytes);
 
-        // Names of the engine are short; a longer one is a bug of ours, not of anybody's input.
+        // The engine chooses all file names, so a longer one is a bug, not bad input.
         Invariant.Holds(Encoding.UTF8.GetByteCount(path) < PathBytes);
         int written = Encoding.UTF8.GetBytes(path, target);
         target[written] = 0;
@@ -255,10 +252,10 @@ internal sealed class UringSlots : IDisposable
         internal ulong Token;
         internal uint Generation;
 
-        /// <summary>Bytes that are done, of reads, plain writes and zeroes.</summary>
+        /// <summary>Bytes transferred so far by a read, a non-durable write or zeroing.</summary>
         internal int Done;
 
-        /// <summary>The file system refused this file to be opened past its cache.</summary>
+        /// <summary>The file system rejected O_DIRECT, so the open is retried without it.</summary>
         internal bool IsBuffered;
     }
 }

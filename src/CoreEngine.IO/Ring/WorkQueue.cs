@@ -3,13 +3,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.IO.Ring;
 
-/// <summary>
-/// Hands slot numbers from the shard's thread to the disk threads: one producer, many consumers, bounded.
-/// </summary>
+/// <summary>A bounded single-producer queue that passes slots from the shard's thread to the disk threads.</summary>
 /// <remarks>
-/// The futex word counts what is published and not yet taken; each release wakes as many sleepers as there is new work,
-/// so a
-/// single operation wakes a single thread. Threads do not spin: on few cores that costs more than it saves.
+/// The futex word counts released, unclaimed slots, and each one wakes at most one thread. Threads do not spin, because
+/// on few cores that costs more than it saves.
 /// </remarks>
 internal sealed class WorkQueue
 {
@@ -34,11 +31,10 @@ internal sealed class WorkQueue
         System.Array.Fill(_cells, Empty);
     }
 
-    /// <summary>Places a number; consumers see it after <see cref="Release"/>.</summary>
+    /// <summary>Enqueues a slot, which consumers see after <see cref="Release"/>.</summary>
     /// <returns>
-    /// False when a consumer has claimed the cell a lap ago and has not read it yet. It has still to complete that
-    /// operation, so the
-    /// producer is woken again and may then retry.
+    /// False if a consumer claimed the cell a lap ago and has not read it yet. That operation's completion will wake
+    /// the producer, which can then retry.
     /// </returns>
     internal bool TryPublish(int slot)
     {
@@ -54,7 +50,7 @@ internal sealed class WorkQueue
         return true;
     }
 
-    /// <summary>Lets consumers take <paramref name="count"/> published numbers.</summary>
+    /// <summary>Lets consumers take <paramref name="count"/> published slots.</summary>
     internal void Release(int count)
     {
         Invariant.Holds(count > 0);
@@ -67,7 +63,7 @@ internal sealed class WorkQueue
         }
     }
 
-    /// <summary>Takes the next number; sleeps while there is none.</summary>
+    /// <summary>Takes the next slot; sleeps while there is none.</summary>
     internal int Take()
     {
         AcquirePermit();

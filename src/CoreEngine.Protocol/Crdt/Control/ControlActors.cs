@@ -4,44 +4,42 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>Who has written under a number.</summary>
-/// <param name="Replica">Where.</param>
-/// <param name="Incarnation">In which life of its documents.</param>
-/// <param name="Reason">Why it writes no more; None while it does.</param>
-/// <param name="RetiredAt">The command that retired it; 0 while it writes.</param>
+/// <summary>The owner of an actor ID.</summary>
+/// <param name="Incarnation">The incarnation under which the replica requested the ID.</param>
+/// <param name="Reason">Why the actor was retired; None while it is live.</param>
+/// <param name="RetiredAt">The log index of its retirement; 0 while it is live.</param>
 internal readonly record struct ControlActor(
     uint Replica, ulong Incarnation, RetireReason Reason = RetireReason.None, ulong RetiredAt = 0);
 
-/// <summary>The actors by number, from 1, each given once and never again; 0 is the control group itself.</summary>
+/// <summary>All actors. IDs start at 1 and are never reused; 0 is the control group itself.</summary>
 internal sealed class ControlActors
 {
-    /// <summary>Fewer than a dot has room for: a cut, two vectors of them, must fit into one entry.</summary>
+    /// <summary>Lower than a dot allows, because a cut's two vectors must fit into one entry.</summary>
     internal const int Max = 16 * 1024;
 
+    /// <summary>Every actor ever assigned, at the index of its ID minus 1.</summary>
     private readonly List<ControlActor> _actors = [];
 
-    /// <summary>The number under which each replica writes now; of one that has retired, none.</summary>
+    /// <summary>Maps a replica to its only live actor. Contains exactly the actors that are not retired.</summary>
     private readonly Dictionary<uint, ushort> _live = [];
 
-    /// <summary>The newest number; all below were given too.</summary>
+    /// <summary>The number of IDs assigned, which is also the highest.</summary>
     internal int Count => _actors.Count;
 
-    /// <summary>How many of them are retired.</summary>
     internal int Retired => _actors.Count - _live.Count;
 
     internal ControlActor this[int number] => _actors[number - 1];
 
-    /// <summary>The number of an incarnation; 0 when it has none.</summary>
+    /// <summary>The actor ID assigned to an incarnation, live or retired; 0 if none.</summary>
     internal ushort Find(uint replica, ulong incarnation)
     {
         int place = _actors.FindIndex(actor => actor.Replica == replica && actor.Incarnation == incarnation);
         return (ushort)(place + 1);
     }
 
-    /// <summary>The number under which a replica writes now; 0 when there is none: it has one at most.</summary>
+    /// <summary>A replica's live actor ID; 0 if it has none.</summary>
     internal ushort LiveOf(uint replica) => _live.GetValueOrDefault(replica);
 
-    /// <summary>The number was given, and is not retired.</summary>
     internal bool IsLive(int number) =>
         number > 0 && number <= Count && this[number].Reason == RetireReason.None;
 
@@ -74,7 +72,7 @@ internal sealed class ControlActors
         }
     }
 
-    /// <returns>False when the bytes make no sense.</returns>
+    /// <returns>False if the bytes are malformed.</returns>
     internal bool TryRead(ref ControlReader reader)
     {
         bool isSound = true;

@@ -4,7 +4,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>What a command of the control group asks for.</summary>
+/// <summary>The type of a command in the control group's log.</summary>
 internal enum ControlKind : byte
 {
     Members = 1,
@@ -16,43 +16,42 @@ internal enum ControlKind : byte
     Reopen,
 }
 
-/// <summary>Why an actor writes no more.</summary>
+/// <summary>The reason why an actor was retired.</summary>
 internal enum RetireReason : byte
 {
-    /// <summary>It is live.</summary>
+    /// <summary>The actor is live.</summary>
     None = 0,
 
-    /// <summary>Another incarnation of its replica took its place.</summary>
+    /// <summary>Its replica requested an ID under a new incarnation.</summary>
     Replaced,
 
-    /// <summary>Its replica left the members.</summary>
+    /// <summary>Its replica left the configuration.</summary>
     Removed,
 
-    /// <summary>Its replica was restored from a copy of an earlier time, and has forgotten what it wrote.</summary>
+    /// <summary>Its replica was restored from an older copy and lost some of its own events.</summary>
     Restored,
 
-    /// <summary>Two write under its number.</summary>
+    /// <summary>Two writers used the ID.</summary>
     Copied,
 }
 
-/// <summary>A member whose word counts for stability.</summary>
-/// <param name="Replica">Its number.</param>
+/// <summary>A member whose report every stable cut needs.</summary>
 /// <param name="Life">The incarnation of its directory.</param>
 internal readonly record struct ControlMember(uint Replica, ulong Life);
 
-/// <summary>What a replica has of a document.</summary>
-/// <param name="Document">Its number.</param>
-/// <param name="Actor">Under which the replica writes, and speaks.</param>
-/// <param name="Version">Rises with every report of this actor: an older one that comes late does not count.</param>
-/// <param name="Seen">The newest command of this log that the document has consumed.</param>
-/// <param name="Last">The actor's last sequence, written at the same moment at which the vector was taken.</param>
-/// <param name="Applied">What is applied and durable there, by actor.</param>
-/// <param name="Lives">In which life each of that was written: two replicas have the same only as far as that is the
-/// same. Null: it is not said.</param>
+/// <summary>A replica's report of its progress in one document.</summary>
+/// <param name="Actor">The actor ID under which the replica writes and reports.</param>
+/// <param name="Version">Rises with the replica's state, so that a late, older report is ignored.</param>
+/// <param name="Seen">The index in the control group's log up to which the document has applied updates.</param>
+/// <param name="Last">The actor's last sequence, read at the same moment as the vector.</param>
+/// <param name="Applied">The applied and durable sequences, by actor.</param>
+/// <param name="Lives">
+/// The boots of those events, which show whether two reports mean the same events; may be null.
+/// </param>
 internal readonly record struct ControlReport(
     uint Document, ushort Actor, ulong Version, ulong Seen, ulong Last, ulong[] Applied, ActorLives? Lives = null)
 {
-    /// <summary>What this one and another one have of an actor, both the same.</summary>
+    /// <summary>The last sequence of an actor up to which both reports have the same events.</summary>
     internal ulong CommonWith(in ControlReport other, int actor)
     {
         ulong common = ulong.Min(Vectors.At(Applied, actor), Vectors.At(other.Applied, actor));
@@ -60,8 +59,7 @@ internal readonly record struct ControlReport(
     }
 }
 
-/// <summary>The commands as bytes: the kind, then the fields in the order of the parameters, as
-/// numbers of few bytes.</summary>
+/// <summary>Encodes commands: the kind, then the parameters in order, with integers as varints.</summary>
 internal static class ControlCommand
 {
     internal static byte[] Members(ulong epoch, ReadOnlySpan<ControlMember> members)
@@ -78,7 +76,7 @@ internal static class ControlCommand
         return target.Written.ToArray();
     }
 
-    /// <summary>Asks for the number under which an incarnation writes; asked again, it is the same.</summary>
+    /// <summary>Requests the actor ID of an incarnation. Idempotent.</summary>
     internal static byte[] Assign(uint replica, ulong incarnation)
     {
         ByteBuffer target = Begin(ControlKind.Assign);
@@ -119,7 +117,7 @@ internal static class ControlCommand
         return target.Written.ToArray();
     }
 
-    /// <summary>The end of a retired actor is to be found again.</summary>
+    /// <summary>Requests that a retired actor's end be determined again.</summary>
     internal static byte[] Reopen(uint document, ushort actor)
     {
         ByteBuffer target = Begin(ControlKind.Reopen);
@@ -145,7 +143,7 @@ internal static class ControlCommand
         Vectors.Write(target, report.Applied);
     }
 
-    /// <summary>Reads what <see cref="Write"/> wrote; what is said of lives follows, if anything is.</summary>
+    /// <summary>Reads what <see cref="Write"/> wrote. The caller reads the boots that may follow.</summary>
     internal static ControlReport ReadReport(ref ControlReader reader, int actorsMax) => new(
         reader.NextNumber(),
         (ushort)reader.Next(ushort.MaxValue),

@@ -6,37 +6,48 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>What the control group knows of one document: who has what, what is stable and closed, where retired actors
-/// end, and the operations that it has ordered.</summary>
+/// <summary>
+/// The control group's state for one document: the members' reports, the stable and closed cuts, the ends of retired
+/// actors, and the ordered operations.
+/// </summary>
 internal sealed class ControlDocument(uint number, string name)
 {
+    /// <summary>The newest report of each live actor. Retiring an actor removes its report.</summary>
     private readonly SortedDictionary<ushort, ControlReport> _reports = [];
+
+    /// <summary>One fence per retired actor, in order of retirement. Never removed.</summary>
     private readonly List<ControlFence> _fences = [];
+
+    /// <summary>The stable cuts that are not closed yet.</summary>
     private readonly OpenCuts _open = new();
 
-    /// <summary>What all members have. Goes ahead of <see cref="Cut"/> by operations that tell of cuts.</summary>
+    /// <summary>
+    /// The events that all members have reported. Never decreases. It may be ahead of <see cref="Cut"/> by events that
+    /// only announce cuts.
+    /// </summary>
     private ulong[] _stable = [];
 
-    /// <summary>Of that, what is closed.</summary>
+    /// <summary>The closed events (see <see cref="OpenCuts"/>). Always covered by <see cref="_stable"/>.</summary>
     private ulong[] _closed = [];
 
-    /// <summary>The newest operation that told of something closed, until it is known to be closed itself; else
-    /// 0.</summary>
+    /// <summary>
+    /// The sequence of the last announcement of a larger closed cut; 0 once it is announced as closed too.
+    /// </summary>
     private ulong _toldClosedBy;
 
     internal uint Number => number;
 
     internal string Name => name;
 
-    /// <summary>The newest cut.</summary>
+    /// <summary>The last announced cut.</summary>
     internal StableCut Cut { get; private set; } = StableCut.None;
 
+    /// <summary>The control events (actor 0): ordered changes and announcements of cuts.</summary>
     internal StrictOperations Strict { get; private init; } = new();
 
-    /// <summary>The newest command that was news for those who have the document; 0: none was.</summary>
+    /// <summary>The log index of the last command that produced an update for replicas; 0 if none has.</summary>
     internal ulong ChangedAt { get; private set; }
 
-    /// <summary>Retired actors, in the order in which they were.</summary>
     internal IReadOnlyList<ControlFence> Fences => _fences;
 
     /// <summary>A document of which every member has restored exactly these events.</summary>
@@ -55,11 +66,11 @@ internal sealed class ControlDocument(uint number, string name)
         ChangedAt = index;
     }
 
-    /// <summary>The newest report of an actor; null when it has not spoken.</summary>
+    /// <summary>The newest report of an actor; null if it has none or is retired.</summary>
     internal ControlReport? ReportOf(ushort actor) =>
         _reports.TryGetValue(actor, out ControlReport report) ? report : null;
 
-    /// <summary>A member tells what it has.</summary>
+    /// <summary>Records a report, unless one with the same or a later version is known.</summary>
     internal ControlReply Take(in ControlReport report)
     {
         bool isOlder = _reports.TryGetValue(report.Actor, out ControlReport before)
@@ -73,8 +84,10 @@ internal sealed class ControlDocument(uint number, string name)
         return new ControlReply(ControlVerdict.Done, report.Version);
     }
 
-    /// <summary>An actor that writes, and of which somebody has other events in the same places than a new report says;
-    /// 0: there is none. Two write under its number: before anything of that counts as stable it is retired.</summary>
+    /// <summary>
+    /// Finds a live actor whose events differ between a new report and another; 0 if none. Two writers use that ID, and
+    /// it must be retired before those events count as stable.
+    /// </summary>
     internal ushort FindCopied(in ControlReport report, ControlActors actors)
     {
         foreach (ControlReport other in _reports.Values)
@@ -92,14 +105,11 @@ internal sealed class ControlDocument(uint number, string name)
         return 0;
     }
 
-    /// <summary>The last event of the newest change that somebody ordered, 0 for none: who works out another one has
-    /// taken it.</summary>
+    /// <summary>The last sequence of the newest ordered change, or 0. The next change must be based on it.</summary>
     internal ulong LastOrder { get; private set; }
 
-    /// <summary>A change takes its place in the one order, if no other one came in between since it was worked out.
-    /// </summary>
-    /// <returns>Done with the sequence of its last event; Stale with what it has to know: it is worked out
-    /// anew.</returns>
+    /// <summary>Appends a change to the total order, unless another was ordered since it was prepared.</summary>
+    /// <returns>Done with its last sequence, or Stale with the sequence to apply before preparing it again.</returns>
     internal ControlReply Order(ulong index, OrderedChange change)
     {
         if (Vectors.At(change.Base, 0) > Strict.Last)
@@ -122,24 +132,25 @@ internal sealed class ControlDocument(uint number, string name)
         return new ControlReply(ControlVerdict.Done, LastOrder);
     }
 
-    /// <summary>Nothing that it rests on has changed, and it knows all that is stable: or something could count as
-    /// closed that it does not know. Cuts may come in between, unless they would take the dots that it names.</summary>
+    /// <summary>
+    /// Whether a change's base includes the last ordered change and all stable events; otherwise it could be concurrent
+    /// with a closed event. Cuts may intervene, unless they would shift dots that it refers to.
+    /// </summary>
     private bool IsCurrent(OrderedChange change)
     {
         ulong newest = change.NamesItself ? Strict.Last : LastOrder;
         bool isCurrent = Vectors.At(change.Base, 0) >= newest && Vectors.Covers(change.Base, _stable);
         foreach (ControlFence fence in _fences)
         {
-            // What lies beyond a retired actor's end nobody else will ever have.
+            // No other replica will ever have the events past a retired actor's end.
             isCurrent &= fence.FinalIndex == 0 || Vectors.At(change.Base, fence.Actor) <= fence.Final;
         }
 
         return isCurrent;
     }
 
-    /// <summary>An actor writes no more. What its replica has said counts no more either: it speaks again under another
-    /// number, with what it has then.</summary>
-    /// <param name="isBefore">The document is newer than the retirement: the actor has never written in it.</param>
+    /// <summary>Fences a retired actor and drops its report. Its replica reports again under a new ID.</summary>
+    /// <param name="isBefore">The actor was retired before the document existed, so its end is final at 0.</param>
     internal void Fence(ushort actor, ulong index, bool isBefore = false)
     {
         _ = _reports.Remove(actor);
@@ -148,8 +159,10 @@ internal sealed class ControlDocument(uint number, string name)
         ChangedAt = index;
     }
 
-    /// <summary>Somebody has told of more than it can give to the others: those who have a retired actor's events tell
-    /// anew what they have. Nothing rests on an end that not all have reached.</summary>
+    /// <summary>
+    /// Reopens an actor's end, because a member reported events that it cannot supply. All members then report again.
+    /// This is safe because nothing depends on an end until it is stable.
+    /// </summary>
     internal void Reopen(ulong index, ushort actor)
     {
         for (int i = 0; i < _fences.Count; i++)
@@ -161,9 +174,10 @@ internal sealed class ControlDocument(uint number, string name)
         }
     }
 
-    /// <summary>A member leaves, or has forgotten: it may have been the only one to hold the end of some retired actor,
-    /// or have given more of it to somebody who has spoken already. Those who remain tell anew what they
-    /// have.</summary>
+    /// <summary>
+    /// Reopens every end that is not stable. A member that left or lost its state may have held the only copy of an
+    /// end, or have passed more events to a member that had already reported.
+    /// </summary>
     private void ReopenFences(ulong index)
     {
         for (int i = 0; i < _fences.Count; i++)
@@ -180,11 +194,10 @@ internal sealed class ControlDocument(uint number, string name)
         return isOpen;
     }
 
-    /// <summary>Looks at what follows from the reports, after any of them or the members have changed.</summary>
-    /// <param name="index">The command that changed it.</param>
-    /// <param name="epoch">Of the members.</param>
-    /// <param name="members">Whose word is needed. No time and no silence takes anybody out: only a change of the
-    /// members does.</param>
+    /// <summary>Fixes actors' ends and advances the cuts, after a report or a membership change.</summary>
+    /// <param name="index">The log index of that command.</param>
+    /// <param name="epoch">The configuration epoch of the members.</param>
+    /// <param name="members">Each must report. No timeout excuses a member; only a membership change does.</param>
     internal void Advance(ulong index, ulong epoch, ReadOnlySpan<ControlMember> members, ControlActors actors)
     {
         if (!TryMeet(members, actors, out ulong[] minimum, out ulong seen))
@@ -197,13 +210,13 @@ internal sealed class ControlDocument(uint number, string name)
         Strict.Drop(Vectors.At(minimum, 0));
         if (!Strict.HasRoom)
         {
-            // A cut is an operation too: who has not taken the ones before holds it back.
+            // A cut is an operation too, so a member that has not applied the earlier ones blocks it.
             return;
         }
 
         if (!Vectors.Covers(minimum, _stable))
         {
-            // A member that came later may lack what was stable before it: nothing moves until it has that too.
+            // A new member may lack events that were stable before it joined. Wait until it has them.
             return;
         }
 
@@ -218,9 +231,11 @@ internal sealed class ControlDocument(uint number, string name)
         TellCut(index, epoch);
     }
 
-    /// <summary>A cut is told as an operation, so that every replica carries it out at the same place.</summary>
-    /// <remarks>Replicas act on what is closed when the operation that told it is closed itself: that takes one more
-    /// cut. What tells of nothing but such operations is not told, or the document would never rest.</remarks>
+    /// <summary>Announces a cut as a control event, so that every replica applies it at the same point.</summary>
+    /// <remarks>
+    /// Replicas fold a closed cut once its announcement is closed too, which takes one more cut. Otherwise a cut that
+    /// only adds announcements is skipped, or the document would never quiesce.
+    /// </remarks>
     private void TellCut(ulong index, ulong epoch)
     {
         bool isCloser = IsNews(_closed, Cut.Closed);
@@ -240,7 +255,7 @@ internal sealed class ControlDocument(uint number, string name)
         _toldClosedBy = isCloser ? told : isAwaited ? 0 : _toldClosedBy;
     }
 
-    /// <summary>More is known of somebody's events, cuts left out.</summary>
+    /// <summary>Whether a vector has advanced past an announced one by more than announcements of cuts.</summary>
     private bool IsNews(ReadOnlySpan<ulong> now, ReadOnlySpan<ulong> told)
     {
         bool isNews = Vectors.At(now, 0) >= LastOrder && Vectors.At(told, 0) < LastOrder;
@@ -285,8 +300,8 @@ internal sealed class ControlDocument(uint number, string name)
 
     private static void WriteLives(ByteBuffer target, ActorLives? lives) => (lives ?? new ActorLives()).Write(target);
 
-    /// <summary>Reads what <see cref="Write"/> wrote; the reader tells whether it made sense.</summary>
-    /// <param name="hasLives">False: the first version wrote it, which knew none.</param>
+    /// <summary>Reads what <see cref="Write"/> wrote. The caller must check the reader for errors.</summary>
+    /// <param name="hasLives">False for format version 1, which has no boots.</param>
     internal static ControlDocument Read(ref ControlReader reader, int actorsMax, bool hasLives)
     {
         uint number = reader.NextNumber();
@@ -321,8 +336,10 @@ internal sealed class ControlDocument(uint number, string name)
         return document;
     }
 
-    /// <summary>What all members have, the same events, and up to where all have consumed this log.</summary>
-    /// <returns>False while somebody has not spoken.</returns>
+    /// <summary>
+    /// Computes the events common to all members, and the lowest control log index they have applied.
+    /// </summary>
+    /// <returns>False if some member has no report.</returns>
     private bool TryMeet(
         ReadOnlySpan<ControlMember> members, ControlActors actors, out ulong[] minimum, out ulong seen)
     {
@@ -344,9 +361,8 @@ internal sealed class ControlDocument(uint number, string name)
         return members.Length > 0;
     }
 
-    /// <summary>What is common to the members so far and to one more.</summary>
-    /// <param name="minimum">Of those so far.</param>
-    /// <param name="first">What one of them has.</param>
+    /// <summary>Intersects the events common to the earlier members with one more report.</summary>
+    /// <param name="first">The report of any earlier member, to compare boots with.</param>
     private static ulong[] Common(ReadOnlySpan<ulong> minimum, in ControlReport first, in ControlReport report)
     {
         ulong[] common = Vectors.Minimum(minimum, report.Applied);
@@ -375,9 +391,10 @@ internal sealed class ControlDocument(uint number, string name)
         }
     }
 
-    /// <summary>Whoever has all that is stable has events beyond where some retired actor ends, too: all who had the
-    /// state without them are gone, and everybody would wait for one that nobody has. That of the first such member
-    /// counts, with all that is in it; the others take it.</summary>
+    /// <summary>
+    /// Breaks a deadlock: if every member that has all stable events also has orphaned ones, all would wait for a clean
+    /// state that no longer exists. Moves the ends so that the first such member's whole state counts.
+    /// </summary>
     private void SettleStrayed(ulong index, ReadOnlySpan<ControlMember> members, ControlActors actors)
     {
         ControlReport? kept = null;
@@ -404,7 +421,7 @@ internal sealed class ControlDocument(uint number, string name)
         }
     }
 
-    /// <summary>All ends are known, so whoever speaks has heard of them; and this goes beyond one.</summary>
+    /// <summary>Whether all ends are final and a report has events that do not count towards one of them.</summary>
     private bool IsBeyondEnds(in ControlReport report)
     {
         bool isBeyond = false;
@@ -434,7 +451,7 @@ internal sealed class ControlDocument(uint number, string name)
         return true;
     }
 
-    /// <summary>What every live actor had written when it reported, and the control group by now.</summary>
+    /// <summary>Each live actor's last sequence when it reported, and the control group's current one.</summary>
     private ulong[] Written()
     {
         ulong[] written = new ulong[_reports.Count == 0 ? 1 : LastActor() + 1];

@@ -2,21 +2,18 @@ namespace CoreEngine.Protocol.Crdt.Control;
 
 /// <summary>The end of a retired actor in one document.</summary>
 /// <remarks>
-/// From the command that retired it on every member stands still at what it has of the actor, and says so in its
-/// reports. When all have, the largest is the final sequence: some member has everything up to it and can give it to
-/// the others, and nobody has taken anything beyond it. What its writer had besides, and did not tell of, it writes
-/// again under its next number.
+/// Once a member learns of the retirement, it accepts no more of the actor's events and reports what it has. When all
+/// have reported, the highest sequence is final: some member can supply everything up to it, and none has accepted
+/// more. The actor's replica reapplies any unreported changes under its next ID.
 /// </remarks>
-/// <param name="Actor">Its number.</param>
-/// <param name="Index">The command from which on members stand still.</param>
+/// <param name="Index">The log index from which members accept no more events.</param>
 /// <param name="Final">The last sequence that counts, once <paramref name="FinalIndex"/> is not 0.</param>
-/// <param name="FinalIndex">The command that made it known; 0: it is not.</param>
-/// <param name="Lives">Where two have written under the number: whose events count, also when the end is looked for
-/// again. Null: nobody remembers.</param>
+/// <param name="FinalIndex">The log index at which the end became final; 0 if it is not.</param>
+/// <param name="Lives">The boots that count if two writers used the ID; null if unknown. Survives reopening.</param>
 internal readonly record struct ControlFence(
     ushort Actor, ulong Index, ulong Final = 0, ulong FinalIndex = 0, ActorLives? Lives = null)
 {
-    /// <summary>Of what a member has of the actor, what counts.</summary>
+    /// <summary>The last sequence of the actor in a report that counts towards this end.</summary>
     internal ulong CountedOf(in ControlReport report)
     {
         ulong counted = ulong.Min(Vectors.At(report.Applied, Actor), Final);

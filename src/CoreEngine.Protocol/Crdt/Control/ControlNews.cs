@@ -5,35 +5,42 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>What a document must learn from the control group.</summary>
+/// <summary>The type of an update from the control group to a document.</summary>
 internal enum NewsKind : byte
 {
-    /// <summary>Events of actor 0, taken when those before and what they depend on are there. What all members
-    /// had once is not told again: who begins anew gets it from them, like any event.</summary>
+    /// <summary>
+    /// Control events (actor 0), applied in causal order. Once all members have had them they are not sent again, and a
+    /// replica that starts empty gets them from its peers.
+    /// </summary>
     Strict = 1,
 
-    /// <summary>Nothing more is taken of an actor than is there, until its final sequence is known. May come again,
-    /// when who had the end is gone: then the sequence that was told before does not count.</summary>
+    /// <summary>
+    /// Accept no more events of an actor until its end is final. A repeated fence cancels an earlier final end, for
+    /// example because its only holder is gone.
+    /// </summary>
     Fence,
 
-    /// <summary>An actor's final sequence: up to it everything is taken, beyond it nothing. Who has more was away
-    /// while it was removed: it begins the document anew, and writes again what it wants to keep.</summary>
+    /// <summary>
+    /// An actor's final sequence: events up to it are accepted, later ones are not. A replica that has more replaces
+    /// its state and reapplies its own changes.
+    /// </summary>
     Final,
 
-    /// <summary>The same, and in which lives it has written: where an older copy wrote too, its events do not
-    /// count.</summary>
+    /// <summary>Like <see cref="Final"/>, plus the boots that count, which exclude those of an older copy.</summary>
     Settled,
 }
 
 /// <summary>
-/// The news for one document since a place in the control group's log, as bytes that its replica puts into the
-/// document's own log: so each item is taken in once, in order, whatever restarts.
+/// Encodes a document's control updates after a log index. The replica appends them to the document's local log, so
+/// each is applied once and in order, across restarts.
 /// </summary>
-/// <remarks>Form: <c>since | through | orders | item ...</c>, an item its kind and its fields. Who has consumed up to
-/// another place than <c>since</c> passes the whole over and asks again from its own.</remarks>
+/// <remarks>
+/// Format: <c>since | through | last control sequence | item ...</c>; an item is its kind and fields. A replica whose
+/// position is not <c>since</c> ignores the batch and requests one from its own position.
+/// </remarks>
 internal static class ControlNews
 {
-    /// <summary>Bytes of news that one command of a document's log takes in.</summary>
+    /// <summary>The size limit of the updates in one command of a document's log.</summary>
     internal const int BytesMax = 64 * 1024;
 
     private readonly record struct Item(ulong Index, NewsKind Kind, int Place) : IComparable<Item>
@@ -41,14 +48,14 @@ internal static class ControlNews
         public int CompareTo(Item other) => (Index, Kind, Place).CompareTo((other.Index, other.Kind, other.Place));
     }
 
-    /// <summary>Gathers what is new.</summary>
-    /// <param name="document">The document.</param>
-    /// <param name="since">The place up to which its replica has consumed the news; 0 from the beginning.</param>
-    /// <param name="index">The newest command of the control group's log.</param>
-    /// <param name="bytesMax">More are left for the next time, but what one command brought is never cut.</param>
-    /// <param name="wanted">A place that the replica must have consumed, such as that of its number: it is told that
-    /// nothing is new up to there.</param>
-    /// <returns>Null when nothing is new.</returns>
+    /// <summary>Encodes the next batch of updates; null if there are none.</summary>
+    /// <param name="since">The control log index up to which the replica has applied updates.</param>
+    /// <param name="index">The last applied index of the control group's log.</param>
+    /// <param name="bytesMax">A soft limit: the updates from one command are never split.</param>
+    /// <param name="wanted">
+    /// An index that the replica must reach, such as that of its ID's assignment. An empty batch is returned if
+    /// necessary.
+    /// </param>
     internal static byte[]? Since(
         ControlDocument document, ulong since, ulong index, int bytesMax, ulong wanted = 0)
     {
@@ -138,7 +145,7 @@ internal static class ControlNews
     }
 }
 
-/// <summary>Reads what <see cref="ControlNews.Since"/> gathered, item by item.</summary>
+/// <summary>Reads a batch from <see cref="ControlNews.Since"/>, item by item.</summary>
 internal ref struct ControlNewsReader
 {
     private ControlReader _reader;
@@ -152,44 +159,41 @@ internal ref struct ControlNewsReader
         Orders = _reader.Next(Dot.SequenceMax);
     }
 
-    /// <summary>Who has consumed up to here may take the news in.</summary>
+    /// <summary>The position that a replica must have to apply the batch.</summary>
     internal ulong Since { get; }
 
-    /// <summary>Up to here they are consumed afterwards.</summary>
+    /// <summary>The replica's position afterwards.</summary>
     internal ulong Through { get; }
 
-    /// <summary>The newest event of actor 0 there is. Who begins the document, or begins it anew, writes nothing
-    /// before it has applied those that there were when it got its number: with them it has all that was
-    /// stable.</summary>
+    /// <summary>The last sequence of actor 0 when the batch was made.</summary>
     internal ulong Orders { get; }
 
-    /// <summary>False once the bytes made no sense.</summary>
     internal readonly bool IsSound => _reader.IsSound;
 
     internal NewsKind Kind { get; private set; }
 
-    /// <summary>Of Fence, Final and Settled.</summary>
+    /// <summary>For Fence, Final and Settled: the retired actor.</summary>
     internal ushort Actor { get; private set; }
 
-    /// <summary>Of Strict: the first event's; of Final and Settled: the final one.</summary>
+    /// <summary>For Strict: the first sequence. For Final and Settled: the final one.</summary>
     internal ulong Sequence { get; private set; }
 
-    /// <summary>Of Settled: who wrote what counts.</summary>
+    /// <summary>For Settled: the boots that count.</summary>
     internal ActorLives? Lives { get; private set; }
 
-    /// <summary>Of Strict: how many events.</summary>
+    /// <summary>For Strict: the number of events.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>Of Strict: no hybrid clock in them is later.</summary>
+    /// <summary>For Strict: an upper bound on their timestamps.</summary>
     internal ulong Stamp { get; private set; }
 
-    /// <summary>Of Strict: what it comes after.</summary>
+    /// <summary>For Strict: their causal dependencies.</summary>
     internal ulong[] Vector { get; private set; }
 
-    /// <summary>Of Strict, each behind its length; valid while the bytes are.</summary>
+    /// <summary>For Strict: the length-prefixed events, pointing into the batch.</summary>
     internal ReadOnlySpan<byte> Events { get; private set; }
 
-    /// <summary>Every item makes sense.</summary>
+    /// <summary>Whether every item of a batch is well formed.</summary>
     internal static bool IsWhole(ReadOnlySpan<byte> news)
     {
         var reader = new ControlNewsReader(news);
@@ -202,8 +206,7 @@ internal ref struct ControlNewsReader
         return reader.IsSound;
     }
 
-    /// <summary>Goes to the next item.</summary>
-    /// <returns>False at the end, and where the bytes make no sense.</returns>
+    /// <returns>False at the end, or if the item is malformed.</returns>
     internal bool MoveNext()
     {
         if (_reader.IsComplete || !_reader.IsSound)

@@ -4,18 +4,20 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>Reads the fields of the control group's commands, news and snapshots. Bytes from outside: the first that
-/// makes no sense makes all that follows 0, and <see cref="IsSound"/> false.</summary>
+/// <summary>
+/// Reads the fields of control commands, updates and snapshots. After the first malformed field, <see cref="IsSound"/>
+/// is false and every read returns 0 or nothing.
+/// </summary>
 internal ref struct ControlReader(ReadOnlySpan<byte> source)
 {
     private ByteReader _reader = new(source);
 
     internal bool IsSound { get; private set; } = true;
 
-    /// <summary>All was read, and made sense.</summary>
+    /// <summary>Whether all bytes were read without an error.</summary>
     internal readonly bool IsComplete => IsSound && _reader.IsAtEnd;
 
-    /// <summary>What was read makes no sense to who reads it.</summary>
+    /// <summary>Marks the input as malformed.</summary>
     internal void Fail() => IsSound = false;
 
     internal ulong Next(ulong max = ulong.MaxValue)
@@ -34,7 +36,6 @@ internal ref struct ControlReader(ReadOnlySpan<byte> source)
         return IsSound ? bytes : default;
     }
 
-    /// <summary>Who wrote under which number.</summary>
     internal ActorLives NextLives()
     {
         var lives = new ActorLives();
@@ -42,8 +43,7 @@ internal ref struct ControlReader(ReadOnlySpan<byte> source)
         return lives;
     }
 
-    /// <summary>Numbers by actor, at most so many; without a zero at the end, so that equal ones are equal
-    /// bytes.</summary>
+    /// <summary>Reads sequences by actor. Rejects a trailing zero, so that the encoding is canonical.</summary>
     internal ulong[] NextVector(int lengthMax)
     {
         int length = 0;

@@ -3,47 +3,47 @@ using System.Buffers.Binary;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>What became of a command of the control group.</summary>
+/// <summary>The outcome of a command to the control group.</summary>
 internal enum ControlVerdict : byte
 {
     /// <summary>No reply.</summary>
     None = 0,
 
-    /// <summary>It holds, now or since earlier.</summary>
+    /// <summary>The command took effect, now or earlier.</summary>
     Done,
 
-    /// <summary>The bytes make no sense, or name what there is not.</summary>
+    /// <summary>The command is invalid or refers to something that does not exist.</summary>
     Malformed,
 
-    /// <summary>The replica is no member, as far as this log has been told.</summary>
+    /// <summary>The replica is not in the last configuration recorded in this log.</summary>
     NotMember,
 
-    /// <summary>The actor, or the replica's incarnation, was retired: another one is needed.</summary>
+    /// <summary>The actor was retired. The replica needs a new ID, under a new incarnation.</summary>
     Fenced,
 
-    /// <summary>No room; the value is the limit.</summary>
+    /// <summary>A limit was reached; the value is the limit.</summary>
     Full,
 
     /// <summary>The document is not registered.</summary>
     UnknownDocument,
 
-    /// <summary>Another document has the number.</summary>
+    /// <summary>The document ID is registered under another name.</summary>
     NameTaken,
 
-    /// <summary>Something newer is known.</summary>
+    /// <summary>The command is based on outdated state.</summary>
     Stale,
 
-    /// <summary>A hybrid clock in it is further in the future than clocks may differ.</summary>
+    /// <summary>A timestamp is further in the future than the allowed clock drift.</summary>
     FutureStamp,
 
-    /// <summary>The replica has taken more orders than this group knows to have given; the value is the last one that
-    /// it knows.</summary>
+    /// <summary>
+    /// The replica has applied more control events than the group knows; the value is the group's last.
+    /// </summary>
     Forgotten,
 }
 
-/// <summary>The control machine's reply.</summary>
-/// <param name="Verdict">What became of the command.</param>
-/// <param name="Value">The number that was given, or the limit that was met.</param>
+/// <summary>The control group's reply to a command.</summary>
+/// <param name="Value">Depends on the command and verdict: for example the assigned ID or the limit reached.</param>
 internal readonly record struct ControlReply(ControlVerdict Verdict, ulong Value = 0)
 {
     /// <summary><c>u8 verdict | u64 value</c>, little endian.</summary>

@@ -8,39 +8,43 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Control;
 
 /// <summary>
-/// What the documents of an engine need an order for: who writes under which number, who counts for stability, what is
-/// stable, and operations that all must take in one order.
+/// The control group's state machine. It decides what documents need consensus for: actor IDs, the members that count
+/// for stability, stable cuts and totally ordered operations.
 /// </summary>
 /// <remarks>
-/// Plain state behind the log of the control group: the same commands give the same state, byte for byte. No clock:
-/// who is silent holds the cuts back until the members change. A member writes and speaks under one actor at a time.
-/// What the replicas owe: who begins a document, or begins it anew, asks for a number under a new incarnation first,
-/// consumes the news up to that command before it takes any event, and has the newest cut before it writes one.
+/// Deterministic: the same commands give the same state, byte for byte. There are no timeouts, so a silent member
+/// blocks cuts until it is removed. A member writes and reports under one actor at a time. A replica that starts a
+/// document from empty state must first request an ID under a new incarnation, apply the updates up to that command
+/// before it accepts any event, and have the newest cut before it writes one.
 /// </remarks>
 internal sealed class ControlState
 {
-    /// <summary>Documents at a time.</summary>
     internal const int DocumentsMax = 16 * 1024;
 
-    /// <summary>Before this one nobody told of lives.</summary>
+    /// <summary>The snapshot format. Version 1 has no boots.</summary>
     private const ulong Version = 2;
 
+    /// <summary>The registered documents by ID, sorted so that snapshots are canonical. Never removed.</summary>
     private readonly SortedDictionary<uint, ControlDocument> _documents = [];
+
+    /// <summary>An index from name to document ID, derived from <see cref="_documents"/>.</summary>
     private readonly Dictionary<string, uint> _numbers = new(StringComparer.Ordinal);
+
+    /// <summary>The members at <see cref="Epoch"/>, in ascending order of replica ID.</summary>
     private ControlMember[] _members = [];
 
-    /// <summary>The newest command taken in.</summary>
+    /// <summary>The log index of the last applied command.</summary>
     internal ulong Index { get; private set; }
 
-    /// <summary>Equal on all replicas at equal index: of every command and what became of it.</summary>
+    /// <summary>A running hash of every command and its reply. Equal on all replicas at the same index.</summary>
     internal ulong Digest { get; private set; } = 0xCBF29CE484222325;
 
-    /// <summary>The configuration whose members count; 0 before the first was told.</summary>
+    /// <summary>The epoch of the last recorded configuration; 0 before the first. Never decreases.</summary>
     internal ulong Epoch { get; private set; }
 
-    /// <summary>Whose word is needed, by replica.</summary>
     internal ReadOnlySpan<ControlMember> Members => _members;
 
+    /// <summary>The actors, shared by all documents. Every live actor belongs to a current member.</summary>
     internal ControlActors Actors { get; } = new();
 
     internal int Documents => _documents.Count;
@@ -65,15 +69,14 @@ internal sealed class ControlState
         return state;
     }
 
-    /// <summary>Null when it is not registered.</summary>
     internal ControlDocument? Find(uint document) => _documents.GetValueOrDefault(document);
 
     /// <summary>The ID of a document with this name; 0 if there is none. Commands must not depend on it: older logs
     /// can register one name twice.</summary>
     internal uint NumberOf(string name) => _numbers.GetValueOrDefault(name);
 
-    /// <summary>Takes in a command. One that makes no sense changes nothing.</summary>
-    /// <param name="stamp">The hybrid clock with which the log has recorded it.</param>
+    /// <summary>Applies a command. A malformed one changes only the index and the digest.</summary>
+    /// <param name="stamp">The command's HLC timestamp in the log.</param>
     internal ControlReply Apply(ulong index, ReadOnlySpan<byte> command, ulong stamp = ulong.MaxValue)
     {
         Invariant.Holds(index > Index);
@@ -144,8 +147,10 @@ internal sealed class ControlState
         return isSound && reader.IsComplete;
     }
 
-    /// <summary>Another configuration is committed. The leader or any member tells it, from its own log: who is a
-    /// member at an epoch is the same everywhere, and an older epoch changes nothing.</summary>
+    /// <summary>
+    /// Records a committed configuration. Any member may propose it from its own log, because an epoch has the same
+    /// members everywhere and an older epoch is ignored.
+    /// </summary>
     private ControlReply SetMembers(ref ControlReader reader)
     {
         ulong epoch = reader.Next();
@@ -307,7 +312,7 @@ internal sealed class ControlState
             return new ControlReply(ControlVerdict.Malformed);
         }
 
-        // One wrong clock must not win every register for years: nobody could refuse the change later.
+        // Replicas cannot refuse an ordered change, so stop a wrong clock here from winning registers for years.
         ulong latestMs = HybridClock.MillisecondsOf(stamp) + (HybridClock.DriftNsDefault / 1_000_000);
         if (HybridClock.MillisecondsOf(change.Stamp) > latestMs)
         {
@@ -357,7 +362,7 @@ internal sealed class ControlState
     private void Note(ulong first, ulong second) =>
         Digest = unchecked((((Digest ^ first) * 0x100000001B3) ^ second) * 0x9E3779B97F4A7C15);
 
-    /// <summary>Members by rising number.</summary>
+    /// <summary>Reads the members, whose IDs must ascend.</summary>
     private static bool TryReadMembers(ref ControlReader reader, out ControlMember[] members)
     {
         int count = (int)reader.Next(Limits.ReplicasMax);

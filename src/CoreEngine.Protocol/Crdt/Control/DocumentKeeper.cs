@@ -5,43 +5,80 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Control;
 
 /// <summary>
-/// Carries word between a document and the control group: under which number this replica writes, what it has on its
-/// medium, and what the group has ordered.
+/// A document's client of the control group. Obtains the actor ID, reports what is on disk, and feeds control updates
+/// into the document's local log.
 /// </summary>
 /// <remarks>
-/// A part of the document's turn. The document goes on without it, also for as long as there is no majority; only the
-/// first number needs one. Each step may be repeated: what is taken in twice counts once.
+/// Runs within the document's turn. The document keeps working while the control group has no majority; only getting an
+/// actor ID needs one. Every step is idempotent.
 /// </remarks>
 internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
 {
     private readonly ByteBuffer _command = new(256);
+
+    /// <summary>The kind of the last request. At most one is in flight.</summary>
     private ControlKind _asked;
+
+    /// <summary>The number of ID requests answered with a retired ID. Selects the incarnation for the next.</summary>
     private int _numbersTried;
+
+    /// <summary>An actor ID that is assigned but whose boot is not proposed yet; 0 if there is none.</summary>
     private ulong _given;
+
+    /// <summary>The control log index of the last assignment. Updates must be applied up to it first.</summary>
     private ulong _givenAt;
+
+    /// <summary>True once <see cref="_given"/> was checked for reports from an earlier copy of the document.</summary>
     private bool _isVetted;
+
+    /// <summary>
+    /// True from a successful registration, which the local control state may lack, to the next boot.
+    /// </summary>
     private bool _isRegistered;
+
+    /// <summary>True once this instance has proposed a boot. Never reset.</summary>
     private bool _hasBegun;
+
+    /// <summary>The local log index of the last proposed boot; 0 if there is none.</summary>
     private ulong _beginsAt;
+
+    /// <summary>True once a reply to a report did not show this copy to be outdated. Never reset.</summary>
     private bool _isNewest;
+
+    /// <summary>True once a reply showed that this actor had reported a later version than this copy has.</summary>
     private bool _isOlder;
+
+    /// <summary>When to stop waiting for the control group and start writing; 0 until the wait begins.</summary>
     private long _beginAtNs;
+
+    // The actors to retire and whose end to reopen; 0 if none. Each is cleared by its reply.
     private int _toRetire;
     private int _toReopen;
+
+    // The versions of the last acknowledged report (0 after an assignment) and of the last one sent.
     private ulong _reported;
     private ulong _toldVersion;
+
+    /// <summary>The earliest time for the next report.</summary>
     private long _reportAtNs;
+
+    // The position from which updates were last proposed, and when to retry; MaxValue if there were none.
     private ulong _newsSince = ulong.MaxValue;
     private long _newsAgainNs = long.MaxValue;
+
+    // While reapplying: the queue length at the last proposal (else 0), Lost at the start, and when to retry.
     private int _returningAsked;
     private long _lostBefore;
     private long _returnAgainNs;
+
+    /// <summary>True once the warning that the control group lost its state was logged.</summary>
     private bool _hasForgotten;
 
-    /// <summary>The actor ID that it took up without asking; 0 if it did not.</summary>
+    /// <summary>
+    /// The actor ID that was adopted without an assignment (see <see cref="OfflineStart"/>); 0 if none.
+    /// </summary>
     private ushort _assumed;
 
-    /// <summary>This replica may write.</summary>
     internal bool MayWrite => _hasBegun && State.Actor != 0 && !IsEnding;
 
     /// <summary>As of the last turn, the actor ID is retired and its last event is not agreed yet, which takes a
@@ -51,39 +88,39 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// <summary>It needs nothing from the control group except updates for its own document.</summary>
     internal bool IsIdle => MayWrite && !port.IsAsking;
 
-    /// <summary>Why it never will, for people; null while it may.</summary>
+    /// <summary>The message that says why the document can never open; null if it can.</summary>
     internal string? Refusal { get; private set; }
 
-    /// <summary>When it wants to turn next. Monotonic nanoseconds.</summary>
+    /// <summary>When the next turn is due, in monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; }
 
-    /// <summary>Its number stands in the document's own log, and is not applied yet: on a slow medium that takes longer
-    /// than the control group needs to answer.</summary>
+    /// <summary>Whether a boot is proposed but not applied. On a slow disk, control replies can overtake it.</summary>
     private bool IsBeginning => port.Applied < _beginsAt;
 
     private string Label => DocumentLabel.Of(options.Document, options.Name);
 
     private DocumentState State => port.State;
 
-    /// <summary>The number was retired, wherever it ends.</summary>
+    /// <summary>Whether the actor is retired, even if its end is not final yet.</summary>
     private bool IsEnding => State.Ends.ContainsKey(State.Actor);
 
     private ControlState Control => port.Control;
 
-    /// <summary>Two write under one number: it is retired, and whoever wrote under it gets another one.</summary>
+    /// <summary>Requests the retirement of an ID that two writers use. Its writers then get new IDs.</summary>
     internal void Retire(int actor) => _toRetire = State.Ends.ContainsKey(actor) ? _toRetire : actor;
 
-    /// <summary>The state of others is to take the place of this one, and lacks events of a retired actor that are here
-    /// and count: since this replica has told of them, perhaps.</summary>
+    /// <summary>
+    /// Requests that a retired actor's end be reopened if this replica reported events of it that are not stable.
+    /// Called when the state that should replace this one lacks those events.
+    /// </summary>
     internal void Reopen(int actor)
     {
-        // As the group has it: what an earlier life of this process told counts too.
+        // Use the control group's record, which includes reports from before a restart.
         ControlReport? told = Control.Find(options.Document)?.ReportOf(Control.Actors.LiveOf(options.Replica));
         bool isTold = Vectors.At(told?.Applied, actor) > State.Stable[actor];
         _toReopen = isTold && State.Ends.ContainsKey(actor) ? actor : _toReopen;
     }
 
-    /// <summary>Its part of a turn.</summary>
     internal void Turn()
     {
         if (port.TryTakeAnswer(out ControlReply reply, out ulong index))
@@ -95,7 +132,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         Vet();
         if (State.HasStrayed && MayWrite)
         {
-            // The state of others is to take the place of this one, and with it what was written under this number.
+            // A peer's state must replace this one, so the actor that wrote into it must be retired.
             _toRetire = State.Actor;
         }
 
@@ -110,12 +147,12 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         DeadlineNs = long.Min(port.IsAsking ? port.AnswerByNs : DueNs(), _newsAgainNs);
     }
 
-    /// <summary>Looks at a number that was given, before anything is said or written under it.</summary>
+    /// <summary>Checks a newly assigned ID before anything is reported or written under it.</summary>
     private void Vet()
     {
         if (State.Ends.ContainsKey((int)_given))
         {
-            // Retired before it was taken up: another one is asked for.
+            // The ID was retired before it was used, so request another.
             _given = 0;
         }
 
@@ -127,13 +164,12 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         _isVetted = true;
         if (Control.Find(options.Document)?.ReportOf((ushort)_given) is not null)
         {
-            // The document here was lost, and others may have more than it had said: nothing is written twice under one
-            // number.
+            // The local document was lost, and peers may have more events than it reported. Never reuse a dot.
             (_toRetire, _given) = ((int)_given, 0);
         }
     }
 
-    /// <summary>When there is something to ask or to begin, though nothing happens.</summary>
+    /// <summary>When the next request or boot is due if nothing else wakes the document.</summary>
     private long DueNs()
     {
         if (MayWrite)
@@ -142,17 +178,17 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             return State.Returning.Count == 0 ? reportAtNs : long.Min(reportAtNs, _returnAgainNs);
         }
 
-        // What is missing wakes the document when it comes; that its log has room again does not.
+        // Poll, because nothing wakes the document when its log has space again.
         return Refusal is null ? port.Now + options.HeartbeatNs : long.MaxValue;
     }
 
-    /// <summary>It has a number from an earlier life, and asks before it writes under it whether it has told of more
-    /// than it has now: then its directory is an older copy, and whatever it wrote would be there twice. The answer
-    /// takes a majority of the control group; without one the document does not wait for long.</summary>
+    /// <summary>
+    /// Whether a stored actor ID awaits its first report, which detects an older copy of the directory that would reuse
+    /// dots. The reply needs a majority, so the document waits for it only briefly.
+    /// </summary>
     private bool IsStarting => !_hasBegun && !_isNewest && !_isOlder && State.Actor != 0 && !IsEnding;
 
-    /// <summary>No report has been answered since the start. The answer counts even if writing began without it.
-    /// </summary>
+    /// <summary>No report was answered since the start. The reply counts even if writing began without it.</summary>
     private bool IsUnchecked => !_isNewest && !_isOlder && _given == 0 && State.Actor != 0 && !IsEnding;
 
     private bool NeedsRegistration => (NeedsNumber || (options.IsReserved && State.Seen == 0)) && !IsRegistered;
@@ -161,7 +197,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
 
     private bool NeedsNumber => (State.Actor == 0 || IsEnding) && _toRetire == 0 && !IsBeginning;
 
-    /// <summary>What is missing most, if anything is.</summary>
+    /// <summary>Sends the most urgent request, if any.</summary>
     private void Ask()
     {
         if (NeedsRegistration)
@@ -175,7 +211,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
         else if (NeedsNumber && _given == 0)
         {
-            // A number that was retired is never given again: another incarnation asks for another one.
+            // A retired ID is never reassigned, so each attempt uses another incarnation.
             ulong incarnation = OfflineStart.IncarnationOf(options, _numbersTried);
             Ask(ControlKind.Assign, ControlCommand.Assign(options.Replica, incarnation));
         }
@@ -196,8 +232,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         port.Ask(command);
     }
 
-    /// <summary>Under a new number it speaks before it writes: where its old one ends is known when all have said what
-    /// they have of it.</summary>
+    /// <summary>
+    /// Sends a report. A new ID reports before it writes, because the old ID's end needs every report.
+    /// </summary>
     private void Report()
     {
         ulong last = State.Vector[_given != 0 ? (int)_given : State.Actor];
@@ -277,7 +314,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             reply.Verdict is ControlVerdict.Forgotten or ControlVerdict.UnknownDocument or ControlVerdict.Malformed;
         if (isForgotten)
         {
-            // It has given the number and registered the document, and does not know them any more; or their order.
+            // The control group has lost the actor, the document or some of its own events.
             TellForgotten(reply.Verdict == ControlVerdict.Forgotten ? reply.Value : 0);
         }
 
@@ -295,7 +332,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         _ => null,
     };
 
-    /// <summary>More of the control group's members have lost what they knew than it can do without.</summary>
+    /// <summary>Warns once that too many members of the control group have lost their state.</summary>
     private void TellForgotten(ulong known)
     {
         if (!_hasForgotten)
@@ -309,8 +346,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
-    /// <summary>Takes up the number: a new one only when the document shows all that was stable when it was given, so
-    /// that nothing closed is ever contradicted.</summary>
+    /// <summary>
+    /// Proposes a boot. A new ID first waits for all stable events, so it writes nothing concurrent with a closed cut.
+    /// </summary>
     private void Begin()
     {
         int actor = State.Actor;
@@ -322,7 +360,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
 
         if (State.IsReplaceable)
         {
-            // Nobody would take what this state has more than others: theirs comes first.
+            // Peers would reject this state's orphaned events, so it must be replaced first.
             return;
         }
 
@@ -335,7 +373,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             return;
         }
 
-        // Another one at each start of the process: two writers under one number are told apart by it.
+        // The boot ID differs for each process start, which distinguishes two writers with one actor ID.
         ulong life = ((ulong)options.Life << 32) | 1;
         _command.Clear();
         DocumentLog.WriteBegin(_command, actor, life + (ulong)actor);
@@ -348,8 +386,10 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
-    /// <summary>Goes on under the stored actor ID, or starts under the replica's, if it is known that this replica has
-    /// all that it ever told of or nobody is there who could say.</summary>
+    /// <summary>
+    /// Resumes the stored actor ID if this copy is known to be current or the control group is unreachable. In the
+    /// latter case, a document without an ID may adopt the replica's.
+    /// </summary>
     private bool TryBeginUnasked(ref int actor)
     {
         if (_hasBegun || IsEnding)
@@ -371,8 +411,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         return actor != 0;
     }
 
-    /// <summary>What nobody took from here, since the number was retired before, is written again under the new one.
-    /// </summary>
+    /// <summary>Proposes reapplying orphaned transactions under the new actor ID.</summary>
     private void ReturnEdits()
     {
         int left = State.Returning.Count;
@@ -411,8 +450,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
-    /// <summary>What only this replica has was written under a number that others have ended before, and is more than
-    /// is kept to be written again: nobody will ever take it, and going on would keep two states.</summary>
+    /// <summary>
+    /// Stops the document, because orphaned changes cannot all be reapplied and replicas would diverge.
+    /// </summary>
     private void StopWithLostEdits(int actor)
     {
         ulong lost = State.Vector[actor] - State.CountedOf(actor);
@@ -430,7 +470,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             && State.Vector[0] >= document.Strict.Last && Vectors.Covers(State.Vector.Sequences, document.Cut.Vector);
     }
 
-    /// <summary>What the control group has ordered since the last time goes into the document's own log.</summary>
+    /// <summary>Proposes new control updates to the document's local log.</summary>
     private void TakeNews()
     {
         ulong seen = State.Seen;
@@ -449,7 +489,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             _command.Byte((byte)DocumentCommand.News);
             _command.Raw(news);
 
-            // Until it is applied it is not proposed again, but for one that was refused: something was missing.
+            // Propose again only once this batch is applied or after a delay, in case it was refused.
             _ = port.TryPropose(_command.Written);
             _newsSince = seen;
             _newsAgainNs = port.Now + options.HeartbeatNs;

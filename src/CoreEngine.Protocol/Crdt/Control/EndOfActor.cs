@@ -2,16 +2,16 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>Finds where a retired actor ends, from what the members say to have of it.</summary>
+/// <summary>Determines a retired actor's final end from the members' reports.</summary>
 /// <remarks>
-/// Some members may have other events of it than others, in the same places: an older copy of its directory has written
-/// on, and nobody could tell it. The copy still has the operations behind its events, and carries them out again under
-/// another number; those of the other writer are gone with its directory. So that one's events count.
+/// Members may have different events at the same sequences if an older copy of the actor's directory kept writing. The
+/// copy still has its operations and reapplies them under a new ID, while the original writer's were lost with its
+/// directory. So the original writer's events count.
 /// </remarks>
 internal static class EndOfActor
 {
-    /// <param name="writer">Who wrote what is still with the actor's replica, if that one has spoken.</param>
-    /// <returns>The fence with the end in it, told by the given command.</returns>
+    /// <param name="writer">The boots that the actor's replica now reports; null if it has no report.</param>
+    /// <returns>The fence, final as of <paramref name="index"/>.</returns>
     internal static ControlFence Find(
         in ControlFence fence,
         IReadOnlyCollection<ControlReport> reports,
@@ -28,7 +28,7 @@ internal static class EndOfActor
         return At(fence, best, ulong.Max(stable, Vectors.At(best.Applied, fence.Actor)), index);
     }
 
-    /// <summary>The actor ends with what one member has of it.</summary>
+    /// <summary>Makes a fence final, with the boots from one member's report.</summary>
     internal static ControlFence At(in ControlFence fence, in ControlReport report, ulong final, ulong index)
     {
         ActorLives? lives = null;
@@ -41,9 +41,10 @@ internal static class EndOfActor
         return fence with { Final = final, FinalIndex = index, Lives = lives };
     }
 
-    /// <summary>The first history of the actor is to count rather than the second: it goes further; or where they part,
-    /// it is the one that was told before, or not the one that can be written again; or its life is the older
-    /// one.</summary>
+    /// <summary>
+    /// Whether a report's history of the actor beats the best so far. Without a fork, the longer wins. At a fork,
+    /// prefer the branch chosen before, then the one that cannot be reapplied, then the older boot.
+    /// </summary>
     private static bool IsBetter(
         in ControlReport report, in ControlReport best, in ControlFence fence, ActorLives? writer)
     {

@@ -2,16 +2,12 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>What a <see cref="DocumentKeeper"/> is told once.</summary>
-/// <param name="Document">The document's number.</param>
-/// <param name="Name">Its name.</param>
-/// <param name="Replica">This replica's number.</param>
-/// <param name="Incarnation">Another one whenever the document begins anew here: who has lost its state gets another
-/// number.</param>
-/// <param name="Life">Random at each start of the process.</param>
-/// <param name="ReportNs">The pause between two reports.</param>
-/// <param name="HeartbeatNs">The pause before something that did not work is tried again.</param>
-/// <param name="ElectionMaxNs">Longer than a group with a majority is without a leader, mostly.</param>
+/// <summary>The settings of a <see cref="DocumentKeeper"/>.</summary>
+/// <param name="Incarnation">Changes whenever the document is reset here, so that it gets a new actor ID.</param>
+/// <param name="Life">The boot ID, random for each process start.</param>
+/// <param name="ReportNs">The minimum time between reports.</param>
+/// <param name="HeartbeatNs">The retry delay.</param>
+/// <param name="ElectionMaxNs">The time within which a group with a majority usually elects a leader.</param>
 internal sealed record KeeperOptions(
     uint Document,
     string Name,
@@ -29,48 +25,46 @@ internal sealed record KeeperOptions(
     internal bool WasDiscarded { get; init; }
 }
 
-/// <summary>What a <see cref="DocumentKeeper"/> needs of the replica that it is a part of. Called within its turn.
-/// </summary>
+/// <summary>The services that a <see cref="DocumentKeeper"/> needs from its replica. Called within its turn.</summary>
 internal interface IKeeperPort
 {
     /// <summary>Time of the turn, monotonic nanoseconds.</summary>
     long Now { get; }
 
-    /// <summary>The document.</summary>
     DocumentState State { get; }
 
-    /// <summary>The control group, as far as this replica has heard it.</summary>
+    /// <summary>The control group's state, as far as this replica has applied it.</summary>
     ControlState Control { get; }
 
-    /// <summary>The last command that was put into the document's own log.</summary>
+    /// <summary>The last appended index of the document's local log.</summary>
     ulong Appended { get; }
 
-    /// <summary>The last one that the document has carried out.</summary>
+    /// <summary>The last applied index of the document's local log.</summary>
     ulong Applied { get; }
 
-    /// <summary>A question is open: there is one at a time.</summary>
+    /// <summary>Whether a request is in flight. There is at most one.</summary>
     bool IsAsking { get; }
 
-    /// <summary>When to look for the answer, at the latest; <see cref="long.MaxValue"/>: none is waited for.</summary>
+    /// <summary>The latest time to poll for the reply; <see cref="long.MaxValue"/> if none is awaited.</summary>
     long AnswerByNs { get; }
 
     /// <summary>False if no majority is reachable, so that waiting for an answer is pointless.</summary>
     bool MayAnswer();
 
-    /// <summary>Puts a command to the control group, again and again until it is decided.</summary>
+    /// <summary>Proposes a command to the control group, and retries until it is decided.</summary>
     void Ask(byte[] command);
 
-    /// <summary>Takes the answer when it is there.</summary>
-    /// <param name="index">Where the command stands in the control group's log.</param>
+    /// <summary>Takes the reply if it has arrived.</summary>
+    /// <param name="index">The command's index in the control group's log.</param>
     bool TryTakeAnswer(out ControlReply reply, out ulong index);
 
-    /// <summary>Proposes a command to the document's own log.</summary>
-    /// <returns>False when there is no room.</returns>
+    /// <summary>Proposes a command to the document's local log.</summary>
+    /// <returns>False if the log has no space.</returns>
     bool TryPropose(ReadOnlySpan<byte> command);
 
-    /// <summary>Tells people.</summary>
+    /// <summary>Logs a message for the operator.</summary>
     void Say(string text);
 
-    /// <summary>The document cannot go on here.</summary>
+    /// <summary>Stops the document on this replica.</summary>
     void Stop(string reason);
 }

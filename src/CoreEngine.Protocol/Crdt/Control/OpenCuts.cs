@@ -4,31 +4,29 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>
-/// Finds which part of a document is closed: no event will ever arrive anywhere that does not know it.
-/// </summary>
+/// <summary>Finds the closed events of a document: no event concurrent with them can still arrive anywhere.</summary>
 /// <remarks>
-/// An older cut C closes when the present one covers what every member had written when it reported for C. Proof:
-/// 1. Let x be in C. Each member had x when it reported, so what it writes afterwards knows x (writers under numbers
-///    that are given later begin only when they have the cut of that time).
-/// 2. So an event that does not know x was written before some report for C: by a live actor its sequence is at most
-///    the one reported, by a retired one at most its final one, and of the control group's at most the last at C.
-/// 3. The present cut covers all of these, so every member has each of them already: none can arrive any more.
-/// The present cut may close itself, when all had everything that anybody had written.
+/// An older cut C closes when the current cut covers what every member had written when it reported for C. Proof:
+/// 1. Let x be in C. Each member had x when it reported, so its later events follow x. (An actor that is assigned later
+/// starts only once it has the cut of that time.)
+/// 2. So an event that does not follow x was written before some report for C. Its sequence is at most the reported one
+/// for a live actor, the final one for a retired actor, and the last at C for the control group.
+/// 3. The current cut covers all of these, so every member already has them.
+/// The current cut closes itself if every member had everything that any had written.
 /// </remarks>
 internal sealed class OpenCuts
 {
-    /// <summary>Cuts that wait. Of more the newest takes the place of the one before it: the oldest closes
-    /// first.</summary>
+    /// <summary>
+    /// The limit on waiting cuts. Beyond it a new cut replaces the newest, since the oldest closes first.
+    /// </summary>
     internal const int Max = 8;
 
+    /// <summary>The cuts that are not closed yet, oldest first. Each covers the one before it.</summary>
     private readonly List<OpenCut> _cuts = [];
 
-    /// <summary>A cut and, by actor, what its members had written when they reported; 0 for who is retired or has no
-    /// report.</summary>
+    /// <summary>A cut, and each actor's last sequence when it reported; 0 if it was retired or had no report.</summary>
     private readonly record struct OpenCut(ulong[] Vector, ulong[] Written);
 
-    /// <summary>A cut is made.</summary>
     internal void Add(ulong[] vector, ulong[] written)
     {
         if (_cuts.Count == Max)
@@ -39,11 +37,9 @@ internal sealed class OpenCuts
         _cuts.Add(new OpenCut(vector, written));
     }
 
-    /// <summary>The newest that the present cut closes; null when it closes none. That one and the older ones
-    /// go.</summary>
-    /// <param name="present">The present cut's vector.</param>
-    /// <param name="actors">Tells who is retired: what such have written is bounded by their final sequences, which the
-    /// caller has looked at.</param>
+    /// <summary>Returns the newest cut that the current one closes, or null. Removes it and all older cuts.</summary>
+    /// <param name="present">The current cut's vector.</param>
+    /// <param name="actors">Retired actors are skipped: the caller has checked their final sequences.</param>
     internal ulong[]? Close(ReadOnlySpan<ulong> present, ControlActors actors)
     {
         for (int i = _cuts.Count - 1; i >= 0; i--)

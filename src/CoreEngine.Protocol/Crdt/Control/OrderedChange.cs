@@ -3,16 +3,18 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>A change that takes its place in the one order: events of actor 0, one transaction, worked out on the state
-/// of one replica (<see cref="DocumentState.WorkOut"/>).</summary>
-/// <param name="Base">What that state reflected, by actor. The change comes after all of it, everywhere.</param>
-/// <param name="NamesItself">It removes what it has added itself: its dots must be the ones that were foreseen.</param>
-/// <param name="Count">Its events: they take as many sequences.</param>
-/// <param name="Stamp">No hybrid clock in them is later.</param>
-/// <param name="Events">Each behind its length.</param>
+/// <summary>
+/// A transaction for the control group to order: events of actor 0, prepared on one replica's state
+/// (<see cref="DocumentState.WorkOut"/>).
+/// </summary>
+/// <param name="Base">That state's version vector. Every replica applies the change after those events.</param>
+/// <param name="NamesItself">It removes entries that it added, so it must get exactly the predicted dots.</param>
+/// <param name="Count">The number of events.</param>
+/// <param name="Stamp">An upper bound on their timestamps.</param>
+/// <param name="Events">The length-prefixed events.</param>
 internal sealed record OrderedChange(ulong[] Base, bool NamesItself, int Count, ulong Stamp, byte[] Events)
 {
-    /// <summary>Bytes of the events.</summary>
+    /// <summary>The size limit of the events.</summary>
     internal const int BytesMax = 256 * 1024;
 
     internal void Write(ByteBuffer target)
@@ -31,7 +33,7 @@ internal sealed record OrderedChange(ulong[] Base, bool NamesItself, int Count, 
         reader.Next(EntryRules.StampMax),
         reader.NextBytes(BytesMax).ToArray());
 
-    /// <summary>Every replica can take the events in, and they are one transaction that orders nothing else.</summary>
+    /// <summary>Whether the events are valid and form one transaction without cuts or boots.</summary>
     internal bool IsSound()
     {
         var bytes = new ByteBuffer(Events.Length + 40);

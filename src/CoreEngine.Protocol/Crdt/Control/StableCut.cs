@@ -2,13 +2,12 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>Up to where every member has a document, durably, as it was told last.</summary>
-/// <param name="Number">Rises by one with each cut of the document; 0: there is none yet.</param>
-/// <param name="Index">The command that made it.</param>
+/// <summary>An announcement of the events of a document that every member has on disk.</summary>
+/// <param name="Number">Counts the document's cuts; 0 if there is none yet.</param>
+/// <param name="Index">The log index of the command that made it.</param>
 /// <param name="Epoch">The configuration whose members it counts.</param>
-/// <param name="Vector">What all of them have: stable, by actor.</param>
-/// <param name="Closed">Of that, what nothing can be concurrent with any more that some member has not got; see
-/// <see cref="OpenCuts"/>.</param>
+/// <param name="Vector">The stable sequences by actor.</param>
+/// <param name="Closed">The part of them that is closed: see <see cref="OpenCuts"/>.</param>
 internal sealed record StableCut(ulong Number, ulong Index, ulong Epoch, ulong[] Vector, ulong[] Closed)
 {
     internal static readonly StableCut None = new(0, 0, 0, [], []);

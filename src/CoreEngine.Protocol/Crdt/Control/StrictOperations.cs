@@ -4,28 +4,24 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>An operation that the control group has ordered: events of actor 0 in its document.</summary>
-/// <param name="Index">The command that brought it.</param>
-/// <param name="Sequence">Of its first event: those of actor 0 in this document, from 1, have no gap.</param>
-/// <param name="Count">How many events.</param>
-/// <param name="Stamp">No hybrid clock in them is later.</param>
-/// <param name="Depends">What it comes after, everywhere: the cut in force then, or what a change was worked out
-/// on.</param>
-/// <param name="Events">Each behind its length.</param>
+/// <summary>An operation that the control group has ordered: events of actor 0 in one document.</summary>
+/// <param name="Index">The log index of the command that produced it.</param>
+/// <param name="Sequence">The first event's sequence. Those of actor 0 start at 1 and have no gaps.</param>
+/// <param name="Stamp">An upper bound on the events' timestamps.</param>
+/// <param name="Depends">The causal dependencies: a cut's stable vector, or a change's base.</param>
+/// <param name="Events">The length-prefixed events.</param>
 internal sealed record StrictOperation(
     ulong Index, ulong Sequence, int Count, ulong Stamp, ulong[] Depends, byte[] Events)
 {
-    /// <summary>Of its last event.</summary>
     internal ulong Last => Sequence + (ulong)Count - 1;
 }
 
-/// <summary>The strict operations of one document that some member may not have applied.</summary>
+/// <summary>The ordered operations of one document that some member may not have applied.</summary>
 internal sealed class StrictOperations(ulong last = 0)
 {
-    /// <summary>Operations kept at a time.</summary>
     internal const int CountMax = 4096;
 
-    /// <summary>Places of them that only cuts may take.</summary>
+    /// <summary>The part of <see cref="CountMax"/> that is reserved for cuts.</summary>
     private const int CutsMax = 64;
 
     /// <summary>Bytes of events kept at a time.</summary>
@@ -34,7 +30,10 @@ internal sealed class StrictOperations(ulong last = 0)
     /// <summary>Bytes of the events of one operation.</summary>
     internal const int EventBytesMax = OrderedChange.BytesMax;
 
+    /// <summary>The operations in order, with consecutive sequences that end at <see cref="Last"/>.</summary>
     private readonly List<StrictOperation> _kept = [];
+
+    /// <summary>The total length of the events in <see cref="_kept"/>.</summary>
     private int _bytes;
 
     /// <summary>The newest sequence; 0 for none.</summary>
@@ -42,11 +41,11 @@ internal sealed class StrictOperations(ulong last = 0)
 
     internal IReadOnlyList<StrictOperation> Kept => _kept;
 
-    /// <summary>One that tells of a cut fits: hosts' operations leave room for it.</summary>
+    /// <summary>Whether the announcement of a cut fits.</summary>
     internal bool HasRoom => _kept.Count < CountMax && _bytes < BytesMax;
 
-    /// <summary>An operation of a host fits.</summary>
-    /// <param name="limit">Otherwise: the bound that it would pass.</param>
+    /// <summary>Whether an application's change fits.</summary>
+    /// <param name="limit">If it does not, the limit that it would exceed.</param>
     internal bool HasRoomFor(int length, out int limit)
     {
         bool hasPlace = _kept.Count < CountMax - CutsMax;
@@ -54,7 +53,7 @@ internal sealed class StrictOperations(ulong last = 0)
         return hasPlace && _bytes + length <= BytesMax;
     }
 
-    /// <summary>Takes in an operation behind the others.</summary>
+    /// <summary>Appends an operation.</summary>
     /// <returns>The sequence of its last event.</returns>
     internal ulong Add(ulong index, ulong[] depends, int count, ulong stamp, byte[] events)
     {
@@ -65,7 +64,7 @@ internal sealed class StrictOperations(ulong last = 0)
         return Last;
     }
 
-    /// <summary>Every member has applied the events up to here.</summary>
+    /// <summary>Drops the operations up to a sequence that every member has applied.</summary>
     internal void Drop(ulong sequence)
     {
         int gone = 0;

@@ -3,12 +3,11 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Control;
 
-/// <summary>Vectors of sequences by actor number, as plain numbers: what lies beyond the end is 0.</summary>
+/// <summary>Version vectors as arrays indexed by actor ID. Elements past the end count as 0.</summary>
 internal static class Vectors
 {
     internal static ulong At(ReadOnlySpan<ulong> vector, int actor) => actor < vector.Length ? vector[actor] : 0;
 
-    /// <summary>Writes length and numbers.</summary>
     internal static void Write(ByteBuffer target, ReadOnlySpan<ulong> vector)
     {
         target.Varint((ulong)vector.Length);
@@ -18,7 +17,6 @@ internal static class Vectors
         }
     }
 
-    /// <summary>The same as the kernel has it.</summary>
     internal static VersionVector ToVersion(ReadOnlySpan<ulong> vector)
     {
         var version = new VersionVector();
@@ -30,7 +28,7 @@ internal static class Vectors
         return version;
     }
 
-    /// <summary>Every element is at least as large.</summary>
+    /// <summary>Whether no element of the other vector is greater.</summary>
     internal static bool Covers(ReadOnlySpan<ulong> vector, ReadOnlySpan<ulong> other)
     {
         for (int actor = 0; actor < other.Length; actor++)
@@ -44,7 +42,7 @@ internal static class Vectors
         return true;
     }
 
-    /// <summary>The smaller of each element, without zeroes at the end.</summary>
+    /// <summary>The pointwise minimum, without trailing zeros.</summary>
     internal static ulong[] Minimum(ReadOnlySpan<ulong> vector, ReadOnlySpan<ulong> other)
     {
         int length = int.Min(vector.Length, other.Length);

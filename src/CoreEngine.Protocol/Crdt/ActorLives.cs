@@ -3,17 +3,17 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>The lives of each actor: at which sequence a start of its process began to write. Where two replicas know
-/// different ones, two writers have used one number: a copied directory, or one restored from an old backup.</summary>
+/// <summary>
+/// The boots of each actor: the sequence at which each process start began to write, and its boot ID. If two replicas
+/// disagree, two writers used one actor ID: a directory was copied or restored from an old backup.
+/// </summary>
 internal sealed class ActorLives
 {
-    /// <summary>So many are remembered of each actor: a copy of its directory that is older than that may have what it
-    /// wrote count twice.</summary>
+    /// <summary>Boots kept per actor. The writes of a directory copy older than that may be applied twice.</summary>
     private const int KeptMax = 64;
 
     private List<(ulong First, ulong Life)>?[] _actors = [];
 
-    /// <summary>Notes that a life begins with an event.</summary>
     internal void Begin(int actor, ulong first, ulong life)
     {
         if (actor >= _actors.Length)
@@ -30,10 +30,10 @@ internal sealed class ActorLives
         lives.Add((first, life));
     }
 
-    /// <summary>The life in which an event was written; 0: none is known.</summary>
+    /// <summary>The ID of the boot in which an event was written; 0 if unknown.</summary>
     internal ulong At(int actor, ulong sequence) => Find(actor, sequence).Life;
 
-    /// <summary>The same, and the event with which it began.</summary>
+    /// <summary>The boot in which an event was written, with its first sequence; zeros if unknown.</summary>
     internal (ulong First, ulong Life) Find(int actor, ulong sequence)
     {
         (ulong, ulong) found = default;
@@ -45,7 +45,7 @@ internal sealed class ActorLives
         return found;
     }
 
-    /// <summary>The life that begins exactly with an event; 0: none does.</summary>
+    /// <summary>The ID of the boot that begins at exactly this sequence; 0 if none does.</summary>
     internal ulong BegunBy(int actor, ulong sequence)
     {
         foreach ((ulong first, ulong begun) in Of(actor))
@@ -59,7 +59,7 @@ internal sealed class ActorLives
         return 0;
     }
 
-    /// <summary>The event with which the next life begins; <see cref="ulong.MaxValue"/>: there is none.</summary>
+    /// <summary>The first sequence of the next boot; <see cref="ulong.MaxValue"/> if there is none.</summary>
     internal ulong NextAfter(int actor, ulong sequence)
     {
         foreach ((ulong first, _) in Of(actor))
@@ -73,11 +73,13 @@ internal sealed class ActorLives
         return ulong.MaxValue;
     }
 
-    /// <summary>The oldest event of which it is known whether a life began with it; 0: none is.</summary>
+    /// <summary>The first sequence of the oldest known boot; 0 if none is known.</summary>
     internal ulong KnownFrom(int actor) => Of(actor) is { Count: > 0 } lives ? lives[0].First : 0;
 
-    /// <summary>The last event, up to the given one, through which another replica's history of an actor is the same as
-    /// this one, as far as both remember who wrote it: behind it another writer has written there than here.</summary>
+    /// <summary>
+    /// The last sequence, at most <paramref name="through"/>, up to which both sides have the same boots of an actor.
+    /// Only boots that both still remember are compared.
+    /// </summary>
     internal ulong AgreedThrough(int actor, ActorLives other, ulong through)
     {
         ulong at = ulong.Max(KnownFrom(actor), other.KnownFrom(actor));
@@ -95,8 +97,8 @@ internal sealed class ActorLives
         return through;
     }
 
-    /// <summary>Another replica knows more of an actor: what it knows takes the place of what is here.</summary>
-    /// <param name="since">Nothing older is taken than the life in which this event was written.</param>
+    /// <summary>Replaces an actor's boots with those from another table.</summary>
+    /// <param name="since">Boots before the one that contains this sequence are left out.</param>
     internal void Adopt(ActorLives other, int actor, ulong since = 0)
     {
         Forget(actor);
@@ -107,11 +109,10 @@ internal sealed class ActorLives
         }
     }
 
-    /// <summary>Writes <c>varint count, count x (varint actor, varint first, u64 life)</c>.</summary>
+    /// <summary>Writes <c>varint count, count x (varint actor, varint first, u64 boot ID)</c>.</summary>
     internal void Write(ByteBuffer target) => Write(target, Nothing);
 
-    /// <summary>The same without what is older than the life in which the last of these events was written: for who has
-    /// them too.</summary>
+    /// <summary>Writes only the boots from the one that contains each actor's sequence in the vector on.</summary>
     internal void Write(ByteBuffer target, VersionVector common)
     {
         int count = 0;
@@ -133,7 +134,7 @@ internal sealed class ActorLives
         }
     }
 
-    /// <summary>Reads what was written, in place of what is here.</summary>
+    /// <summary>Replaces the contents with serialized boots.</summary>
     internal bool TryRead(scoped ref ByteReader source)
     {
         for (int actor = 0; actor < _actors.Length; actor++)
@@ -161,7 +162,7 @@ internal sealed class ActorLives
         return true;
     }
 
-    /// <summary>The place of the life in which an event was written; 0: that of the first one.</summary>
+    /// <summary>The list index of the boot that contains a sequence; 0 if the sequence precedes all boots.</summary>
     private int FirstBehind(int actor, ulong sequence)
     {
         List<(ulong First, ulong Life)> lives = Of(actor);

@@ -1,47 +1,42 @@
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What became of a delta that was received.</summary>
+/// <summary>The outcome of applying a received interval.</summary>
 internal enum ApplyOutcome : byte
 {
-    /// <summary>Some or all of its events are new and are part of the state now.</summary>
+    /// <summary>At least one event was new and was applied.</summary>
     Applied,
 
-    /// <summary>All of it was known.</summary>
+    /// <summary>Every event was already applied.</summary>
     Duplicate,
 
-    /// <summary>Something that comes before is missing: see <see cref="ApplyResult.GapActor"/>. Events before the gap
-    /// were applied.</summary>
+    /// <summary>A causal predecessor is missing. Events before the gap were applied.</summary>
     Gap,
 
-    /// <summary>Nothing of it was used, and never will be.</summary>
+    /// <summary>No event was applied: see <see cref="RejectReason"/>.</summary>
     Rejected,
 }
 
-/// <summary>Why a delta was rejected.</summary>
 internal enum RejectReason : byte
 {
     None = 0,
 
-    /// <summary>The bytes make no sense, or exceed a limit.</summary>
+    /// <summary>The bytes are invalid or exceed a limit.</summary>
     Malformed,
 
-    /// <summary>Two writers use the actor's number: it must be fenced.</summary>
+    /// <summary>Two writers use the actor ID, so it must be retired.</summary>
     Forked,
 
-    /// <summary>A hybrid clock in it is further in the future than clocks may differ.</summary>
+    /// <summary>A timestamp is further in the future than the allowed clock drift.</summary>
     FutureStamp,
 
-    /// <summary>The actor was retired before it wrote this.</summary>
+    /// <summary>The events lie past the end of a retired actor.</summary>
     Fenced,
 }
 
-/// <summary>What became of a delta, and why not.</summary>
-/// <param name="Outcome">In short.</param>
-/// <param name="Events">How many events are new.</param>
-/// <param name="GapActor">Whose events are missing.</param>
-/// <param name="GapFirst">The first one missing.</param>
-/// <param name="GapLast">The last one that is known to be.</param>
-/// <param name="Reason">Why it was rejected.</param>
+/// <summary>
+/// The result of applying an interval: the number of new events and, for a gap, the actor and the inclusive range of
+/// sequences known to be missing.
+/// </summary>
 internal readonly record struct ApplyResult(
     ApplyOutcome Outcome,
     int Events = 0,

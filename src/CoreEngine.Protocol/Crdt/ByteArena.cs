@@ -4,11 +4,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Memory for the small pieces of bytes that a state is made of: elements, values, names.</summary>
+/// <summary>A slab allocator for a document's elements, values and names.</summary>
 /// <remarks>
-/// Blocks of four sizes for each power of two, cut from pages; a freed block goes to the list of its size and
-/// is given out again, so that steady states allocate nothing. One thread allocates and frees; others may read blocks
-/// that are not freed meanwhile. A handle is the block's place in units of eight bytes; 0 is the empty piece.
+/// Pages are divided into blocks, with four size classes per power of two. Each class has a free list, so a steady
+/// state allocates nothing. One thread allocates and frees; others may read blocks that are not freed meanwhile. A
+/// handle is the block's address in units of eight bytes; 0 is the empty block.
 /// </remarks>
 internal sealed class ByteArena
 {
@@ -25,20 +25,18 @@ internal sealed class ByteArena
     private int _next;
     private int _end;
 
-    /// <summary>Sizes up to a whole page: 16, 20, 24, 28, 32, 40 ... rounded up to eight bytes.</summary>
+    /// <summary>Size classes up to a whole page: 16, 20, 24, 28, 32, 40 ... rounded up to eight bytes.</summary>
     private const int Classes = 4 * 17;
 
-    /// <summary>Bytes of the blocks that are in use.</summary>
     internal long BytesInUse { get; private set; }
 
-    /// <summary>Bytes of all pages.</summary>
     internal long BytesReserved => _pageCount == 0 ? 0 : FirstPageBytes + ((_pageCount - 1L) * PageBytes);
 
     /// <summary>Less than a quarter is in use, apart from the pages that a copy would reserve too.</summary>
     internal bool IsSparse =>
         BytesReserved > FirstPageBytes + (BytesInUse < FirstPageBytes / 2 ? 0 : PageBytes + (4 * BytesInUse));
 
-    /// <summary>A block for so many bytes, at most 1 MiB, holding whatever was there.</summary>
+    /// <summary>Allocates an uninitialized block of less than 1 MiB.</summary>
     internal int Allocate(int length)
     {
         if (length == 0)
@@ -65,7 +63,7 @@ internal sealed class ByteArena
         return handle;
     }
 
-    /// <summary>A block that holds a copy of some bytes.</summary>
+    /// <summary>Copies bytes into a new block.</summary>
     internal int Store(ReadOnlySpan<byte> bytes)
     {
         int handle = Allocate(bytes.Length);
@@ -73,8 +71,7 @@ internal sealed class ByteArena
         return handle;
     }
 
-    /// <summary>Gives a block back.</summary>
-    /// <param name="length">As it was allocated for.</param>
+    /// <param name="length">The length that the block was allocated with.</param>
     internal void Free(int handle, int length)
     {
         if (handle == 0)
@@ -90,11 +87,10 @@ internal sealed class ByteArena
         _free[sizeClass] = handle;
     }
 
-    /// <summary>The bytes of a block.</summary>
     internal ReadOnlySpan<byte> Read(int handle, int length) =>
         length == 0 ? default : Page(handle).AsSpan(OffsetOf(handle), length);
 
-    /// <summary>The same, to be written.</summary>
+    /// <summary>A block's bytes, for writing.</summary>
     internal Span<byte> Open(int handle, int length) =>
         length == 0 ? default : Page(handle).AsSpan(OffsetOf(handle), length);
 
@@ -122,7 +118,7 @@ internal sealed class ByteArena
             Array.Resize(ref _pages, 2 * _pages.Length);
         }
 
-        // The first unit of the first page is never given out: 0 is the empty piece. That page is small, as most
+        // Skip the first unit of the first page, because handle 0 is the empty block. That page is small, as most
         // documents are.
         int bytes = _pageCount == 0 ? FirstPageBytes : PageBytes;
         _next = _pageCount == 0 ? 1 : 0;

@@ -5,32 +5,28 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>A set of events, as states that are merged out of order know them: all of each actor up to a sequence, and
-/// runs beyond (Almeida, Shoker, Baquero: compressed causal context).</summary>
-/// <remarks>Equal sets are equal here, whatever way they came about. Not thread-safe.</remarks>
+/// <summary>
+/// A set of dots: a version vector plus runs beyond it (Almeida, Shoker, Baquero: compressed causal context).
+/// </summary>
+/// <remarks>The representation is canonical: equal sets have equal fields. Not thread-safe.</remarks>
 internal sealed class CausalContext
 {
     /// <summary>Runs of dots that the vector does not cover: ascending, none touching the next or the vector.</summary>
     private readonly List<(ulong First, ulong Last)> _runs = [];
 
-    /// <summary>Nothing is known.</summary>
     internal CausalContext()
     {
     }
 
-    /// <summary>All events up to a vector are known.</summary>
     internal CausalContext(VersionVector vector) => Vector.CopyFrom(vector);
 
-    /// <summary>Of each actor, what is known without a gap.</summary>
+    /// <summary>The gapless prefix of each actor.</summary>
     internal VersionVector Vector { get; } = new();
 
-    /// <summary>What is known beyond gaps.</summary>
     internal IReadOnlyList<(ulong First, ulong Last)> Runs => _runs;
 
-    /// <summary>Something is known beyond a gap.</summary>
     internal bool HasGaps => _runs.Count > 0;
 
-    /// <summary>Of one actor, what is known beyond gaps.</summary>
     internal ReadOnlySpan<(ulong First, ulong Last)> RunsOf(int actor)
     {
         ulong first = (ulong)actor << Dot.SequenceBits;
@@ -38,7 +34,6 @@ internal sealed class CausalContext
         return CollectionsMarshal.AsSpan(_runs)[begin..(RunAtOrBefore(first | Dot.SequenceMax) + 1)];
     }
 
-    /// <summary>The event is known.</summary>
     internal bool Covers(ulong dot)
     {
         if (Vector.Covers(dot))
@@ -50,10 +45,9 @@ internal sealed class CausalContext
         return at >= 0 && dot <= _runs[at].Last;
     }
 
-    /// <summary>One more event is known.</summary>
     internal void Add(ulong dot) => Add(dot, dot);
 
-    /// <summary>Events of one actor, one after the other, are known.</summary>
+    /// <summary>Adds an inclusive range of one actor's dots.</summary>
     internal void Add(ulong first, ulong last)
     {
         Invariant.Holds(first <= last);
@@ -73,7 +67,7 @@ internal sealed class CausalContext
         Settle(at);
     }
 
-    /// <summary>Everything that the other one knows is known here too.</summary>
+    /// <summary>Adds all dots of another context.</summary>
     internal void Join(CausalContext other)
     {
         Vector.Join(other.Vector);
@@ -107,7 +101,6 @@ internal sealed class CausalContext
         _runs.RemoveRange(kept, _runs.Count - kept);
     }
 
-    /// <summary>Both know the same events.</summary>
     internal bool IsEqualTo(CausalContext other)
     {
         if (_runs.Count != other._runs.Count || !Vector.Equals(other.Vector))
@@ -126,7 +119,7 @@ internal sealed class CausalContext
         return true;
     }
 
-    /// <summary>A run that begins no earlier than the last one.</summary>
+    /// <summary>Appends a run that begins no earlier than the last one, merging the two if they touch.</summary>
     private void Append((ulong First, ulong Last) run)
     {
         if (_runs.Count > 0 && run.First <= _runs[^1].Last + 1)
@@ -147,7 +140,7 @@ internal sealed class CausalContext
         }
     }
 
-    /// <summary>A run that the vector reaches becomes part of it.</summary>
+    /// <summary>Merges a run into the vector if no gap separates them.</summary>
     private bool TryAbsorb(ulong first, ulong last)
     {
         int actor = (int)(first >> Dot.SequenceBits);

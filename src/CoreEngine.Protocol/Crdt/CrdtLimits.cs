@@ -2,31 +2,29 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Every bound of documents, unit and qualifier last.</summary>
+/// <summary>The size limits of documents.</summary>
 internal static class CrdtLimits
 {
-    /// <summary>Actors that a cluster can give numbers to.</summary>
+    /// <summary>The highest actor ID that a dot can hold.</summary>
     internal const int ActorsMax = ushort.MaxValue;
 
-    /// <summary>How deep objects may lie in each other.</summary>
+    /// <summary>The nesting depth of objects.</summary>
     internal const int DepthMax = 16;
 
-    /// <summary>Bytes of an object's name.</summary>
     internal const int NameBytesMax = 1024;
 
     /// <summary>Bytes of an element: a set's member, a map's key.</summary>
     internal const int ElementBytesMax = 32 * 1024;
 
-    /// <summary>Bytes of a value.</summary>
     internal const int ValueBytesMax = 256 * 1024;
 
-    /// <summary>Bytes of a value in an entry: a register puts its stamp in front.</summary>
+    /// <summary>Bytes of a value in an entry, including the timestamp that a register prepends.</summary>
     internal const int StoredValueBytesMax = ValueBytesMax + Types.LwwRule.StampBytes;
 
-    /// <summary>Dots that one event removes; a removal of more is several events of one transaction.</summary>
+    /// <summary>Dots that one event removes. A larger removal becomes several events of one transaction.</summary>
     internal const int RemovedDotsMax = 4096;
 
-    /// <summary>Bytes of one event: whatever is under these limits fits.</summary>
+    /// <summary>Bytes of one event. Any event within the limits above fits.</summary>
     internal const int EventBytesMax = 320 * 1024;
 
     /// <summary>Bytes of the events of one transaction.</summary>

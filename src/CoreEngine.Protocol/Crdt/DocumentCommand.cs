@@ -1,31 +1,30 @@
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What a command in a document's own log is: its first byte.</summary>
+/// <summary>The first byte of a command in a document's local log.</summary>
 internal enum DocumentCommand : byte
 {
-    /// <summary>Operations of a client, one transaction: see <see cref="Operation"/>.</summary>
+    /// <summary>One client transaction: see <see cref="Operation"/>.</summary>
     Operations = 1,
 
-    /// <summary>Events of others: an <see cref="Crdt.Interval"/>.</summary>
+    /// <summary>Remote events: an <see cref="Crdt.Interval"/>.</summary>
     Interval = 2,
 
-    /// <summary>This replica writes as an actor from now on, in a new life: <c>u16 actor | u64 life</c>.</summary>
+    /// <summary>Starts a new boot of this replica's actor: <c>u16 actor | u64 boot ID</c>.</summary>
     Begin = 3,
 
-    /// <summary>A piece of another replica's state, laid aside.</summary>
+    /// <summary>Stages a chunk of a peer's state.</summary>
     Stage = 4,
 
-    /// <summary>All of that state is there, and is used at once, as <see cref="StateUse"/> says: <c>u64 transfer |
-    /// u8 use</c>.</summary>
+    /// <summary>Uses the complete staged state as <see cref="StateUse"/> says: <c>u64 transfer | u8 use</c>.</summary>
     Join = 5,
 
-    /// <summary>What the control group has ordered: see <see cref="DocumentState.TakeNews"/>.</summary>
+    /// <summary>Updates from the control group: see <see cref="DocumentState.TakeNews"/>.</summary>
     News = 6,
 
-    /// <summary>Another replica knows this one's life: <c>u64 life</c>.</summary>
+    /// <summary>A peer has confirmed this replica's boot: <c>u64 boot ID</c>.</summary>
     Confirm = 7,
 
-    /// <summary>Transactions that nobody took from here are carried out again.</summary>
+    /// <summary>Reapplies transactions whose events were orphaned.</summary>
     Return = 8,
 
     /// <summary><see cref="Operations"/> with their own <see cref="Mutation.WriteStamp"/>: <c>u64 timestamp |
@@ -36,15 +35,15 @@ internal enum DocumentCommand : byte
     TypesSucceeded = 10,
 }
 
-/// <summary>What a state that was received is for.</summary>
+/// <summary>The purpose of a state transfer.</summary>
 internal enum StateUse : byte
 {
-    /// <summary>To be joined: it has events that are kept nowhere any more.</summary>
+    /// <summary>Join the state, because the peer no longer keeps the events that are missing here.</summary>
     Join = 0,
 
-    /// <summary>To make good what differs though both reflect the same events.</summary>
+    /// <summary>Repair entries that differ although both replicas have applied the same events.</summary>
     Repair = 1,
 
-    /// <summary>To take the place of a state that has events which nobody will take.</summary>
+    /// <summary>Replace a local state that has orphaned events.</summary>
     Replace = 2,
 }

@@ -4,20 +4,18 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Carries out the commands of a document's own log. Everything that changes a document comes this way.
-/// </summary>
+/// <summary>Applies the commands of a document's local log. Every change to a document goes through here.</summary>
 /// <remarks>
-/// Deterministic: replaying a log gives the same state and the same events. A command that makes no sense changes
-/// nothing, and its reply says so.
+/// Deterministic: replaying a log gives the same state and the same events. A malformed command changes nothing, and
+/// its reply says so.
 /// </remarks>
 internal static class DocumentLog
 {
     private const int BeginBytes = sizeof(ushort) + sizeof(ulong);
 
-    /// <summary>Transactions that one command carries out again.</summary>
+    /// <summary>Transactions that one command reapplies.</summary>
     private const int ReturnedPerCommand = 64;
 
-    /// <summary>Writes the command with which this replica begins to write as an actor.</summary>
     internal static void WriteBegin(ByteBuffer target, int actor, ulong life)
     {
         target.Byte((byte)DocumentCommand.Begin);
@@ -26,7 +24,6 @@ internal static class DocumentLog
         BinaryPrimitives.WriteUInt64LittleEndian(body[sizeof(ushort)..], life);
     }
 
-    /// <summary>Writes the command with which a life is confirmed.</summary>
     internal static void WriteConfirm(ByteBuffer target, ulong life)
     {
         target.Byte((byte)DocumentCommand.Confirm);
@@ -51,11 +48,11 @@ internal static class DocumentLog
     internal static ReadOnlySpan<byte> OperationsOf(ReadOnlySpan<byte> command) =>
         Operation.WithoutPrefix(command[(command[0] == (byte)DocumentCommand.Operations ? 1 : 1 + sizeof(ulong))..]);
 
-    /// <summary>Carries out one command.</summary>
-    /// <param name="stamp">The hybrid clock with which the log has recorded it.</param>
+    /// <summary>Applies one command.</summary>
+    /// <param name="stamp">The command's HLC timestamp in the log.</param>
     /// <param name="reply">
-    /// Of operations <c>u8 refusal | u64 dot of the last event of this replica | results</c>, of an interval <c>u8
-    /// outcome | u8 reason</c>, of others <c>u8 1 when it was done</c>.
+    /// For operations, <c>u8 refusal | u64 dot of this replica's last event | results</c>; for an interval, <c>u8
+    /// outcome | u8 reason</c>; otherwise <c>u8</c> 1 on success.
     /// </param>
     internal static void Apply(DocumentState state, ReadOnlySpan<byte> command, ulong stamp, ByteBuffer reply)
     {
@@ -82,7 +79,7 @@ internal static class DocumentLog
         }
     }
 
-    /// <summary>Commands of this replica's own.</summary>
+    /// <summary>Applies a command that is neither a transaction nor an interval.</summary>
     private static bool TryCarryOut(DocumentState state, ReadOnlySpan<byte> command, ulong stamp)
     {
         ReadOnlySpan<byte> body = command.IsEmpty ? default : command[1..];
@@ -128,7 +125,7 @@ internal static class DocumentLog
         BinaryPrimitives.WriteUInt64LittleEndian(reply.Open(begin + 1, sizeof(ulong)), dot);
     }
 
-    /// <summary>The state that was laid aside is joined, if it is the one that is meant and all of it came.</summary>
+    /// <summary>Uses the staged state if it is complete and belongs to the transfer that the command names.</summary>
     private static bool TryJoin(DocumentState state, ReadOnlySpan<byte> body)
     {
         if (body.Length != sizeof(ulong) + 1 || state.Staged.Transfer == 0 || state.Staged.Position != ulong.MaxValue

@@ -5,35 +5,35 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What a piece of a snapshot holds: its first byte.</summary>
+/// <summary>The first byte of a snapshot chunk.</summary>
 internal enum SnapshotPiece : byte
 {
-    /// <summary>Vectors, lives, clocks, and how many entries follow.</summary>
+    /// <summary>Vectors, boots, timestamps and the number of entries that follow.</summary>
     Head = 1,
 
-    /// <summary>Events for others: <c>varint actor | varint first | varint count | varint stamp | events</c>.</summary>
+    /// <summary>Retained events: <c>varint actor | varint first | varint count | varint stamp | events</c>.</summary>
     Events = 2,
 
     /// <summary>Entries of the document.</summary>
     Entries = 3,
 
-    /// <summary>Entries of another replica's state that is on its way here.</summary>
+    /// <summary>Entries of the staged state.</summary>
     Staged = 4,
 
-    /// <summary>Transactions of clients, as an <see cref="EditLog"/> keeps them.</summary>
+    /// <summary>Client transactions, in the format of <see cref="EditLog"/>.</summary>
     Edits = 5,
 
-    /// <summary>Those that wait to be carried out again.</summary>
+    /// <summary>Client transactions waiting to be reapplied.</summary>
     Returning = 6,
 }
 
 /// <summary>
-/// A document as it was at one moment, to be written piece by piece while it goes on. Taking it copies no entries and
-/// no events.
+/// A point-in-time view of a document, written in chunks while the document keeps changing. Taking it copies no entries
+/// or events.
 /// </summary>
 /// <remarks>
-/// Take and <see cref="Close"/> it on the document's thread; write it on any one. Whoever keeps the pieces keeps their
-/// lengths.
+/// Create and <see cref="Close"/> it on the document's thread; write it on any one thread. The caller must store the
+/// length of each chunk.
 /// </remarks>
 internal sealed class DocumentSnapshot
 {
@@ -66,9 +66,9 @@ internal sealed class DocumentSnapshot
         _head.Varint((ulong)state.Staged.Store.Count);
     }
 
-    /// <summary>Writes the next piece.</summary>
-    /// <param name="lengthMax">About as long as it becomes, but for the head and single long entries.</param>
-    /// <returns>False when all are written.</returns>
+    /// <summary>Writes the next chunk.</summary>
+    /// <param name="lengthMax">The approximate size limit for chunks of entries.</param>
+    /// <returns>False if no chunk was left.</returns>
     internal bool TryWrite(ByteBuffer target, int lengthMax)
     {
         if (!_isHeadWritten)
@@ -100,7 +100,7 @@ internal sealed class DocumentSnapshot
         return _entries.TryWrite(target, lengthMax) || _staged.TryWrite(target, lengthMax);
     }
 
-    /// <summary>Nobody writes it any more.</summary>
+    /// <summary>Releases the captured entries and buffers. Writing must have stopped.</summary>
     internal void Close()
     {
         _entries.Close();
@@ -140,8 +140,7 @@ internal sealed class DocumentSnapshot
     }
 }
 
-/// <summary>Makes a document of the pieces of a snapshot, in their order.</summary>
-/// <param name="state">A new one.</param>
+/// <summary>Restores a new, empty document from the chunks of a snapshot, in order.</summary>
 internal sealed class DocumentRestore(DocumentState state)
 {
     private readonly StateReader _entries = new(state.Store);
@@ -149,8 +148,7 @@ internal sealed class DocumentRestore(DocumentState state)
     private int _entriesMissing = -1;
     private int _stagedMissing = -1;
 
-    /// <summary>Takes the next piece.</summary>
-    /// <returns>False when it makes no sense: the document is not to be used.</returns>
+    /// <returns>False if the chunk is malformed; the document must then be discarded.</returns>
     internal bool TryTake(ReadOnlySpan<byte> piece)
     {
         var reader = new ByteReader(piece);
@@ -178,8 +176,8 @@ internal sealed class DocumentRestore(DocumentState state)
         }
     }
 
-    /// <summary>All pieces were taken.</summary>
-    /// <returns>False when some are missing.</returns>
+    /// <summary>Finishes after the last chunk.</summary>
+    /// <returns>False if entries are missing.</returns>
     internal bool TryEnd()
     {
         _entries.End();

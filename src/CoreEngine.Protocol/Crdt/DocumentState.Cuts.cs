@@ -5,30 +5,35 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What an event of the control group orders every replica to do.</summary>
+/// <summary>The instruction in a control event, which every replica executes.</summary>
 internal enum OrderKind : byte
 {
-    /// <summary>Everybody knows these events: <c>stable vector | closed vector</c>.</summary>
+    /// <summary>Announces a stable cut: <c>stable vector | closed vector</c>.</summary>
     Cut = 1,
 }
 
-/// <summary>What the control group has ordered, at the same place of the history on every replica.</summary>
+/// <summary>Stable cuts, which every replica applies at the same point in the control group's events.</summary>
 internal sealed partial class DocumentState
 {
-    /// <summary>Cuts whose order some replica may not have carried out yet. More than this many wait for the next one.
-    /// </summary>
+    /// <summary>The limit of <see cref="_closing"/>. A cut beyond it is folded as part of a later one.</summary>
     private const int ClosingCutsMax = 16;
 
+    /// <summary>Scratch list of the marked dots that are being folded.</summary>
     private readonly List<ulong> _folding = [];
+
+    /// <summary>
+    /// Closed vectors that are not folded yet, oldest first, each with the sequence of the control event that announced
+    /// it.
+    /// </summary>
     private readonly List<(ulong Order, VersionVector Closed)> _closing = [];
 
-    /// <summary>Every member has these events on its medium.</summary>
+    /// <summary>The events that every member had on disk at the last applied cut.</summary>
     internal VersionVector Stable { get; } = new();
 
-    /// <summary>Every event that was written without knowing one of these is here. Not to be changed.</summary>
+    /// <summary>The closed events: every event concurrent with one of them is applied here. Do not modify.</summary>
     internal VersionVector Closed => _closing.Count > 0 ? _closing[^1].Closed : new();
 
-    /// <summary>Writes an order that tells of a cut.</summary>
+    /// <summary>Writes the value of a control event that announces a cut.</summary>
     internal static void WriteCut(ByteBuffer target, VersionVector stable, VersionVector closed)
     {
         target.Byte((byte)OrderKind.Cut);
@@ -36,7 +41,7 @@ internal sealed partial class DocumentState
         closed.Write(target);
     }
 
-    /// <summary>Writes how far the control group's cuts have come.</summary>
+    /// <summary>Writes the stable vector and the cuts that are not folded yet.</summary>
     internal void WriteCuts(ByteBuffer target)
     {
         Stable.Write(target);
@@ -48,7 +53,7 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>Reads what <see cref="WriteCuts"/> wrote, in place of what is here.</summary>
+    /// <summary>Replaces the cuts with those that <see cref="WriteCuts"/> wrote.</summary>
     internal bool TryReadCuts(scoped ref ByteReader source)
     {
         _closing.Clear();
@@ -64,7 +69,7 @@ internal sealed partial class DocumentState
         return read;
     }
 
-    /// <summary>All that an order presupposes is known.</summary>
+    /// <summary>Whether a vector covers a cut's stable vector. If not, outputs a missing dependency.</summary>
     internal static bool IsReady(
         ReadOnlySpan<byte> order, VersionVector known, out int actor, out ulong sequence)
     {
@@ -89,7 +94,7 @@ internal sealed partial class DocumentState
         return true;
     }
 
-    /// <param name="sequence">Of the event of actor 0 that orders it.</param>
+    /// <param name="sequence">The sequence of the control event (actor 0).</param>
     private void CarryOut(ulong sequence, ReadOnlySpan<byte> order)
     {
         var reader = new ByteReader(order);
@@ -106,8 +111,7 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>Gives memory back that nothing needs any more. Between two commands, and when a view was closed.
-    /// </summary>
+    /// <summary>Frees unused memory. Call it between commands, and after closing a view.</summary>
     internal void GiveBack()
     {
         Store.FreeRetired();
@@ -115,12 +119,12 @@ internal sealed partial class DocumentState
     }
 
     /// <summary>
-    /// Folds what an earlier order has told to be closed, once that order is closed itself.
+    /// Folds the tombstones of an earlier closed cut once the event that announced it is itself closed.
     /// </summary>
     /// <remarks>
-    /// Not at once: somebody may have written an addition that saw a removal, but not yet all that was written beside
-    /// the removal; whoever folds before that addition arrives would drop more than who folds after it. When the order
-    /// is closed all such events are known everywhere, and whatever is not known yet has seen all that is folded.
+    /// Folding at once would diverge. An addition may have seen a removal but not every event concurrent with it, and a
+    /// replica that folds before that addition arrives would drop more than one that folds after. Once the announcement
+    /// is closed, every replica has all such events, and any later event has seen all that is folded.
     /// </remarks>
     private void Close(ulong sequence, VersionVector closed)
     {

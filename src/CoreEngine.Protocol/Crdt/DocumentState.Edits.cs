@@ -5,75 +5,86 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What becomes of events that nobody will ever take from here, since the number they were written under was
-/// retired first: the state of the others takes the place of this one, and clients' transactions are carried out again
-/// under another number.</summary>
+/// <summary>
+/// Recovers from orphaned events, which peers reject because their actor was retired first. A peer's state replaces
+/// this one, and the clients' transactions are reapplied under a new actor ID.
+/// </summary>
 /// <remarks>
-/// It happens to a member that was removed while it could not be reached, and to a directory that was restored from an
-/// old copy: that one writes under a number whose next events exist already. The two are told apart by lives: a start
-/// of the process begins one, and another replica confirms that it knows no other at that place.
+/// This happens to a member that was removed while unreachable, and to a directory restored from an old copy, which
+/// reuses sequences that already exist. Boot IDs distinguish the two writers: each process start begins a boot, and a
+/// peer confirms that it knows no other boot at those sequences.
 /// </remarks>
 internal sealed partial class DocumentState
 {
+    /// <summary>Scratch buffer for the unused results of reapplied transactions.</summary>
     private readonly ByteBuffer _results = new(64);
 
-    /// <summary>The first event of the oldest life that no other replica has confirmed; 0: all are.</summary>
+    /// <summary>The first sequence of this actor's oldest unconfirmed boot; 0 if all are confirmed.</summary>
     private ulong _openFrom;
 
-    /// <summary>How far <see cref="Version"/> is ahead of events and news: a life that was confirmed is something new
-    /// to report, and so is a state that has fewer events than the one before it.</summary>
+    /// <summary>
+    /// Added to <see cref="Version"/> so that it also rises when a boot is confirmed, and when the state is replaced by
+    /// one with fewer events. Never decreases.
+    /// </summary>
     private ulong _ahead;
 
-    /// <summary>There are events of others here that nobody will take any more.</summary>
+    /// <summary>
+    /// True if this state has events of another retired actor that do not count towards its final end.
+    /// </summary>
     private bool _hasStrayed;
 
-    /// <summary>Clients' transactions of which somebody may lack the events.</summary>
+    /// <summary>Client transactions whose events some member may still lack, oldest first.</summary>
     internal EditLog Edits { get; }
 
-    /// <summary>Transactions that wait to be carried out again, under the next number.</summary>
+    /// <summary>Transactions waiting to be reapplied under the next actor ID.</summary>
     internal EditLog Returning { get; } = new(long.MaxValue);
 
-    /// <summary>Transactions that were carried out again.</summary>
+    /// <summary>The number of transactions that were reapplied.</summary>
     internal long Returned { get; private set; }
 
-    /// <summary>Transactions that were refused when they were to be carried out again, such as those that took more
-    /// from a bounded counter than this replica has the rights for by now.</summary>
+    /// <summary>
+    /// The number of transactions that were refused on being reapplied, for example withdrawals from a bounded counter
+    /// that this replica's rights no longer cover.
+    /// </summary>
     internal long Lost { get; private set; }
 
-    /// <summary>The own life in which the newest event was written is not confirmed.</summary>
+    /// <summary>Whether this replica has written in a boot that no peer has confirmed.</summary>
     internal bool IsOpen => _openFrom != 0;
 
-    /// <summary>Own events up to here were surely written by nobody else.</summary>
+    /// <summary>The last local sequence that no other writer can have used.</summary>
     internal ulong ConfirmedThrough => _openFrom == 0 ? Vector[Actor] : _openFrom - 1;
 
-    /// <summary>The life in which this replica writes; 0: it does not.</summary>
+    /// <summary>The boot ID of this replica's newest event; 0 if it has no actor.</summary>
     internal ulong Life => LifeOf(Actor);
 
-    /// <summary>The life in which the newest event was written that is here of an actor; 0: none is known.</summary>
+    /// <summary>The boot ID of an actor's newest applied event; 0 if unknown.</summary>
     internal ulong LifeOf(int actor) => actor == 0 ? 0 : Lives.At(actor, Vector[actor]);
 
-    /// <summary>This state has events that no other replica will ever take: the own number is to be retired, if it is
-    /// not.</summary>
+    /// <summary>Whether this state has events that no peer will accept. Its actor must then be retired.</summary>
     internal bool HasStrayed => _hasStrayed || (IsRetired && (Vector[Actor] > CountedOf(Actor) || IsUnknown));
 
-    /// <summary>Nobody has confirmed the last life of the own number, nor remembers whose events count.</summary>
+    /// <summary>
+    /// Whether the retired actor's last boot is unconfirmed and its end does not say which boots count.
+    /// </summary>
     private bool IsUnknown => IsOpen && _ends[Actor].Lives is null;
 
-    /// <summary>The state of others can take the place of this one.</summary>
+    /// <summary>Whether a peer's state may now replace this one.</summary>
     internal bool IsReplaceable => (Actor == 0 || IsRetired) && HasStrayed;
 
-    /// <summary>More transactions would have to be carried out again than were kept.</summary>
+    /// <summary>Whether a transaction that must be reapplied was already evicted from <see cref="Edits"/>.</summary>
     internal bool HasLostEdits => IsReplaceable && Actor != 0 && Edits.LostThrough != 0
         && (!IsKept(new Dot(Edits.LostThrough), Lives)
             || (IsUnknown && Edits.LostThrough >= new Dot(Actor, _openFrom).Value));
 
-    /// <summary>Of the events that are here of a retired actor, those that count.</summary>
+    /// <summary>The last applied sequence of a retired actor that counts towards its end.</summary>
     internal ulong CountedOf(int actor) => _ends[actor].CountedOf(actor, Vector[actor], Lives);
 
-    /// <summary>Who shows this has events that nobody else will ever take, or will perhaps not: a number that was
-    /// retired ends at what all have said, and its writer may have more.</summary>
-    /// <param name="lives">Who wrote what it shows.</param>
-    /// <param name="writer">Under which the one writes who shows it.</param>
+    /// <summary>
+    /// Whether a peer's state has events past a retired actor's final end, or past the provisional end of the peer's
+    /// own actor. Other members will reject the former and may reject the latter.
+    /// </summary>
+    /// <param name="lives">The boots of the peer's state.</param>
+    /// <param name="writer">The peer's actor ID.</param>
     internal bool IsBeyondEnds(VersionVector view, ActorLives lives, int writer)
     {
         bool isBeyond = false;
@@ -85,9 +96,8 @@ internal sealed partial class DocumentState
         return isBeyond;
     }
 
-    /// <summary>Another replica knows the life in which this one writes, and nobody else's events in its
-    /// place.</summary>
-    /// <returns>False when this replica has gone on to another one.</returns>
+    /// <summary>Records that a peer knows the current boot and no other writer's events at its sequences.</summary>
+    /// <returns>False if that boot is no longer current or is already confirmed.</returns>
     internal bool TryConfirm(ulong life)
     {
         if (!IsOpen || life == 0 || life != Life)
@@ -100,10 +110,13 @@ internal sealed partial class DocumentState
         return true;
     }
 
-    /// <summary>The state that was laid aside takes the place of this one. What only this replica had written waits to
-    /// be carried out again; the replica has no number until it begins under another one.</summary>
-    /// <remarks>Nothing happens when the other state lacks events that others will still take from here: they come
-    /// there sooner or later.</remarks>
+    /// <summary>
+    /// Replaces this state with the staged one and queues the orphaned local transactions for reapplying. The replica
+    /// has no actor until its next boot.
+    /// </summary>
+    /// <remarks>
+    /// Only discards the staged state if it lacks valid events that are here: the peer gets them later.
+    /// </remarks>
     internal void Replace(StagedState staged)
     {
         if (IsReplaceable && FirstLacking(staged.View) < 0)
@@ -124,11 +137,10 @@ internal sealed partial class DocumentState
         staged.End();
     }
 
-    /// <summary>Carries out transactions again, oldest first.</summary>
-    /// <remarks>Nobody remembers that: a copy of a directory from before, put in its place afterwards, makes them once
-    /// more.</remarks>
-    /// <param name="countMax">Others wait for the next command.</param>
-    /// <param name="stamp">The hybrid clock of the command in the local log.</param>
+    /// <summary>Reapplies queued transactions, oldest first.</summary>
+    /// <remarks>Only this replica records that, so restoring an earlier copy of it reapplies them twice.</remarks>
+    /// <param name="countMax">The limit for this command.</param>
+    /// <param name="stamp">The HLC timestamp of the command in the local log.</param>
     internal void ReturnEdits(int countMax, ulong stamp)
     {
         for (int i = 0; i < countMax && Actor != 0 && Returning.TryPeek(out _, out ReadOnlySpan<byte> operations); i++)
@@ -143,7 +155,6 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>A transaction of a client was carried out.</summary>
     private void KeepEdit(ReadOnlySpan<byte> operations)
     {
         if (_mutation.Count > 0)
@@ -152,7 +163,9 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>All members have what is stable; of a life that is not confirmed that is not known.</summary>
+    /// <summary>
+    /// Drops stable transactions, except those of an unconfirmed boot: peers may have another writer's.
+    /// </summary>
     private void DropStableEdits()
     {
         while (Edits.TryPeek(out ulong last, out _) && Stable.Covers(last)
@@ -171,8 +184,10 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>Of this replica's events those that it can give to the others, or that they have: what it tells of a
-    /// retired actor counts for where that one ends. A state that is to be replaced nobody takes.</summary>
+    /// <summary>
+    /// The sequence to report for an actor: only events that peers have or can get from here, because reports decide
+    /// where a retired actor ends. No peer fetches a state that is about to be replaced.
+    /// </summary>
     internal ulong GivableOf(int actor)
     {
         bool isOwn = actor == Actor && actor != 0;
@@ -181,13 +196,15 @@ internal sealed partial class DocumentState
             return isOwn ? ConfirmedThrough : Vector[actor];
         }
 
-        // Where it ends is known: who has more, or something else, says so, for that may be all there is.
+        // Once the end is final, report even excess or different events: no other copy may remain.
         bool isHidden = !end.IsFinal && (HasStrayed || (isOwn && IsOpen));
         return isHidden ? ulong.Min(Vector[actor], Stable[actor]) : Vector[actor];
     }
 
-    /// <summary>What a report says of lives: those since what is stable; of a retired actor all that are remembered, as
-    /// long as it may still have to be settled whose events count.</summary>
+    /// <summary>
+    /// The boots to report: those from the stable cut on, and all known boots of a retired actor while it may still
+    /// have to be decided whose events count.
+    /// </summary>
     internal ActorLives LivesToTell()
     {
         var told = new ActorLives();
@@ -203,10 +220,9 @@ internal sealed partial class DocumentState
         return told;
     }
 
-    /// <summary>An actor of which another replica has other events in the same places: two have written under its
-    /// number. 0: there is none.</summary>
-    /// <param name="view">What the other one has.</param>
-    /// <param name="lives">Who wrote that, as it says.</param>
+    /// <summary>Finds an actor whose events differ on a peer, because two writers used its ID; 0 if none.</summary>
+    /// <param name="view">The peer's version vector.</param>
+    /// <param name="lives">The peer's boots.</param>
     internal int FindApart(VersionVector view, ActorLives lives)
     {
         for (int actor = 1; actor < int.Min(Vector.Length, view.Length); actor++)
@@ -224,8 +240,7 @@ internal sealed partial class DocumentState
         return 0;
     }
 
-    /// <summary>An actor of which the other state lacks events that will be taken from here; -1: there is
-    /// none.</summary>
+    /// <summary>Finds an actor with valid events here that the given vector lacks; -1 if none.</summary>
     internal int FirstLacking(VersionVector view)
     {
         for (int actor = 0; actor < Vector.Length; actor++)
@@ -242,8 +257,10 @@ internal sealed partial class DocumentState
         return -1;
     }
 
-    /// <summary>An own event, written under any number, is part of the history of the others: it does not lie behind
-    /// that number's end, and they know no other writer there.</summary>
+    /// <summary>
+    /// Whether a local event, under any actor ID, survives in the peer's history: it is not past that actor's end, and
+    /// the peer knows no other writer at its sequence.
+    /// </summary>
     private bool IsKept(Dot own, ActorLives theirs)
     {
         int actor = own.Actor;

@@ -5,11 +5,11 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Events of other actors, in causal order.</summary>
+/// <summary>Applies remote events in causal order, and joins remote states.</summary>
 internal sealed partial class DocumentState
 {
-    /// <summary>Joins the new events of a delta, as far as all that they depend on is known.</summary>
-    /// <param name="bytes">As <see cref="Interval"/> says; from outside.</param>
+    /// <summary>Applies the new events of an interval, up to the first with a missing dependency.</summary>
+    /// <param name="bytes">An encoded <see cref="Interval"/>, not yet validated.</param>
     internal ApplyResult Apply(ReadOnlySpan<byte> bytes)
     {
         if (!Interval.TryRead(bytes, out Interval interval, out EventView last))
@@ -35,13 +35,13 @@ internal sealed partial class DocumentState
             return new ApplyResult(ApplyOutcome.Duplicate);
         }
 
-        // What we write ourselves reaches us only when another writer uses our number.
+        // A new event under our own actor ID can only come from a second writer.
         if (IsOwn(actor))
         {
             return Rejected(RejectReason.Forked);
         }
 
-        // Every member stands still where it was when it heard of the retirement, and says so to the others.
+        // Until a retired actor's end is final, each member stays at the sequence that it had, and reports that.
         if (_ends.TryGetValue(actor, out ActorEnd end) && interval.Last > end.Last)
         {
             return Rejected(RejectReason.Fenced);
@@ -57,8 +57,7 @@ internal sealed partial class DocumentState
         return result;
     }
 
-    /// <summary>The vector names everything that an event depends on, as far as its actor has not said it before.
-    /// </summary>
+    /// <summary>Whether an event's listed dependencies are applied. If not, outputs a missing one.</summary>
     private bool IsReady(in EventView view, out int actor, out ulong sequence)
     {
         var needs = new ByteReader(view.Needs);
@@ -70,13 +69,13 @@ internal sealed partial class DocumentState
             }
         }
 
-        // A cut tells what everybody has: a replica that has lost some of it takes that in first.
+        // A replica that has lost stable events must get them back before it applies the cut.
         return (view.Flags & EventFlags.Orders) == 0 || IsReady(view.Value, Vector, out actor, out sequence);
     }
 
     private static ApplyResult Rejected(RejectReason reason) => new(ApplyOutcome.Rejected, Reason: reason);
 
-    /// <summary>Most deltas are one event, which is read already.</summary>
+    /// <summary>Fast path for the usual interval of one event, which is already parsed.</summary>
     private ApplyResult JoinOne(in Interval interval, in EventView view)
     {
         if (!IsReady(view, out int gapActor, out ulong gapLast))
@@ -116,8 +115,7 @@ internal sealed partial class DocumentState
         return new ApplyResult(ApplyOutcome.Applied, applied);
     }
 
-    /// <summary>A transaction becomes part of the state.</summary>
-    /// <param name="last">Its last event.</param>
+    /// <summary>Applies one transaction and retains its events for peers.</summary>
     private void Take(
         in Interval interval, ulong sequence, int count, in EventView last, ReadOnlySpan<byte> events)
     {
@@ -126,9 +124,9 @@ internal sealed partial class DocumentState
         Vector[interval.Actor] = sequence + (ulong)count - 1;
     }
 
-    /// <summary>Goes over one transaction.</summary>
-    /// <param name="view">Its last event: mostly the only one.</param>
-    /// <returns>False when it is to be joined and something that it depends on is missing.</returns>
+    /// <summary>Reads past one transaction.</summary>
+    /// <param name="view">Its last event, usually the only one.</param>
+    /// <returns>False if it is new and a dependency is missing.</returns>
     private bool TryReadTransaction(
         ref ByteReader reader,
         bool isNew,
@@ -159,9 +157,7 @@ internal sealed partial class DocumentState
         return true;
     }
 
-    /// <summary>All that others see of a transaction they see at once.</summary>
-    /// <param name="last">Its last event.</param>
-    /// <param name="events">All of them.</param>
+    /// <summary>Applies the events of a transaction atomically. The last one is already parsed.</summary>
     private void Join(int actor, ulong sequence, int count, in EventView last, ReadOnlySpan<byte> events)
     {
         var reader = new ByteReader(events);
@@ -210,7 +206,8 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>Most events of who counts or writes on remove one entry and add the next one of the same element.
+    /// <summary>
+    /// Fast path for counter and register events, which replace one entry with one of the same element.
     /// </summary>
     private bool TrySucceed(ulong dot, in EventView view)
     {
@@ -225,9 +222,8 @@ internal sealed partial class DocumentState
             && Store.TrySucceed(first, dot, Store.Objects.Open(view.Path), view.Element, view.Value);
     }
 
-    /// <summary>A state that was received is whole: all of it counts from now on, and what was removed there goes.
-    /// </summary>
-    /// <remarks>Unless a number has been retired meanwhile, and the state has more of it than all will have.</remarks>
+    /// <summary>Joins a complete staged state, including its removals.</summary>
+    /// <remarks>Discards it instead if it goes past the end of an actor that was retired during the transfer.</remarks>
     internal void Join(StagedState staged)
     {
         if (IsBeyondEnds(staged.View, staged.Lives, staged.Writer))
@@ -249,7 +245,7 @@ internal sealed partial class DocumentState
         {
             if (staged.View[actor] > Vector[actor])
             {
-                // We do not have the events, only what came of them.
+                // We have the effects of these events, but not the events.
                 Events.Forget(actor);
                 Lives.Adopt(staged.Lives, actor);
                 Vector[actor] = staged.View[actor];
@@ -261,9 +257,10 @@ internal sealed partial class DocumentState
         staged.End();
     }
 
-    /// <summary>A peer with the same events has another state: what only one of the two has stays, or comes back.
-    /// </summary>
-    /// <remarks>Not where either has gone on meanwhile: what is missing there may have been removed since.</remarks>
+    /// <summary>Takes the union with a peer's state that differs although it reflects the same events.</summary>
+    /// <remarks>
+    /// Does nothing if the vectors differ by now, because a missing entry may then be a real removal.
+    /// </remarks>
     internal void Repair(StagedState staged)
     {
         if (staged.View.Equals(Vector))
@@ -275,24 +272,28 @@ internal sealed partial class DocumentState
         staged.End();
     }
 
-    /// <summary>This replica writes under that number; 0 is the control group's, also while we have none. One that was
-    /// retired is nobody's: what an older copy has forgotten of it comes from the others, like any event.</summary>
+    /// <summary>
+    /// Whether this replica writes under the ID. False for 0, the control group's, and for a retired ID, whose events a
+    /// restored copy fetches from peers like any others.
+    /// </summary>
     internal bool IsOwn(int actor) => actor != 0 && actor == Actor && !IsRetired;
 
-    /// <summary>Others have events under our number that we have not written: another writer uses it.</summary>
+    /// <summary>Whether a peer has more events under our actor ID than we wrote, so a second writer uses it.</summary>
     internal bool IsCopied(VersionVector theirs) => IsOwn(Actor) && theirs[Actor] > Vector[Actor];
 
-    /// <summary>Two writers use the number of the interval's actor, as far as can be seen from here.</summary>
+    /// <summary>Whether the interval shows that two writers use its actor ID.</summary>
     internal bool IsForked(in Interval interval) => !AreLivesAlike(interval, Vector[interval.Actor]);
 
-    /// <summary>What both sides know of the actor was written by one writer, as far as both remember.</summary>
+    /// <summary>
+    /// Whether the interval agrees with the boots known here, including those of a retired actor's end.
+    /// </summary>
     private bool AreLivesAlike(in Interval interval, ulong known) => AreLivesAlike(Lives, interval, known)
         && (_ends.Count == 0 || !_ends.TryGetValue(interval.Actor, out ActorEnd end) || end.Lives is null
             || AreLivesAlike(end.Lives, interval, end.Last));
 
     private static bool AreLivesAlike(ActorLives lives, in Interval interval, ulong known)
     {
-        // Of events that are still on their way here nobody knows yet in which life they were written.
+        // The boot of an event that has not arrived yet is unknown.
         ulong before = interval.First - 1 <= known ? lives.At(interval.Actor, interval.First - 1) : 0;
         if (before != 0 && interval.Life != 0 && before != interval.Life)
         {

@@ -5,16 +5,18 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Where a retired actor ends.</summary>
-/// <param name="Last">Its last event that is taken.</param>
-/// <param name="IsFinal">That is the same everywhere; until then it is what this replica had when it heard of the
-/// retirement.</param>
-/// <param name="Lives">In which lives it wrote what counts; null: nobody remembers.</param>
+/// <summary>The end of a retired actor's events.</summary>
+/// <param name="Last">The last sequence that is accepted.</param>
+/// <param name="IsFinal">
+/// Whether the control group has fixed the end. Until then it is the sequence that this replica had when it learned of
+/// the retirement.
+/// </param>
+/// <param name="Lives">The boots whose events count; null if unknown.</param>
 internal readonly record struct ActorEnd(ulong Last, bool IsFinal, ActorLives? Lives = null)
 {
-    /// <summary>Of what a state has of the actor, what counts: up to the end, not written by an older copy.</summary>
-    /// <param name="known">How much that is.</param>
-    /// <param name="lives">Who wrote it, as the state says.</param>
+    /// <summary>The last of a state's events that counts: within the end, and not written by an older copy.</summary>
+    /// <param name="known">The state's sequence for the actor.</param>
+    /// <param name="lives">The state's boots.</param>
     internal ulong CountedOf(int actor, ulong known, ActorLives lives)
     {
         ulong counted = ulong.Min(known, Last);
@@ -22,30 +24,33 @@ internal readonly record struct ActorEnd(ulong Last, bool IsFinal, ActorLives? L
     }
 }
 
-/// <summary>What the control group tells a document, each item once and in its order.</summary>
+/// <summary>Applies updates from the control group, each exactly once and in order.</summary>
 internal sealed partial class DocumentState
 {
-    /// <summary>Of an end in a snapshot: its lives follow.</summary>
+    /// <summary>Snapshot flag: the boots of an actor's end follow.</summary>
     private const byte HasLives = 2;
 
+    /// <summary>The end of each retired actor. Actors are never removed, but a final end can be reopened.</summary>
     private readonly SortedDictionary<int, ActorEnd> _ends = [];
 
-    /// <summary>Events of actor 0 that were told, in their order, and wait for what they rest on. The control group
-    /// keeps no more of them than it has room for until every member has taken them.</summary>
+    /// <summary>
+    /// Control events (actor 0) waiting for their dependencies, as intervals in sequence order. Bounded by
+    /// <see cref="StrictOperations"/>, which keeps each until every member has applied it.
+    /// </summary>
     private readonly Queue<byte[]> _orders = new();
 
-    /// <summary>The newest command of the control group's log whose news are taken in.</summary>
+    /// <summary>The index in the control group's log up to which updates are applied.</summary>
     internal ulong Seen { get; private set; }
 
-    /// <summary>Retired actors.</summary>
     internal IReadOnlyDictionary<int, ActorEnd> Ends => _ends;
 
-    /// <summary>The number of this replica was retired, and its last event is known: it may take up another one.
-    /// </summary>
+    /// <summary>Whether this replica's actor is retired with a final end, so that it may switch to a new ID.</summary>
     internal bool IsRetired => _ends.TryGetValue(Actor, out ActorEnd end) && end.IsFinal;
 
-    /// <summary>Rises with every event, every piece of news and every life that is confirmed, and when the state of
-    /// others takes the place of this one: of two reports the one with the greater is the newer.</summary>
+    /// <summary>
+    /// Orders this replica's reports. Rises with every event, control update, confirmed boot and replacement of the
+    /// state.
+    /// </summary>
     internal ulong Version
     {
         get
@@ -60,9 +65,8 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>Retired actors all of whose events are here: nobody but the control group acts for them any more.
-    /// </summary>
-    /// <param name="locked">But for these, who may not know yet that they are retired.</param>
+    /// <summary>The retired actors whose events are all applied. Only the control group acts for them.</summary>
+    /// <param name="locked">Actors to leave out, because they may not know yet that they are retired.</param>
     internal IReadOnlyList<int> EndedBut(ICollection<int> locked)
     {
         var ended = new List<int>();
@@ -77,8 +81,8 @@ internal sealed partial class DocumentState
         return ended;
     }
 
-    /// <summary>Takes in what <see cref="ControlNews"/> gathered.</summary>
-    /// <returns>False when it does not follow what was taken in before: then nothing has changed.</returns>
+    /// <summary>Applies a batch from <see cref="ControlNews"/>.</summary>
+    /// <returns>False, with nothing changed, if it is malformed or does not start at <see cref="Seen"/>.</returns>
     internal bool TakeNews(ReadOnlySpan<byte> news)
     {
         var reader = new ControlNewsReader(news);
@@ -109,8 +113,7 @@ internal sealed partial class DocumentState
         return true;
     }
 
-    /// <summary>Takes the control group's events that have waited for what they rest on, as far as that is here now.
-    /// </summary>
+    /// <summary>Applies the queued control events whose dependencies have arrived.</summary>
     internal void TakeOrders()
     {
         while (_orders.TryPeek(out byte[]? order) && Apply(order).Outcome != ApplyOutcome.Gap)
@@ -119,7 +122,7 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>An order is events of actor 0, as if another replica had sent them: one of them may have.</summary>
+    /// <summary>Encodes control events as an interval of actor 0, which a peer may also have sent already.</summary>
     private static byte[] OrderOf(in ControlNewsReader reader)
     {
         var order = new ByteBuffer(reader.Events.Length + 48);

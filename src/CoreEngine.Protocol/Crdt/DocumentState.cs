@@ -10,7 +10,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt;
 
 /// <summary>
-/// One replica's state of a DAG history: operations become events, events of others are joined, in causal order.
+/// One replica's copy of a document. Turns local operations into events and applies remote events in causal order.
 /// </summary>
 /// <remarks>
 /// Deterministic: the same operations and intervals in the same order give the same state and the same events.
@@ -22,14 +22,24 @@ internal sealed partial class DocumentState
     private const int SmallEntriesMax = 16 * 1024;
     private const int SmallBytesMax = 8 * 1024 * 1024;
 
+    /// <summary>
+    /// <see cref="Vector"/> as of the last local event that listed its dependencies; later events list only what is
+    /// newer. Cleared when a boot begins.
+    /// </summary>
     private readonly VersionVector _told = new();
+
     private readonly Mutation _mutation;
+
+    /// <summary>Scratch buffer for <see cref="WriteInterval"/>.</summary>
     private readonly ByteBuffer _events = new(1024);
+
+    /// <summary>
+    /// True if the next local event must list dependencies: after remote events, a joined state or a new boot.
+    /// </summary>
     private bool _hasTakenIn;
 
-    /// <param name="eventBytesMax">Bytes of events kept for other replicas.</param>
-    /// <param name="editBytesMin">As many bytes are kept of the operations behind the own events, this many at
-    /// least.</param>
+    /// <param name="eventBytesMax">The byte budget of <see cref="Events"/>.</param>
+    /// <param name="editBytesMin">The budget of <see cref="Edits"/> is the larger of the two.</param>
     internal DocumentState(long eventBytesMax = 16 * 1024 * 1024, long editBytesMin = 0)
     {
         Events = new EventLog(eventBytesMax);
@@ -37,32 +47,36 @@ internal sealed partial class DocumentState
         _mutation = new Mutation(this);
     }
 
-    /// <summary>The entries.</summary>
+    /// <summary>
+    /// The entries that the events in <see cref="Vector"/> added and did not remove. The instance may be replaced
+    /// between commands.
+    /// </summary>
     internal DotStore Store { get; set; } = new();
 
-    /// <summary>A state of another replica that is on its way here.</summary>
+    /// <summary>A peer's state that is being received. Reads do not see it until it is joined.</summary>
     internal StagedState Staged { get; } = new();
 
-    /// <summary>The events that the state reflects: of each actor all up to a sequence.</summary>
+    /// <summary>The applied events: for each actor, every sequence up to this one, with no gaps.</summary>
     internal VersionVector Vector { get; } = new();
 
-    /// <summary>The newest events, for who lacks them.</summary>
+    /// <summary>
+    /// Recent events, kept for peers that lack them. Any older event is only reflected in the entries.
+    /// </summary>
     internal EventLog Events { get; }
 
-    /// <summary>Who wrote under which number.</summary>
+    /// <summary>The boot in which each actor wrote each range of its events.</summary>
     internal ActorLives Lives { get; } = new();
 
-    /// <summary>The hosts' types.</summary>
+    /// <summary>The application's custom types.</summary>
     internal ObjectTypes Types { get; } = new();
 
-    /// <summary>This replica's actor number; 0: it has none yet, and cannot write.</summary>
+    /// <summary>This replica's actor ID; 0 if it has none and so cannot write.</summary>
     internal int Actor { get; private set; }
 
-    /// <summary>Told of every transaction before it stays: <see cref="DotStore.Changes"/> says what it
-    /// changed.</summary>
+    /// <summary>Called before each transaction becomes final, while <see cref="DotStore.Changes"/> lists it.</summary>
     internal Action? Changing { get; set; }
 
-    /// <summary>Told when another replica's state was joined as a whole.</summary>
+    /// <summary>Called after a peer's whole state was joined, used for repair or adopted.</summary>
     internal Action? Replaced { get; set; }
 
     /// <summary>Whether events of other actors have arrived since this replica's last event. If not, that event
@@ -73,12 +87,12 @@ internal sealed partial class DocumentState
     internal bool IsLarge => Store.PeakSize + Staged.Store.PeakSize > SmallEntriesMax
         || Store.BytesInUse + Staged.Store.BytesInUse > SmallBytesMax;
 
-    /// <summary>The greatest hybrid clock seen.</summary>
+    /// <summary>The highest HLC timestamp seen or issued. Never decreases.</summary>
     internal ulong LatestStamp { get; private set; }
 
-    /// <summary>This replica writes as an actor from now on, in a new life.</summary>
-    /// <param name="actor">As the control group gave it.</param>
-    /// <param name="life">Random at each start of the process; not 0.</param>
+    /// <summary>Starts a new boot of an actor, under which this replica then writes. The boot is unconfirmed.</summary>
+    /// <param name="actor">The ID that the control group assigned.</param>
+    /// <param name="life">The boot ID: random for each process start, and not 0.</param>
     internal void Begin(int actor, ulong life)
     {
         Invariant.Holds(actor > 0);
@@ -97,10 +111,10 @@ internal sealed partial class DocumentState
         Commit();
     }
 
-    /// <summary>Carries out a transaction: all of its operations, or none.</summary>
-    /// <param name="operations">One after the other, as <see cref="Operation"/> writes them.</param>
-    /// <param name="stamp">The hybrid clock of the command in the local log.</param>
-    /// <param name="results">Takes a zig-zag varint for each operation: what it changed or made, by type.</param>
+    /// <summary>Executes a transaction atomically.</summary>
+    /// <param name="operations">A sequence of encoded <see cref="Operation"/> values.</param>
+    /// <param name="stamp">The HLC timestamp of the command in the local log.</param>
+    /// <param name="results">Receives one zig-zag varint per operation; its meaning depends on the type.</param>
     /// <param name="wallStamp">If not 0, the <see cref="Mutation.WriteStamp"/>.</param>
     internal OperationRefusal Execute(
         ReadOnlySpan<byte> operations, ulong stamp, ByteBuffer results, ulong wallStamp = 0)
@@ -120,7 +134,7 @@ internal sealed partial class DocumentState
         }
         finally
         {
-            // Also when a host's type has thrown: the state is what it was.
+            // Also roll back if a custom type threw.
             if (refusal != OperationRefusal.None)
             {
                 Store.TakeBack();
@@ -136,13 +150,11 @@ internal sealed partial class DocumentState
         return refusal;
     }
 
-    /// <summary>Works out which events a transaction would be if the control group wrote it at this state; changes
-    /// nothing.</summary>
-    /// <param name="stamp">What a hybrid clock shows now.</param>
-    /// <param name="results">As of <see cref="Execute(ReadOnlySpan{byte}, ulong, ByteBuffer, ulong)"/>.</param>
-    /// <param name="change">One event at least: also a change that finds nothing to do takes its place in the order.
-    /// </param>
-    /// <param name="locked">Retired actors whose rights may still be in use: they are not handed on.</param>
+    /// <summary>Computes the events of a transaction as if the control group wrote it now. Changes nothing.</summary>
+    /// <param name="stamp">The current HLC timestamp.</param>
+    /// <param name="results">As for <see cref="Execute(ReadOnlySpan{byte}, ulong, ByteBuffer, ulong)"/>.</param>
+    /// <param name="change">Has at least one event, so that a change without effect is ordered too.</param>
+    /// <param name="locked">Retired actors whose rights may still be in use and must not be reassigned.</param>
     /// <param name="wallStamp">If not 0, the <see cref="Mutation.WriteStamp"/>.</param>
     internal OperationRefusal WorkOut(
         ReadOnlySpan<byte> operations,
@@ -200,8 +212,10 @@ internal sealed partial class DocumentState
         return copy;
     }
 
-    /// <summary>Writes all but the entries, which a <see cref="StateWriter"/> writes: with both, and the operations
-    /// behind them in the local log, the same events come about again.</summary>
+    /// <summary>
+    /// Writes a snapshot's header. With the entries (<see cref="StateWriter"/>), it holds all that replaying the rest
+    /// of the local log needs to produce the same events.
+    /// </summary>
     internal void WriteHead(ByteBuffer target)
     {
         target.Varint((ulong)Actor);
@@ -216,7 +230,7 @@ internal sealed partial class DocumentState
     }
 
     /// <summary>Reads what <see cref="WriteHead"/> wrote into a new state.</summary>
-    /// <returns>False when the bytes make no sense: the state is then not to be used.</returns>
+    /// <returns>False if the bytes are malformed; the state must then be discarded.</returns>
     internal bool TryReadHead(scoped ref ByteReader source)
     {
         bool read = source.TryVarint(out ulong actor) && actor <= CrdtLimits.ActorsMax;
@@ -227,9 +241,11 @@ internal sealed partial class DocumentState
         return read && Lives.TryRead(ref source) && TryReadNews(ref source) && TryReadEdits(ref source);
     }
 
-    /// <summary>Writes what the writer of the next event has taken in since its last one: <c>varint count, count x
-    /// (varint actor, varint sequence)</c>; nothing when that is nothing.</summary>
-    /// <param name="writer">This replica's actor; or 0, whose events come after all that its cuts have told of.</param>
+    /// <summary>
+    /// Writes the dependencies that a writer has gained since its last event, or nothing if there are none: <c>varint
+    /// count, count x (varint actor, varint sequence)</c>.
+    /// </summary>
+    /// <param name="writer">This replica's actor, or 0, whose events already follow <see cref="Stable"/>.</param>
     internal void WriteNeeds(ByteBuffer target, int writer)
     {
         if (writer != 0 && !_hasTakenIn)
@@ -260,10 +276,8 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>Writes a delta: the events of an actor from a sequence on, as many whole transactions as have room.
-    /// </summary>
-    /// <returns>How many events; 0 when there are none, or they are not kept any more: see
-    /// <see cref="EventLog.OldestOf"/>.</returns>
+    /// <summary>Writes an interval of an actor's events: as many whole transactions as fit, and at least one.</summary>
+    /// <returns>The event count; 0 if there are none or they were dropped (<see cref="EventLog.OldestOf"/>).</returns>
     internal int WriteInterval(int actor, ulong first, int lengthMax, ByteBuffer target)
     {
         ulong oldest = Events.OldestOf(actor);
@@ -323,7 +337,7 @@ internal sealed partial class DocumentState
         }
     }
 
-    /// <summary>The transaction's events are part of the history.</summary>
+    /// <summary>Makes the current transaction final and records its events.</summary>
     private void Commit()
     {
         Changing?.Invoke();

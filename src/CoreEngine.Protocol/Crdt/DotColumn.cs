@@ -3,11 +3,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>The live entries of one actor, sorted by dot: where each stands in the store.</summary>
+/// <summary>Maps the dots of one actor's live entries, in ascending order, to their slots in the store.</summary>
 /// <remarks>
-/// Blocks of up to 256, so that an entry in the middle goes without moving all that follow. A new event is always its
-/// actor's latest: it is appended. Equal stretches of two columns are compared as plain memory. Who counts or writes a
-/// register has one entry all the time: that one needs no block.
+/// Blocks of up to 256 dots bound the cost of a removal. A new event is its actor's latest, so it is appended. Equal
+/// ranges of two columns are compared as raw memory. An actor that only updates a counter or register has a single
+/// entry, which needs no block.
 /// </remarks>
 internal sealed class DotColumn
 {
@@ -17,29 +17,24 @@ internal sealed class DotColumn
     private int _blockCount;
     private Block? _spare;
 
-    /// <summary>The only entry, as long as there never was a second one; 0: there is none, or there are blocks.
-    /// </summary>
+    /// <summary>The dot of the only entry; 0 if there is none or the column has ever had two.</summary>
     private ulong _only;
     private int _place;
 
-    /// <summary>Entries.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>The dot of the only entry; 0 when there is none, or ever were several.</summary>
     internal ulong Only => _only;
 
-    /// <summary>The place of the only entry.</summary>
+    /// <summary>The slot of the only entry.</summary>
     internal int OnlyPlace => _place;
 
-    /// <summary>Blocks, none of them empty but for the only one.</summary>
+    /// <summary>The number of blocks, at least 1. A block is empty only if it is the only one.</summary>
     internal int BlockCount => int.Max(1, _blockCount);
 
-    /// <summary>Bytes of all blocks.</summary>
     internal long BytesReserved =>
         _blockCount == 0 ? 0 : (long)_blockCount * _blocks[0].Dots.Length * (sizeof(ulong) + sizeof(int));
 
-    /// <summary>The block of the first entry at or after a dot, and the entry's place there; the place behind the last
-    /// one when there is none.</summary>
+    /// <summary>The block in which a dot belongs, and the offset there of the first dot that is not less.</summary>
     internal int BlockOf(ulong dot, out int at)
     {
         int block = _blockCount == 0 ? 0 : BlockFor(dot);
@@ -53,12 +48,11 @@ internal sealed class DotColumn
         ? new ReadOnlySpan<ulong>(in _only)[..Count]
         : _blocks[block].Dots.AsSpan(0, _blocks[block].Count);
 
-    /// <summary>The places in the store of a block's dots.</summary>
     internal ReadOnlySpan<int> SlotsOf(int block) => _blockCount == 0
         ? new ReadOnlySpan<int>(in _place)[..Count]
         : _blocks[block].Slots.AsSpan(0, _blocks[block].Count);
 
-    /// <summary>The place of a dot; -1 when it is not here.</summary>
+    /// <summary>The slot of a dot; -1 if it is absent.</summary>
     internal int Find(ulong dot)
     {
         if (_blockCount == 0)
@@ -71,7 +65,7 @@ internal sealed class DotColumn
         return at < 0 ? -1 : block.Slots[at];
     }
 
-    /// <summary>Adds a dot that is not here.</summary>
+    /// <summary>Adds a dot, which must be absent.</summary>
     internal void Add(ulong dot, int slot)
     {
         Count++;
@@ -101,7 +95,7 @@ internal sealed class DotColumn
         last.Insert(last.Count, dot, slot);
     }
 
-    /// <summary>Takes out a dot; returns its place, -1 when it is not here.</summary>
+    /// <summary>Removes a dot and returns its slot; -1 if it is absent.</summary>
     internal int Remove(ulong dot)
     {
         if (_blockCount == 0)
@@ -132,10 +126,10 @@ internal sealed class DotColumn
         return slot;
     }
 
-    /// <summary>The next entry of the only one's element takes its place.</summary>
+    /// <summary>Gives the only entry a new dot.</summary>
     internal void Succeed(ulong next) => _only = next;
 
-    /// <summary>The actor's next entry takes the place of one that is here.</summary>
+    /// <summary>Moves an entry's slot to a new dot.</summary>
     internal void Succeed(ulong dot, ulong next)
     {
         if (_only == dot)
@@ -147,7 +141,7 @@ internal sealed class DotColumn
         Add(next, Remove(dot));
     }
 
-    /// <summary>A second entry comes: from now on there are blocks.</summary>
+    /// <summary>Switches to blocks, permanently, when a second entry is added.</summary>
     private void Spill()
     {
         var block = new Block(4);
@@ -180,7 +174,7 @@ internal sealed class DotColumn
         int high = _blockCount - 1;
         if (high > 0 && _blocks[high].Dots[0] <= dot)
         {
-            // What is replaced is mostly young.
+            // Replaced entries are usually recent.
             return high;
         }
 
@@ -223,9 +217,8 @@ internal sealed class DotColumn
 
         internal int Count { get; private set; }
 
-        /// <summary>Where a dot stands; negative when it is not here.</summary>
-        /// <remarks>Who writes a register or counts removes what it has added last: nothing has to be searched
-        /// then.</remarks>
+        /// <summary>The offset of a dot; negative if it is absent.</summary>
+        /// <remarks>Tries the last dot first, because counters and registers remove what they added last.</remarks>
         internal int Find(ulong dot)
         {
             int last = Count - 1;

@@ -4,24 +4,23 @@ using System.Runtime.Intrinsics;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>One entry: what an event added and no event has removed yet. 64 bytes.</summary>
-/// <remarks>What changes when an actor counts or writes on stands first, then what stays.</remarks>
+/// <summary>An element and value that an event added and no event has removed. 64 bytes.</summary>
+/// <remarks>The fields that a counter or register update changes come first.</remarks>
 [StructLayout(LayoutKind.Explicit, Size = 64)]
 internal partial struct DotEntry
 {
-    /// <summary>Bytes of element and value that have room in the entry itself.</summary>
+    /// <summary>The largest combined length of element and value that is stored inline.</summary>
     internal const int InlineBytesMax = 8;
 
-    /// <summary>What it adds to <see cref="DotStore.Digest"/>; the same on every replica.</summary>
+    /// <summary>The entry's term in <see cref="DotStore.Digest"/>; the same on every replica.</summary>
     [FieldOffset(0)]
     public UInt128 Weight;
 
-    /// <summary>The event that added it; 0: the place is free.</summary>
+    /// <summary>The event that added it; 0 if the slot is free.</summary>
     [FieldOffset(16)]
     public ulong Dot;
 
-    /// <summary>Element and value, one behind the other, followed by zeros; of longer ones their block in the arena.
-    /// </summary>
+    /// <summary>The element and value, padded with zeros, if they are inline; otherwise their arena handle.</summary>
     [FieldOffset(24)]
     public ulong Bytes;
 
@@ -40,42 +39,41 @@ internal partial struct DotEntry
     [FieldOffset(44)]
     public ushort ElementLength;
 
-    /// <summary>Meaning by the object's kind; 0 for an ordinary entry.</summary>
+    /// <summary>0 for an ordinary entry; otherwise a tombstone, whose meaning depends on the object's kind.</summary>
     [FieldOffset(46)]
     public byte Mark;
 
-    /// <summary>Next place of the same bucket, or of the free ones; -1: none.</summary>
+    /// <summary>The next slot in the hash bucket or free list; -1 if none.</summary>
     [FieldOffset(48)]
     public int Next;
 
-    /// <summary>Neighbours among the live entries of the object; -1: none.</summary>
+    /// <summary>Links in the list of the object's live entries; -1 if none.</summary>
     [FieldOffset(52)]
     public int NextInObject;
     [FieldOffset(56)]
     public int PreviousInObject;
 
-    /// <summary>0: live. Otherwise removed, and kept for views that are older than this.</summary>
+    /// <summary>0 if live. Otherwise the epoch of its removal: views up to that epoch still see it.</summary>
     [FieldOffset(60)]
     public uint Removed;
 
-    /// <summary>All that is another one when an actor counts or writes on: weight, event and short bytes.</summary>
+    /// <summary>Overlays the fields that an in-place update changes: weight, dot and inline bytes.</summary>
     [FieldOffset(0)]
     public Vector256<ulong> Head;
 
-    /// <summary>Lengths and mark.</summary>
+    /// <summary>Overlays the lengths and the mark.</summary>
     [FieldOffset(40)]
     public ulong Shape;
 
-    /// <summary>Short bytes, object and hash, lengths and mark, and what links it.</summary>
+    /// <summary>Overlays the inline bytes, object, hash, lengths, mark and the two forward links.</summary>
     [FieldOffset(24)]
     public Vector256<ulong> Body;
 
     /// <summary>Bytes of element and value.</summary>
     public readonly int Length => ElementLength + ValueLength;
 
-    /// <summary>Element and value stand in the entry.</summary>
     public readonly bool IsInline => Length <= InlineBytesMax;
 
-    /// <summary>The block of element and value, where they do not stand here.</summary>
+    /// <summary>The arena handle of an entry that is not inline.</summary>
     public readonly int Block => (int)Bytes;
 }

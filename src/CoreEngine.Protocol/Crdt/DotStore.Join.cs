@@ -6,15 +6,18 @@ namespace CoreEngine.Protocol.Crdt;
 /// <summary>The join of two whole states.</summary>
 internal sealed partial class DotStore
 {
-    /// <summary>Less memory is not worth a copy.</summary>
+    /// <summary>A smaller store is not worth compacting.</summary>
     private const long SparseBytesMin = 128 * 1024;
 
-    /// <summary>More entries are not copied at once: that would take the shard's thread for too long.</summary>
+    /// <summary>
+    /// A store with more entries is not compacted, which would block the shard's thread for too long.
+    /// </summary>
     private const int DenseEntriesMax = 64 * 1024;
 
+    /// <summary>During a copy, maps the source store's object rows to rows here; 0 if not mapped yet.</summary>
     private int[] _rows = [];
 
-    /// <summary>Joins another state: what one side has removed goes, what it has not seen comes.</summary>
+    /// <summary>Joins another state: drops the entries that it has removed, and adds those not yet seen here.</summary>
     /// <param name="known">The events that this state reflects; the caller joins the contexts afterwards.</param>
     /// <param name="theirs">The events that the other one reflects.</param>
     internal void Join(DotStore other, CausalContext known, CausalContext theirs)
@@ -24,12 +27,12 @@ internal sealed partial class DotStore
             JoinOther(other, known, theirs);
         }
 
-        // Else equal entries, whatever each side has seen come and go.
+        // Otherwise the entries are equal, and the join changes nothing.
     }
 
     private void JoinOther(DotStore other, CausalContext known, CausalContext theirs)
     {
-        // Gaps are known one by one: what lies in them has no short way.
+        // The fast path compares version vectors only, so it cannot handle gaps.
         bool isWhole = _views.Count == 0 && !known.HasGaps && !theirs.HasGaps;
         bool isCopying = false;
         int actors = int.Max(_columnCount, other._columnCount);
@@ -68,7 +71,7 @@ internal sealed partial class DotStore
         Keep();
     }
 
-    /// <summary>What the other side knows and does not have, it has removed.</summary>
+    /// <summary>Removes the entries that the other side has seen but no longer has.</summary>
     private void RemoveUnseen(DotColumn mine, DotColumn? column, int actor, CausalContext theirs)
     {
         var walk = new ColumnWalk(column);
@@ -87,7 +90,7 @@ internal sealed partial class DotStore
         _toRemove.Clear();
     }
 
-    /// <summary>Finds the entries between two events that the other side does not have.</summary>
+    /// <summary>Collects the dots in an inclusive range that the other side lacks.</summary>
     private void Gather(DotColumn mine, ref ColumnWalk walk, ulong first, ulong last)
     {
         int block = mine.BlockOf(first, out int at);
@@ -120,7 +123,9 @@ internal sealed partial class DotStore
         }
     }
 
-    /// <summary>Those up to an event. What lies behind it belongs to the next run: the walk must not go past.</summary>
+    /// <summary>
+    /// The dots up to <paramref name="last"/>. Later ones belong to the next run, so the walk must stop.
+    /// </summary>
     private static ReadOnlySpan<ulong> Through(ReadOnlySpan<ulong> dots, ulong last)
     {
         if (dots.IsEmpty || dots[^1] <= last)
@@ -132,6 +137,7 @@ internal sealed partial class DotStore
         return dots[..(at < 0 ? ~at : at + 1)];
     }
 
+    // Scratch lists of dots to remove and source slots to copy. Empty between calls.
     private readonly System.Collections.Generic.List<ulong> _toRemove = [];
     private readonly System.Collections.Generic.List<int> _toCopy = [];
 
@@ -146,7 +152,7 @@ internal sealed partial class DotStore
             int at = 0;
             while (at < dots.Length)
             {
-                // An event that is appended here ends the equal stretch: all behind it are new too, or known.
+                // Skip the dots that both sides have.
                 at += walk.SkipEqual(dots[at..]);
                 if (at == dots.Length)
                 {
@@ -162,7 +168,7 @@ internal sealed partial class DotStore
             }
         }
 
-        // Not on the way: the column that is walked along would move.
+        // Copy afterwards, because adding entries would change the column that is being walked.
         foreach (int slot in _toCopy)
         {
             Copy(other, slot);
@@ -171,28 +177,27 @@ internal sealed partial class DotStore
         _toCopy.Clear();
     }
 
-    /// <summary>Entries of another store are about to be copied.</summary>
+    /// <summary>Resets the row mapping. Call it before <see cref="Copy"/>.</summary>
     internal void BeginCopy(DotStore other)
     {
         _rows = _rows.Length < other.Objects.RowsUsed ? new int[2 * other.Objects.RowsUsed] : _rows;
         _rows.AsSpan(0, other.Objects.RowsUsed).Clear();
     }
 
-    /// <summary>Adds an entry of another store, whose dot is not here.</summary>
+    /// <summary>Adds an entry of another store, whose dot must be absent here.</summary>
     internal void Copy(DotStore other, int slot)
     {
         ref readonly DotEntry entry = ref other[slot];
         _ = Add(entry.Dot, RowOf(other, entry.Object), other.ElementOf(slot), other.ValueOf(slot), entry.Mark);
     }
 
-    /// <summary>Much was removed, and nobody reads it any more: what is left would have room in a quarter of the
-    /// memory.</summary>
+    /// <summary>Whether the store is mostly unused space and can be compacted now.</summary>
     internal bool IsSparse =>
         (BytesReserved >= SparseBytesMin && Count <= DenseEntriesMax)
         && (Count < _entries.Length / 4 || Arena.IsSparse)
         && _views.Count == 0 && _retired.Count == 0 && _changes.Count == 0;
 
-    /// <summary>The same entries with no more memory than they need.</summary>
+    /// <summary>Returns a compact copy.</summary>
     internal DotStore ToDense()
     {
         var dense = new DotStore();
@@ -213,7 +218,7 @@ internal sealed partial class DotStore
         return dense;
     }
 
-    /// <summary>The row here of an object there.</summary>
+    /// <summary>Finds or creates the row for an object of another store.</summary>
     private int RowOf(DotStore other, int row)
     {
         if (row == 0 || _rows[row] != 0)
@@ -227,13 +232,13 @@ internal sealed partial class DotStore
         return _rows[row];
     }
 
-    /// <summary>Goes along a column beside another one.</summary>
+    /// <summary>A forward cursor for merging a column with another.</summary>
     private ref struct ColumnWalk(DotColumn? column)
     {
         private int _block;
         private int _at;
 
-        /// <summary>How many dots are the same from here on in both, within a block of each.</summary>
+        /// <summary>Skips the dots that match the given ones, and returns their number.</summary>
         internal int SkipEqual(ReadOnlySpan<ulong> dots)
         {
             int skipped = 0;
@@ -255,7 +260,7 @@ internal sealed partial class DotStore
             return skipped;
         }
 
-        /// <summary>Goes to a dot, which lies further on; true when it is there.</summary>
+        /// <summary>Advances past a dot, and returns whether the column has it.</summary>
         internal bool MoveTo(ulong dot)
         {
             while (column is not null && _block < column.BlockCount)

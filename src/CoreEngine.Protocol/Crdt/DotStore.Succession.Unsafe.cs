@@ -5,15 +5,16 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>The loop that joins counters: a sixth of its time went to checks of bounds that hold by themselves.
+/// <summary>
+/// The inner loop for joining counters. Unsafe because redundant bounds checks took a sixth of its time.
 /// </summary>
 internal sealed partial class DotStore
 {
-    /// <summary>Goes over actors whose entries are of one object and alike.</summary>
-    /// <param name="known">As long as there are actors to look at, which all have their places in both stores.</param>
+    /// <summary>Updates consecutive actors in place while their entries match one pattern.</summary>
+    /// <param name="known">One sequence per actor to visit; no longer than either store's column array.</param>
     /// <param name="theirs">Of the same length.</param>
-    /// <param name="actor">The first one.</param>
-    /// <returns>The first one that needs more than a look.</returns>
+    /// <param name="actor">The first actor.</param>
+    /// <returns>The first actor that was not updated.</returns>
     [MethodImpl(MethodImplOptions.NoInlining | MethodImplOptions.AggressiveOptimization)]
     private int SucceedAlike(DotStore other, ReadOnlySpan<ulong> known, ReadOnlySpan<ulong> theirs, int actor)
     {

@@ -4,16 +4,20 @@ using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Who counts or writes on removes an entry and adds the next one of the same element: that one takes its
-/// place, with all that leads there.</summary>
-/// <remarks>Not while a view is open: what it reads must stay.</remarks>
+/// <summary>
+/// In-place updates. A counter or register write replaces an entry with one of the same element, which can reuse its
+/// slot and links.
+/// </summary>
+/// <remarks>Disabled while a view is open, because the entries that it reads must not change.</remarks>
 internal sealed partial class DotStore
 {
-    /// <summary>Takes in an event that removes one entry and adds another, if that one can take its place. It cannot be
-    /// taken back, and does not stand in <see cref="Changes"/>.</summary>
-    /// <param name="dot">Removed by the event.</param>
-    /// <param name="next">The event.</param>
-    /// <param name="row">Of the object in which the event adds an ordinary entry.</param>
+    /// <summary>
+    /// Applies an event that removes one entry and adds another in place, if possible. The change cannot be rolled back
+    /// and is not listed in <see cref="Changes"/>.
+    /// </summary>
+    /// <param name="dot">The removed dot.</param>
+    /// <param name="next">The event's dot.</param>
+    /// <param name="row">The object to which the event adds an unmarked entry.</param>
     internal bool TrySucceed(
         ulong dot, ulong next, int row, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
@@ -42,8 +46,7 @@ internal sealed partial class DotStore
         return true;
     }
 
-    /// <summary>Joins the only entry of an actor on either side, if the other one is the next of the same element.
-    /// </summary>
+    /// <summary>Joins an actor in place if each side has one entry of it and theirs supersedes ours.</summary>
     private bool TrySucceed(
         DotColumn? mine, DotStore other, DotColumn? column, CausalContext known, CausalContext theirs)
     {
@@ -66,10 +69,11 @@ internal sealed partial class DotStore
         return true;
     }
 
-    /// <summary>Joins another state's entries of one actor after the other, as long as each has one on either side, and
-    /// the other one is the same, older, or the next of the same element.</summary>
-    /// <param name="actor">The first one.</param>
-    /// <returns>The first one that needs more than that.</returns>
+    /// <summary>
+    /// Joins consecutive actors while each side has one entry of the actor, and theirs is the same, older, or a newer
+    /// one of the same element.
+    /// </summary>
+    /// <returns>The first actor that needs the general join.</returns>
     private int Succeed(DotStore other, ReadOnlySpan<ulong> known, ReadOnlySpan<ulong> theirs, int actor)
     {
         int actors = int.Min(int.Min(_columnCount, other._columnCount), int.Min(known.Length, theirs.Length));
@@ -85,7 +89,7 @@ internal sealed partial class DotStore
         return actor;
     }
 
-    /// <summary>The only entry of an actor on either side stays as it is, or there is none.</summary>
+    /// <summary>Whether the join trivially keeps an actor's only entry, or neither side has a column for it.</summary>
     private bool IsSettled(DotStore other, int actor, ulong known, ulong theirs)
     {
         if (_columns[actor] is not { } mine || other._columns[actor] is not { } column)
@@ -97,12 +101,12 @@ internal sealed partial class DotStore
             && (mine.Only == column.Only || (!Covers(theirs, mine.Only) && Covers(known, column.Only)));
     }
 
-    /// <summary>The entries belong to the same object, are ordinary ones, and have their bytes in themselves.</summary>
+    /// <summary>Whether both entries belong to the same object, and ours is unmarked and inline.</summary>
     /// <remarks>Elements of sets and fields are excluded, because their counts and indexes must follow.</remarks>
     private bool IsSameObject(in DotEntry entry, DotStore other, in DotEntry next) =>
         entry.IsInline && entry.Mark == 0 && !ObjectItems.IsCounted(Objects[entry.Object].Kind)
         && Objects.IsSame(entry.Object, other.Objects, next.Object);
 
-    /// <summary>An event is among the first ones of its actor; no event is not.</summary>
+    /// <summary>Whether a dot's sequence is at most <paramref name="last"/>. False for dot 0.</summary>
     private static bool Covers(ulong last, ulong dot) => unchecked((dot & Dot.SequenceMax) - 1) < last;
 }

@@ -4,29 +4,32 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Changes that can be taken back, and removed entries that somebody still reads.</summary>
+/// <summary>Rollback of uncommitted changes, and point-in-time views.</summary>
 internal sealed partial class DotStore
 {
-    /// <summary>What was changed since <see cref="Keep"/>: places of added entries, and the complements of places of
-    /// removed ones.</summary>
+    /// <summary>The undo log since <see cref="Keep"/>: an added entry's slot, or a removed one's complement.</summary>
     private readonly List<int> _changes = [];
 
-    /// <summary>Removed entries that views need, the oldest removal first.</summary>
+    /// <summary>The slots of removed entries that are kept for views, oldest removal first.</summary>
     private readonly Queue<int> _retired = new();
+
+    /// <summary>
+    /// The open views. While there is one, no entry is updated in place and removed entries are kept.
+    /// </summary>
     private readonly List<StateView> _views = [];
+
+    /// <summary>The epoch of the newest view; 1 before the first, so that 0 can mean a live entry.</summary>
     private uint _epoch = 1;
 
     /// <summary>Entries that are removed and kept for views.</summary>
     internal int RetiredCount => _retired.Count;
 
-    /// <summary>Views that are open.</summary>
     internal int ViewCount => _views.Count;
 
-    /// <summary>Entries added and removed since <see cref="Keep"/>: an added one's place, a removed one's complement.
-    /// The removed ones can still be read.</summary>
+    /// <summary>The undo log, <see cref="_changes"/>. The removed entries in it can still be read.</summary>
     internal IReadOnlyList<int> Changes => _changes;
 
-    /// <summary>The changes so far stay.</summary>
+    /// <summary>Makes the changes so far final.</summary>
     internal void Keep()
     {
         foreach (int change in _changes)
@@ -40,7 +43,7 @@ internal sealed partial class DotStore
         _changes.Clear();
     }
 
-    /// <summary>The changes since <see cref="Keep"/> never were.</summary>
+    /// <summary>Undoes the changes since <see cref="Keep"/>.</summary>
     internal void TakeBack()
     {
         for (int i = _changes.Count - 1; i >= 0; i--)
@@ -60,9 +63,8 @@ internal sealed partial class DotStore
         _changes.Clear();
     }
 
-    /// <summary>Opens a view of the state as it is now. It costs nothing but the entries removed while it is open.
-    /// </summary>
-    /// <param name="vector">What the state reflects; copied.</param>
+    /// <summary>Opens a view of the current state. Its only cost is keeping the entries removed meanwhile.</summary>
+    /// <param name="vector">The events that the state reflects; copied.</param>
     internal StateView Open(VersionVector vector)
     {
         Invariant.Holds(_changes.Count == 0);
@@ -72,7 +74,7 @@ internal sealed partial class DotStore
         return view;
     }
 
-    /// <summary>Nobody reads the view any more. This takes constant time and changes no entry or object.</summary>
+    /// <summary>Closes a view that is no longer read. Takes constant time and changes no entry or object.</summary>
     internal void Close(StateView view)
     {
         bool removed = _views.Remove(view);
@@ -95,7 +97,7 @@ internal sealed partial class DotStore
         }
     }
 
-    /// <summary>Calls for folding: the dots of entries with a mark, some of them gone by now.</summary>
+    /// <summary>The dots of the tombstones to fold at a closed cut. May include dots that were removed since.</summary>
     internal List<ulong> Marked { get; } = [];
 
     private void NoteMark(ulong dot)
@@ -121,13 +123,10 @@ internal sealed partial class DotStore
     }
 }
 
-/// <summary>
-/// A state as it was at one moment, while the store goes on: entries do not change, and those removed since are kept.
-/// </summary>
+/// <summary>A point-in-time view of a store that keeps changing.</summary>
 /// <remarks>
-/// Reading may run on another thread than the one that changes the store. A place that is free at the opening may be
-/// filled meanwhile: its dot is then not covered by <see cref="Vector"/>. Close it by <see cref="DotStore.Close"/> on
-/// the store's thread.
+/// It may be read on another thread. A slot that was free at the opening may be filled meanwhile, but
+/// <see cref="Vector"/> does not cover that dot. Call <see cref="DotStore.Close"/> on the store's thread.
 /// </remarks>
 internal sealed class StateView
 {
@@ -146,19 +145,19 @@ internal sealed class StateView
     /// <summary>Rises with every view of the store.</summary>
     internal uint Epoch { get; }
 
-    /// <summary>What the view reflects.</summary>
+    /// <summary>The events that the view reflects.</summary>
     internal VersionVector Vector { get; }
 
-    /// <summary>Places to go through.</summary>
+    /// <summary>The number of slots to scan.</summary>
     internal int SlotCount { get; }
 
-    /// <summary>An entry, if the place holds one of this view.</summary>
+    /// <summary>Reads a slot, and returns whether its entry belongs to this view.</summary>
     internal bool TryRead(int slot, out DotEntry entry)
     {
         entry = _entries[slot];
         return entry.Dot != 0 && Vector.Covers(entry.Dot) && (entry.Removed == 0 || entry.Removed >= Epoch);
     }
 
-    /// <summary>Element and value of an entry of this view; those of a short one stand in it.</summary>
+    /// <summary>The element followed by the value. Inline bytes point into <paramref name="entry"/>.</summary>
     internal ReadOnlySpan<byte> BytesOf(in DotEntry entry) => DotEntry.Read(entry, _store.Arena);
 }

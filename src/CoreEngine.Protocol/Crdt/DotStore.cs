@@ -7,24 +7,39 @@ using CoreEngine.Protocol.Crdt.Types;
 namespace CoreEngine.Protocol.Crdt;
 
 /// <summary>
-/// The state of a DAG history: a flat set of entries, found by dot, by object and element, and by object (the dot store
-/// of delta-state types, with paths for nesting).
+/// A document's entries, indexed by dot, by object and element, and by object. This is the dot store of delta-state
+/// CRDTs, with paths for nesting.
 /// </summary>
 /// <remarks>
-/// One thread changes it. Nothing is allocated in steady state. What is removed stays readable as long as a
-/// <see cref="StateView"/> needs it. Changes can be taken back until <see cref="Keep"/>.
+/// One thread changes it. Nothing is allocated in steady state. Removed entries stay readable while a
+/// <see cref="StateView"/> needs them. Changes can be rolled back until <see cref="Keep"/>.
 /// </remarks>
 internal sealed partial class DotStore
 {
-    /// <summary>Of one <see cref="DotEntry"/>.</summary>
+    /// <summary>The size of a <see cref="DotEntry"/>.</summary>
     private const int EntryBytes = 64;
 
+    /// <summary>The entries by slot. A slot is live, free, or removed and kept for rollback or a view.</summary>
     private DotEntry[] _entries = new DotEntry[16];
+
+    /// <summary>
+    /// The first slot of each hash chain of live entries, or -1. As long as <see cref="_entries"/>, a power of two.
+    /// </summary>
     private int[] _buckets = new int[16];
+
+    /// <summary>The live entries by actor and dot; null for an actor that never had one.</summary>
     private DotColumn?[] _columns = [];
+
+    /// <summary>One more than the highest actor that has a column.</summary>
     private int _columnCount;
+
+    /// <summary>The bytes of elements and values stored inline in slots that are not free.</summary>
     private long _inlineBytes;
+
+    /// <summary>The number of slots ever used. Never decreases.</summary>
     private int _used;
+
+    /// <summary>The head of the list of free slots below <see cref="_used"/>; -1 if it is empty.</summary>
     private int _free = -1;
 
     internal DotStore()
@@ -34,7 +49,7 @@ internal sealed partial class DotStore
         _buckets.AsSpan().Fill(-1);
     }
 
-    /// <summary>The bytes of names, and of elements and values that have no room in their entries.</summary>
+    /// <summary>Holds object names, and the elements and values that are not inline.</summary>
     internal ByteArena Arena { get; }
 
     /// <summary>The objects that entries belong to.</summary>
@@ -43,7 +58,7 @@ internal sealed partial class DotStore
     /// <summary>The indexes of the lists and trees that are in use, by row.</summary>
     internal Dictionary<int, SequenceIndex>? Sequences { get; set; }
 
-    /// <summary>Live entries.</summary>
+    /// <summary>The number of live entries.</summary>
     internal int Count { get; private set; }
 
     /// <summary>The most entries and objects that it has held at once, which bounds the cost of any scan.</summary>
@@ -52,7 +67,7 @@ internal sealed partial class DotStore
     /// <summary>Bytes of all names, and of live and kept entries' elements and values.</summary>
     internal long BytesInUse => Arena.BytesInUse + _inlineBytes;
 
-    /// <summary>Bytes that the state takes in memory, with room that it has reserved.</summary>
+    /// <summary>Bytes of memory held, including unused capacity.</summary>
     internal long BytesReserved
     {
         get
@@ -67,14 +82,12 @@ internal sealed partial class DotStore
         }
     }
 
-    /// <summary>The sum of all live entries' hashes: equal states are equal here, others differ as good as surely.
-    /// </summary>
+    /// <summary>The wrapping sum of the live entries' hashes. Different states almost surely differ in it.</summary>
     internal UInt128 Digest { get; private set; }
 
-    /// <summary>Columns to go through by actor; some are null.</summary>
+    /// <summary>The columns by actor; some are null.</summary>
     internal ReadOnlySpan<DotColumn?> Columns => _columns.AsSpan(0, _columnCount);
 
-    /// <summary>An entry by its place.</summary>
     internal ref readonly DotEntry this[int slot] => ref _entries[slot];
 
     /// <summary>The element of an entry. Valid while the entry is.</summary>
@@ -91,7 +104,7 @@ internal sealed partial class DotStore
         return DotEntry.Read(entry, Arena)[entry.ElementLength..];
     }
 
-    /// <summary>The place of a live entry by its dot; -1 when there is none.</summary>
+    /// <summary>The slot of the live entry with a dot; -1 if there is none.</summary>
     internal int Find(ulong dot)
     {
         int actor = (int)(dot >> Dot.SequenceBits);
@@ -112,12 +125,10 @@ internal sealed partial class DotStore
         return Match(entry.Next, entry.Object, entry.Hash, ElementOf(slot));
     }
 
-    /// <summary>The first live entry of an object; go on by <see cref="DotEntry.NextInObject"/>.</summary>
+    /// <summary>The first live entry of an object, or -1. Continue with <see cref="DotEntry.NextInObject"/>.</summary>
     internal int FirstOf(int row) => Objects[row].FirstEntry;
 
-    /// <summary>Adds an entry whose dot is not here.</summary>
-    /// <param name="row">Of the object.</param>
-    /// <returns>Its place.</returns>
+    /// <summary>Adds an entry, whose dot must be absent, to an object and returns its slot.</summary>
     internal int Add(ulong dot, int row, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value, byte mark = 0)
     {
         int slot = TakeSlot();
@@ -141,8 +152,10 @@ internal sealed partial class DotStore
         return true;
     }
 
-    /// <summary>Puts another value in the place of an entry's, which keeps its dot: what folding at a closed cut does,
-    /// on every replica alike.</summary>
+    /// <summary>
+    /// Rewrites an entry's value and mark but keeps its dot, as folding at a closed cut does on every replica. Cannot
+    /// be rolled back.
+    /// </summary>
     internal void Replace(int slot, ReadOnlySpan<byte> value, byte mark)
     {
         Invariant.Holds(_changes.Count == 0);
@@ -150,7 +163,7 @@ internal sealed partial class DotStore
         Invariant.Holds(old.Dot != 0);
         Unlink(slot);
 
-        // Behind all places that an open view goes through: it must not meet the dot twice.
+        // Use a slot beyond those that open views scan, or a view would see the dot twice.
         int fresh = _views.Count > 0 ? TakeNewSlot() : TakeSlot();
         Fill(fresh, old.Dot, old.Object, DotEntry.Read(old, Arena)[..old.ElementLength], value, mark);
         Retire(slot);
@@ -165,7 +178,7 @@ internal sealed partial class DotStore
         return StateHash.OfEntry(entry.Dot, Objects[entry.Object].Path, bytes);
     }
 
-    /// <summary>Room for element and value of an entry whose lengths are set.</summary>
+    /// <summary>Allocates storage for the element and value of an entry whose lengths are set.</summary>
     private Span<byte> Reserve(ref DotEntry entry)
     {
         _inlineBytes += entry.IsInline ? entry.Length : 0;
@@ -263,7 +276,7 @@ internal sealed partial class DotStore
         Objects.Release(row);
     }
 
-    /// <summary>The entry shows: in its bucket, its object, its actor's column and the digest.</summary>
+    /// <summary>Makes an entry live: adds it to its bucket, its object, its actor's column and the digest.</summary>
     private void Link(int slot)
     {
         ref DotEntry entry = ref _entries[slot];

@@ -5,17 +5,18 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Transactions of clients as they asked for them, oldest first: should this replica's number be retired
-/// before others have the events, they are carried out again under another one.</summary>
+/// <summary>
+/// Client transactions as submitted, oldest first. If this replica's actor is retired before peers have their events,
+/// they are reapplied under a new actor ID.
+/// </summary>
 /// <remarks>
-/// Each is <c>varint last event | varint length | operations</c>. Bounded: beyond the budget the oldest go, and
-/// <see cref="LostThrough"/> says so. The same calls keep the same transactions, whatever pieces they stand in.
-/// Allocates nothing in steady state. Not thread-safe.
+/// Each is <c>varint last event | varint length | operations</c>. Beyond the budget the oldest are evicted: see
+/// <see cref="LostThrough"/>. Eviction does not depend on the chunk layout, so it is deterministic. Allocates nothing
+/// in steady state. Not thread-safe.
 /// </remarks>
-/// <param name="bytesMax">Bytes kept at most.</param>
 internal sealed class EditLog(long bytesMax)
 {
-    /// <summary>Bytes of a piece, but for one that a longer transaction has to itself.</summary>
+    /// <summary>The chunk size. A longer transaction gets a chunk of its own.</summary>
     private readonly int _pieceBytes = (int)long.Clamp(bytesMax / 64, 256, LogBuffers.PooledBytes);
 
     private readonly Queue<Piece> _pieces = new();
@@ -23,17 +24,14 @@ internal sealed class EditLog(long bytesMax)
     private Piece? _last;
     private int _captures;
 
-    /// <summary>Bytes kept.</summary>
     internal long Bytes { get; private set; }
 
-    /// <summary>Transactions kept.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>Those up to this event had no room; 0: all had.</summary>
+    /// <summary>The last dot of the newest evicted transaction; 0 if none was evicted.</summary>
     internal ulong LostThrough { get; private set; }
 
-    /// <summary>Keeps a transaction behind the others.</summary>
-    /// <param name="last">The dot of its last event: under which number it was written, and where.</param>
+    /// <param name="last">The dot of the transaction's last event.</param>
     internal void Append(ulong last, ReadOnlySpan<byte> operations)
     {
         int length = Varint.SizeOf(last) + Varint.SizeOf((ulong)operations.Length) + operations.Length;
@@ -52,7 +50,7 @@ internal sealed class EditLog(long bytesMax)
         }
     }
 
-    /// <summary>Looks at the oldest transaction. It stays as it is until it is dropped.</summary>
+    /// <summary>Reads the oldest transaction. The span is valid until it is dropped.</summary>
     internal bool TryPeek(out ulong last, out ReadOnlySpan<byte> operations)
     {
         last = 0;
@@ -87,8 +85,10 @@ internal sealed class EditLog(long bytesMax)
         }
     }
 
-    /// <summary>Takes note of all transactions that are here now. Their bytes stay as they are, whatever becomes of the
-    /// log, and may be read on another thread until <see cref="EndCapture"/>.</summary>
+    /// <summary>
+    /// Captures the current transactions without copying. Their bytes stay unchanged, and may be read on another
+    /// thread, until <see cref="EndCapture"/>.
+    /// </summary>
     internal void Capture(List<ReadOnlyMemory<byte>> target)
     {
         _captures++;
@@ -100,9 +100,9 @@ internal sealed class EditLog(long bytesMax)
 
     internal void EndCapture() => _captures--;
 
-    /// <summary>Takes in what <see cref="Capture"/> noted, behind the others.</summary>
-    /// <param name="actor">Who wrote those that name no actor, as an older version left them.</param>
-    /// <returns>False when the bytes make no sense.</returns>
+    /// <summary>Appends transactions from <see cref="Capture"/>.</summary>
+    /// <param name="actor">The actor for records of an older version, which stored only the sequence.</param>
+    /// <returns>False if the bytes are malformed.</returns>
     internal bool TryRestore(ReadOnlySpan<byte> captured, int actor)
     {
         var reader = new ByteReader(captured);
@@ -120,8 +120,8 @@ internal sealed class EditLog(long bytesMax)
         return true;
     }
 
-    /// <summary>After a restart: what had no room before.</summary>
-    /// <param name="actor">As of <see cref="TryRestore"/>.</param>
+    /// <summary>Restores <see cref="LostThrough"/> from a snapshot.</summary>
+    /// <param name="actor">As for <see cref="TryRestore"/>.</param>
     internal void RestoreLost(ulong lostThrough, int actor) =>
         LostThrough = lostThrough == 0 ? 0 : Named(lostThrough, actor);
 
@@ -159,10 +159,10 @@ internal sealed class EditLog(long bytesMax)
     {
         internal byte[] Bytes { get; } = LogBuffers.Rent(capacity);
 
-        /// <summary>Where the oldest transaction begins.</summary>
+        /// <summary>The offset of the oldest transaction.</summary>
         internal int Begin { get; set; }
 
-        /// <summary>Where the next one goes.</summary>
+        /// <summary>The offset for the next transaction.</summary>
         internal int End { get; set; }
     }
 }

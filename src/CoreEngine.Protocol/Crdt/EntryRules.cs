@@ -5,14 +5,15 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Whether what another replica wants to add can be read by the rule of its kind.</summary>
+/// <summary>Validates entries from other replicas against the format of their object's kind.</summary>
 internal static class EntryRules
 {
-    /// <summary>No clock shows a later stamp: beyond it there would be no room for the next one.</summary>
+    /// <summary>The highest valid timestamp, low enough that incrementing it cannot overflow.</summary>
     internal const ulong StampMax = ulong.MaxValue >> 2;
 
-    /// <summary>The event's entry makes sense, and no clock in it is later than its interval admits.</summary>
-    /// <param name="actor">Who wrote the event.</param>
+    /// <summary>
+    /// Whether an event's entry is well formed and has no timestamp later than its interval declares.
+    /// </summary>
     internal static bool IsSound(in EventView view, int actor, ulong latestStamp)
     {
         if ((view.Flags & EventFlags.Begins) != 0)
@@ -24,9 +25,8 @@ internal static class EntryRules
             || IsSound(ObjectPath.KindOf(view.Path), actor, view.Mark, view.Element, view.Value, latestStamp);
     }
 
-    /// <summary>An entry makes sense for its kind of object.</summary>
-    /// <param name="actor">Of the entry's dot.</param>
-    /// <param name="latestStamp">No clock in it may be later.</param>
+    /// <summary>Whether an entry is well formed for its kind and has no timestamp above the given one.</summary>
+    /// <param name="actor">The actor of the entry's dot.</param>
     internal static bool IsSound(
         ObjectKind kind,
         int actor,
@@ -65,7 +65,7 @@ internal static class EntryRules
         is ObjectKind.GrowCounter or ObjectKind.Counter or ObjectKind.DisableWinsFlag
         or ObjectKind.TwoPhaseSet or ObjectKind.RemoveWinsSet or ObjectKind.LwwMap or ObjectKind.UpdateWinsMap;
 
-    /// <summary>Four numbers of one actor; or of a reset three for each actor.</summary>
+    /// <summary>A counter entry is four varints for its own actor; a reset entry is three per actor.</summary>
     private static bool IsCount(int actor, byte mark, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value)
     {
         int numbers = NumbersIn(value);
@@ -83,7 +83,7 @@ internal static class EntryRules
         return reader.TryVarint(out ulong number) && reader.IsAtEnd && number == (ulong)actor;
     }
 
-    /// <summary>The control group writes the rows of retired actors too.</summary>
+    /// <summary>An actor writes only its own row, but the control group also writes those of retired actors.</summary>
     private static bool IsHolder(ReadOnlySpan<byte> element, int actor)
     {
         var reader = new ByteReader(element);
@@ -91,7 +91,7 @@ internal static class EntryRules
             || (actor == 0 && reader.TryVarint(out ulong number) && reader.IsAtEnd && number <= CrdtLimits.ActorsMax);
     }
 
-    /// <summary>How many numbers the bytes are; -1: they are something else.</summary>
+    /// <summary>The number of varints in a value; -1 if it is not a sequence of varints.</summary>
     private static int NumbersIn(ReadOnlySpan<byte> value)
     {
         var reader = new ByteReader(value);

@@ -4,46 +4,45 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What an event says of itself, as bits of its first byte.</summary>
+/// <summary>The first byte of an event.</summary>
 [Flags]
 internal enum EventFlags : byte
 {
     None = 0,
 
-    /// <summary>It adds an entry, whose dot is its own.</summary>
+    /// <summary>The event adds an entry, which takes the event's dot.</summary>
     Adds = 1,
 
-    /// <summary>It removes entries.</summary>
+    /// <summary>The event removes entries.</summary>
     Removes = 2,
 
-    /// <summary>Its actor had taken in events of others since its last one.</summary>
+    /// <summary>The event lists the remote events that its actor has applied since its previous one.</summary>
     Depends = 4,
 
     /// <summary>The next event belongs to the same transaction: both are applied, or neither.</summary>
     Continues = 8,
 
-    /// <summary>A new life of the actor begins: its value names it.</summary>
+    /// <summary>The event starts a boot of its actor. Its value is the boot ID.</summary>
     Begins = 16,
 
-    /// <summary>Of the control group: its value is an order that every replica carries out at this place.</summary>
+    /// <summary>A control event, whose value is an <see cref="OrderKind"/> instruction for every replica.</summary>
     Orders = 32,
 
-    /// <summary>What exists.</summary>
+    /// <summary>The mask of all defined flags.</summary>
     All = 63,
 }
 
 /// <summary>One event, read in place.</summary>
 /// <remarks>
 /// <c>u8 flags | [varint count, count x (varint actor, varint sequence)] | [varint runs, runs x (varint gap from the
-/// dot before, varint length - 1)] | [path, u8 mark, element, value]</c>. No bytes at all: an event without effect,
-/// whose entry went before anybody else had seen it.
+/// dot before, varint length - 1)] | [path, u8 mark, element, value]</c>. An empty event has no effect.
 /// </remarks>
 internal ref struct EventView
 {
-    /// <summary>What it has.</summary>
     public EventFlags Flags;
 
-    /// <summary>Pairs of actor and sequence that must be known before; read by <see cref="EventCodec.TryNeed"/>.
+    /// <summary>
+    /// The causal dependencies, as pairs of actor and sequence: see <see cref="EventCodec.TryNeed"/>.
     /// </summary>
     public ReadOnlySpan<byte> Needs;
 
@@ -57,11 +56,10 @@ internal ref struct EventView
     public byte Mark;
 }
 
-/// <summary>Reads events that others wrote. Everything is checked before anything is done with it.</summary>
+/// <summary>Parses and validates events.</summary>
 internal static class EventCodec
 {
-    /// <summary>Reads one event.</summary>
-    /// <returns>False when it makes no sense or exceeds a limit.</returns>
+    /// <returns>False if the event is malformed or exceeds a limit.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> bytes, out EventView view)
     {
         view = default;
@@ -103,7 +101,7 @@ internal static class EventCodec
         return read && reader.IsAtEnd;
     }
 
-    /// <summary>Takes the next of <see cref="EventView.Needs"/>.</summary>
+    /// <summary>Reads the next dependency from <see cref="EventView.Needs"/>.</summary>
     internal static bool TryNeed(scoped ref ByteReader needs, out int actor, out ulong sequence)
     {
         actor = 0;
@@ -119,8 +117,8 @@ internal static class EventCodec
         return true;
     }
 
-    /// <summary>Takes the next run of <see cref="EventView.Removed"/>: dots that follow each other.</summary>
-    /// <param name="next">0 at first; where the next run may begin.</param>
+    /// <summary>Reads the next run of consecutive dots from <see cref="EventView.Removed"/>.</summary>
+    /// <param name="next">The dot after the previous run; initially 0.</param>
     internal static bool TryRun(scoped ref ByteReader runs, ref ulong next, out ulong first, out int count)
     {
         first = 0;
@@ -138,8 +136,8 @@ internal static class EventCodec
         return true;
     }
 
-    /// <summary>Some event of a transaction removes an entry whose dot lies in a range.</summary>
-    /// <param name="events">Sound, each behind its length.</param>
+    /// <summary>Whether any event of a transaction removes a dot in an inclusive range.</summary>
+    /// <param name="events">Valid, length-prefixed events.</param>
     internal static bool Names(ReadOnlySpan<byte> events, ulong from, ulong through)
     {
         bool isNamed = false;

@@ -5,15 +5,15 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>The newest events of all actors, as bytes, to be sent to whoever lacks them.</summary>
+/// <summary>The recent encoded events of all actors, kept for peers that lack them.</summary>
 /// <remarks>
-/// Bounded: beyond the budget the oldest go first, and who lacks those is told by reconciliation. A transaction stands
-/// in one piece. Not thread-safe.
+/// Beyond the budget the oldest chunks are evicted, and a peer that lacks them needs a state transfer. A transaction
+/// never spans chunks. Not thread-safe.
 /// </remarks>
-/// <param name="bytesMax">Bytes kept at most, but for the newest piece of each actor.</param>
+/// <param name="bytesMax">The budget. The newest chunk of each actor is kept even beyond it.</param>
 internal sealed class EventLog(long bytesMax)
 {
-    /// <summary>Bytes of a piece, but for one that a longer transaction has to itself.</summary>
+    /// <summary>The chunk size. A longer transaction gets a chunk of its own.</summary>
     private readonly int _pieceBytes = (int)long.Clamp(bytesMax / 64, 256, LogBuffers.PooledBytes);
 
     private readonly Stack<Piece> _spare = new();
@@ -22,17 +22,15 @@ internal sealed class EventLog(long bytesMax)
     private ulong _pieces;
     private int _captures;
 
-    /// <summary>Bytes kept.</summary>
     internal long Bytes { get; private set; }
 
-    /// <summary>The oldest sequence of an actor that is still here; 0: none of it is.</summary>
+    /// <summary>The oldest retained sequence of an actor; 0 if none is retained.</summary>
     internal ulong OldestOf(int actor) =>
         actor < _actors.Length && _actors[actor] is { Count: > 0 } pieces ? pieces.Peek().First : 0;
 
-    /// <summary>Keeps events that follow the actor's last ones, or begin its line here anew.</summary>
-    /// <param name="first">Sequence of the first one.</param>
-    /// <param name="events">Whole transactions; each event behind its length.</param>
-    /// <param name="stamp">The latest hybrid clock in them; 0: there is none.</param>
+    /// <summary>Appends an actor's events. If they do not follow its retained events, those are dropped.</summary>
+    /// <param name="events">Whole transactions of length-prefixed events.</param>
+    /// <param name="stamp">The highest timestamp in them; 0 if there is none.</param>
     internal void Append(int actor, ulong first, int count, ReadOnlySpan<byte> events, ulong stamp)
     {
         Queue<Piece> pieces = Of(actor);
@@ -64,11 +62,10 @@ internal sealed class EventLog(long bytesMax)
         Shrink();
     }
 
-    /// <summary>Copies events of an actor from a sequence on: whole transactions, as many as have room, one at least.
-    /// </summary>
-    /// <param name="first">Held here, and the first event of a transaction.</param>
-    /// <param name="stamp">No hybrid clock in them is later.</param>
-    /// <returns>How many events; 0 when the actor has none from there on.</returns>
+    /// <summary>Copies an actor's events from a sequence on: as many whole transactions as fit, at least one.</summary>
+    /// <param name="first">Must be retained and start a transaction.</param>
+    /// <param name="stamp">An upper bound on their timestamps.</param>
+    /// <returns>The number of events copied.</returns>
     internal int Read(int actor, ulong first, int lengthMax, ByteBuffer target, out ulong stamp)
     {
         stamp = 0;
@@ -105,8 +102,10 @@ internal sealed class EventLog(long bytesMax)
         return count;
     }
 
-    /// <summary>Takes note of all events that are here now. Their bytes stay as they are, whatever becomes of the log,
-    /// and may be read on another thread until <see cref="EndCapture"/>.</summary>
+    /// <summary>
+    /// Captures the current events without copying. Their bytes stay unchanged, and may be read on another thread,
+    /// until <see cref="EndCapture"/>.
+    /// </summary>
     internal void Capture(List<KeptEvents> target)
     {
         _captures++;
@@ -125,7 +124,7 @@ internal sealed class EventLog(long bytesMax)
 
     internal void EndCapture() => _captures--;
 
-    /// <summary>Everybody has these events: they are not needed any more.</summary>
+    /// <summary>Drops the chunks that a stable vector covers, except each actor's newest.</summary>
     internal void DropThrough(VersionVector known)
     {
         for (int actor = 0; actor < _actors.Length; actor++)
@@ -138,7 +137,7 @@ internal sealed class EventLog(long bytesMax)
         }
     }
 
-    /// <summary>Nothing of the actor is to be sent from here.</summary>
+    /// <summary>Drops all events of an actor.</summary>
     internal void Forget(int actor)
     {
         while (actor < _actors.Length && _actors[actor] is { Count: > 0 } pieces)
@@ -171,7 +170,7 @@ internal sealed class EventLog(long bytesMax)
         return events;
     }
 
-    /// <summary>The newest piece of an actor stays.</summary>
+    /// <summary>Evicts the oldest chunks until the budget is met, but never an actor's newest.</summary>
     private void Shrink()
     {
         while (Bytes > bytesMax)
@@ -237,7 +236,7 @@ internal sealed class EventLog(long bytesMax)
     {
         internal byte[] Bytes { get; } = LogBuffers.Rent(capacity);
 
-        /// <summary>Rises with every piece of the log.</summary>
+        /// <summary>The creation order among all chunks of the log.</summary>
         internal ulong Number { get; set; }
 
         internal ulong First { get; set; }
@@ -246,13 +245,11 @@ internal sealed class EventLog(long bytesMax)
 
         internal int Length { get; set; }
 
-        /// <summary>The latest hybrid clock in it.</summary>
+        /// <summary>The highest timestamp in the chunk.</summary>
         internal ulong Stamp { get; set; }
     }
 }
 
-/// <summary>Events of one actor that stood together in an <see cref="EventLog"/>.</summary>
-/// <param name="Stamp">No hybrid clock in them is later.</param>
-/// <param name="Events">Each behind its length.</param>
+/// <summary>One chunk of an <see cref="EventLog"/>: length-prefixed events and their highest timestamp.</summary>
 internal readonly record struct KeptEvents(
     int Actor, ulong First, int Count, ulong Stamp, ReadOnlyMemory<byte> Events);

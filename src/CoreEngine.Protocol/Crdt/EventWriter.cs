@@ -4,7 +4,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Writes the events of one transaction, each behind its length.</summary>
+/// <summary>Encodes the events of one transaction.</summary>
 /// <remarks>Reused; grows to the longest transaction. Not thread-safe.</remarks>
 internal sealed class EventWriter
 {
@@ -17,10 +17,9 @@ internal sealed class EventWriter
     /// <summary>Events written, each <c>varint length | event</c>.</summary>
     internal ReadOnlySpan<byte> Written => _events.Written;
 
-    /// <summary>How many.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>Dots that the event at hand removes so far.</summary>
+    /// <summary>The number of dots that the current event removes so far.</summary>
     internal int RemovedCount => _removedCount;
 
     /// <summary>The transaction would not fit into one interval.</summary>
@@ -31,7 +30,6 @@ internal sealed class EventWriter
 
     internal bool HasDiscarded { get; private set; }
 
-    /// <summary>A new transaction begins.</summary>
     internal void Clear()
     {
         _events.Clear();
@@ -42,7 +40,7 @@ internal sealed class EventWriter
         HasDiscarded = false;
     }
 
-    /// <summary>The event at hand removes an entry.</summary>
+    /// <summary>Adds a removal to the current event.</summary>
     internal void Remove(ulong dot)
     {
         Invariant.Holds(_removedCount < CrdtLimits.RemovedDotsMax);
@@ -54,8 +52,8 @@ internal sealed class EventWriter
         _removed[_removedCount++] = dot;
     }
 
-    /// <summary>Ends the event at hand with an entry that it adds.</summary>
-    /// <param name="needs">What its actor has taken in since its last event; empty for nothing new.</param>
+    /// <summary>Ends the current event with the entry that it adds.</summary>
+    /// <param name="needs">The encoded new dependencies; may be empty.</param>
     internal void Add(
         ReadOnlySpan<byte> needs,
         ObjectTable objects,
@@ -72,7 +70,7 @@ internal sealed class EventWriter
         End();
     }
 
-    /// <summary>Ends the event at hand, which adds nothing.</summary>
+    /// <summary>Ends the current event without adding an entry.</summary>
     /// <param name="flags">Begins or Orders with a value; None for a removal.</param>
     internal void End(EventFlags flags, ReadOnlySpan<byte> needs, ReadOnlySpan<byte> value)
     {
@@ -98,7 +96,7 @@ internal sealed class EventWriter
         }
     }
 
-    /// <summary>Ascending, and as few runs as there can be: the same removal is the same bytes.</summary>
+    /// <summary>Writes the removed dots as sorted, maximal runs, so that the encoding is canonical.</summary>
     private void WriteRuns()
     {
         Span<ulong> dots = _removed.AsSpan(0, _removedCount);

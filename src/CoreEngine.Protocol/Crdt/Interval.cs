@@ -5,39 +5,37 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>A delta: events of one actor without a gap, whole transactions. The same bytes on the wire and in the log.
-/// </summary>
+/// <summary>A delta: consecutive events of one actor, in whole transactions. Wire and log use the same bytes.</summary>
 /// <remarks>
-/// <c>u8 version | varint actor | varint first | varint count | u64 life | u64 latest stamp | count x (varint length,
-/// event)</c>.
+/// <c>u8 version | varint actor | varint first | varint count | u64 boot ID | u64 latest stamp | count x (varint
+/// length, event)</c>.
 /// </remarks>
 internal readonly ref struct Interval
 {
     private const byte Version = 1;
 
-    /// <summary>Who wrote the events.</summary>
     public int Actor { get; private init; }
 
-    /// <summary>Sequence of the first one.</summary>
+    /// <summary>The sequence of the first event.</summary>
     public ulong First { get; private init; }
 
-    /// <summary>How many; at least one.</summary>
+    /// <summary>The number of events; at least one.</summary>
     public int Count { get; private init; }
 
-    /// <summary>Sequence of the last one.</summary>
     public ulong Last => First + (ulong)Count - 1;
 
-    /// <summary>The actor's life in which the event before the first one was written; 0: there is none. Two writers
-    /// under one number have different ones.</summary>
+    /// <summary>
+    /// The boot ID of the event before the first; 0 if none. It exposes two writers with one actor ID.
+    /// </summary>
     public ulong Life { get; private init; }
 
-    /// <summary>No entry carries a later hybrid clock than this; 0: none carries any.</summary>
+    /// <summary>An upper bound on the timestamps in the entries; 0 if they have none.</summary>
     public ulong LatestStamp { get; private init; }
 
-    /// <summary>The events, each behind its length.</summary>
+    /// <summary>The length-prefixed events.</summary>
     public ReadOnlySpan<byte> Events { get; private init; }
 
-    /// <summary>Writes what stands before the events.</summary>
+    /// <summary>Writes the header that precedes the events.</summary>
     internal static void WriteHead(
         ByteBuffer target, int actor, ulong first, int count, ulong life, ulong latestStamp)
     {
@@ -49,13 +47,13 @@ internal readonly ref struct Interval
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), latestStamp);
     }
 
-    /// <summary>Reads an interval and every event in it.</summary>
-    /// <returns>False when anything makes no sense: then nothing of it is to be used.</returns>
+    /// <summary>Parses an interval and validates every event in it.</summary>
+    /// <returns>False if any part is malformed; none of it may then be used.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> source, out Interval interval) =>
         TryRead(source, out interval, out _);
 
     /// <inheritdoc cref="TryRead(ReadOnlySpan{byte}, out Interval)"/>
-    /// <param name="last">Its last event: mostly the only one, which need not be read again.</param>
+    /// <param name="last">The last event, usually the only one, so that it need not be parsed again.</param>
     internal static bool TryRead(ReadOnlySpan<byte> source, out Interval interval, out EventView last)
     {
         interval = default;

@@ -3,8 +3,7 @@ using System.Runtime.Intrinsics;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What entries of one object here and there have in common when each pair differs in event and value alone.
-/// </summary>
+/// <summary>A vectorized test that a local and a remote entry of one object differ only in dot and value.</summary>
 internal readonly struct Likeness
 {
     private readonly int _object;
@@ -12,12 +11,12 @@ internal readonly struct Likeness
     private readonly Vector256<ulong> _difference;
     private readonly Vector256<ulong> _isSame;
 
-    /// <param name="entry">An entry here, short enough to have its bytes in itself.</param>
-    /// <param name="next">One of the same object there.</param>
+    /// <param name="entry">A local inline entry that sets the pattern.</param>
+    /// <param name="next">A remote entry of the same object.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal Likeness(in DotEntry entry, in DotEntry next)
     {
-        // All ones for eight bytes too, where a shift by 64 would be none.
+        // Shift twice, so that an element of eight bytes gives all ones: a shift by 64 would do nothing.
         int half = unchecked(4 * entry.ElementLength);
         ulong isElement = unchecked(((1UL << half) << half) - 1);
         _object = entry.Object;
@@ -26,8 +25,7 @@ internal readonly struct Likeness
         _isSame = Vector256.Create(isElement, ulong.MaxValue, ulong.MaxValue, 0);
     }
 
-    /// <summary>So it is with two more entries: objects, elements and lengths are the same, and neither has a mark.
-    /// </summary>
+    /// <summary>Whether a pair has the pattern's objects, lengths and mark, and equal elements.</summary>
     internal bool Covers(in DotEntry entry, in DotEntry next) =>
         entry.Object == _object && entry.Shape == _shape
         && ((entry.Body ^ next.Body ^ _difference) & _isSame) == Vector256<ulong>.Zero;

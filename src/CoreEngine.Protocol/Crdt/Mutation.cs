@@ -7,11 +7,11 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt;
 
 /// <summary>
-/// The pen with which the rules of types change a state: what they remove and add becomes events, and shows at once.
+/// The writer through which type rules change a state. Changes are visible at once and become events.
 /// </summary>
 /// <remarks>
-/// A rule first removes the entries that it replaces, then adds one: that is one event. The transaction's events are
-/// kept or taken back as a whole. Reused; not thread-safe.
+/// A rule removes the entries that it replaces and then adds one, which together make one event. The transaction's
+/// events are committed or rolled back as a whole. Reused; not thread-safe.
 /// </remarks>
 internal sealed class Mutation(DocumentState state)
 {
@@ -19,16 +19,17 @@ internal sealed class Mutation(DocumentState state)
     private readonly ByteBuffer _needs = new(64);
     private ulong _next;
 
-    /// <summary>The state, to look at; changes go through here.</summary>
+    /// <summary>The entries, for reading only. Change them through this class.</summary>
     internal DotStore Store => state.Store;
 
-    /// <summary>Who writes.</summary>
     internal int Actor { get; private set; }
 
-    /// <summary>For whom the control group, actor 0, acts: see <see cref="DocumentState.EndedBut"/>.</summary>
+    /// <summary>
+    /// The retired actors for which the control group acts: see <see cref="DocumentState.EndedBut"/>.
+    /// </summary>
     internal IReadOnlyList<int> Ended { get; set; } = [];
 
-    /// <summary>The transaction's hybrid clock: above every one that this replica has seen.</summary>
+    /// <summary>The transaction's HLC timestamp, above every one that this replica has seen.</summary>
     internal ulong Stamp { get; private set; }
 
     /// <summary>The timestamp of last-writer-wins entries: <see cref="Stamp"/>, or the wall clock while a clock jump
@@ -47,19 +48,19 @@ internal sealed class Mutation(DocumentState state)
     /// <inheritdoc cref="DocumentState.Closed"/>
     internal VersionVector Closed => state.Closed;
 
-    /// <summary>Row of the object that the operation at hand names.</summary>
+    /// <summary>The row of the current operation's object.</summary>
     internal int Object { get; set; }
 
-    /// <summary>Room for a rule to build a value in.</summary>
+    /// <summary>Scratch space in which a rule builds a value.</summary>
     internal ByteBuffer Scratch { get; } = new(64);
 
-    /// <summary>Room for a rule to gather entries and objects in.</summary>
+    /// <summary>Scratch space in which a rule collects entries or objects.</summary>
     internal List<ulong> Dots { get; } = [];
 
     /// <inheritdoc cref="Dots"/>
     internal List<(ulong Path, int Row)> Rows { get; } = [];
 
-    /// <summary>Entries that a host's type has asked for in the operation at hand.</summary>
+    /// <summary>The entries that a custom type has requested in the current operation.</summary>
     internal DotBuffer Entries { get; } = new();
 
     /// <summary>Set when a rule wants to write more than an entry may have: the transaction is refused.</summary>
@@ -68,25 +69,26 @@ internal sealed class Mutation(DocumentState state)
     /// <summary>Rises with every entry that is removed or added.</summary>
     internal long Changes { get; private set; }
 
-    /// <summary>The transaction's events, each behind its length.</summary>
+    /// <summary>The transaction's length-prefixed events.</summary>
     internal ReadOnlySpan<byte> Events => _events.Written;
 
-    /// <summary>How many.</summary>
     internal int Count => _events.Count;
 
-    /// <summary>It would not fit into one interval.</summary>
+    /// <summary>The transaction would not fit into one interval.</summary>
     internal bool IsTooLarge => _events.IsTooLong;
 
     /// <summary>A reset may make the transaction longer than an interval.</summary>
     internal bool AllowsAnyReset { get; set; }
 
-    /// <summary>It has: <see cref="Events"/> is incomplete, though <see cref="Count"/> is right.</summary>
+    /// <summary>
+    /// A reset was that long: <see cref="Events"/> is incomplete, though <see cref="Count"/> is right.
+    /// </summary>
     internal bool HasDiscardedEvents => _events.HasDiscarded;
 
     /// <summary>A reset is about to remove entries, however many there are.</summary>
     internal void BeginReset() => _events.MayDiscard = AllowsAnyReset;
 
-    /// <summary>A transaction begins.</summary>
+    /// <summary>Starts a transaction.</summary>
     internal void Begin(int actor, ulong first, ulong stamp, ulong wallStamp = 0)
     {
         Actor = actor;
@@ -102,7 +104,7 @@ internal sealed class Mutation(DocumentState state)
         state.WriteNeeds(_needs, actor);
     }
 
-    /// <summary>The event at hand removes an entry.</summary>
+    /// <summary>Removes an entry in the current event.</summary>
     internal void Remove(int slot)
     {
         ulong dot = Store[slot].Dot;
@@ -116,7 +118,7 @@ internal sealed class Mutation(DocumentState state)
         }
     }
 
-    /// <summary>The event at hand removes every entry of an element.</summary>
+    /// <summary>Removes every entry of an element in the current event.</summary>
     internal void RemoveAll(int row, ReadOnlySpan<byte> element)
     {
         for (int slot = Store.First(row, element); slot >= 0; slot = Store.First(row, element))
@@ -125,8 +127,8 @@ internal sealed class Mutation(DocumentState state)
         }
     }
 
-    /// <summary>Ends the event at hand by adding an entry to an object.</summary>
-    /// <remarks>What no replica would take sets <see cref="IsOverLimit"/>, and is not written.</remarks>
+    /// <summary>Ends the current event by adding an entry to an object.</summary>
+    /// <remarks>An entry that peers would reject as too large only sets <see cref="IsOverLimit"/>.</remarks>
     internal void Add(int row, ReadOnlySpan<byte> element, ReadOnlySpan<byte> value, byte mark = 0)
     {
         if (element.Length > CrdtLimits.ElementBytesMax || value.Length > CrdtLimits.StoredValueBytesMax)
@@ -142,7 +144,7 @@ internal sealed class Mutation(DocumentState state)
         _needs.Clear();
     }
 
-    /// <summary>Ends the event at hand if it removes something.</summary>
+    /// <summary>Ends the current event if it has removals.</summary>
     internal void End()
     {
         if (_events.RemovedCount > 0)
@@ -153,7 +155,7 @@ internal sealed class Mutation(DocumentState state)
         }
     }
 
-    /// <summary>An event that changes no entry.</summary>
+    /// <summary>Writes an event that changes no entry.</summary>
     internal void Note(EventFlags flags, ReadOnlySpan<byte> value)
     {
         Invariant.Holds(_events.RemovedCount == 0);

@@ -1,7 +1,6 @@
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What an object is: the rule by which operations change its entries and by which they read as a value. The
-/// byte on the wire and on disk.</summary>
+/// <summary>An object's CRDT type. The values are sent and stored.</summary>
 internal enum ObjectKind : byte
 {
     /// <summary>The keyspace itself: holds objects, no entries.</summary>
@@ -16,10 +15,10 @@ internal enum ObjectKind : byte
     /// <summary>Never falls below its bound (escrow).</summary>
     BoundedCounter = 3,
 
-    /// <summary>A flag: on when enabled and disabled at once.</summary>
+    /// <summary>A flag on which an enable wins over a concurrent disable.</summary>
     EnableWinsFlag = 4,
 
-    /// <summary>A flag: off when enabled and disabled at once.</summary>
+    /// <summary>A flag on which a disable wins over a concurrent enable.</summary>
     DisableWinsFlag = 5,
 
     /// <summary>A set without removal.</summary>
@@ -28,16 +27,16 @@ internal enum ObjectKind : byte
     /// <summary>A set whose removed elements never come back.</summary>
     TwoPhaseSet = 7,
 
-    /// <summary>A set: an element that is added and removed at once stays.</summary>
+    /// <summary>A set in which an addition wins over a concurrent removal.</summary>
     Set = 8,
 
-    /// <summary>A set: an element that is added and removed at once goes.</summary>
+    /// <summary>A set in which a removal wins over a concurrent addition.</summary>
     RemoveWinsSet = 9,
 
     /// <summary>One value, the latest by hybrid clock.</summary>
     LwwRegister = 10,
 
-    /// <summary>All values that were written at once.</summary>
+    /// <summary>Keeps all concurrently written values.</summary>
     MvRegister = 11,
 
     /// <summary>The greatest value written.</summary>
@@ -49,10 +48,10 @@ internal enum ObjectKind : byte
     /// <summary>Keys with one value each, the latest by hybrid clock.</summary>
     LwwMap = 14,
 
-    /// <summary>Keys with objects; a key that is removed and changed at once keeps only the change.</summary>
+    /// <summary>A map of objects. After a concurrent removal and update, a key keeps only the update.</summary>
     Map = 15,
 
-    /// <summary>Keys with objects; a key that is removed and changed at once stays whole.</summary>
+    /// <summary>A map of objects. After a concurrent removal and update, a key keeps all its content.</summary>
     UpdateWinsMap = 16,
 
     /// <summary>A text, stored as batches of edits and a snapshot.</summary>
@@ -64,6 +63,6 @@ internal enum ObjectKind : byte
     /// <summary>Values in a hierarchy with ordered children, which can be moved.</summary>
     Tree = 19,
 
-    /// <summary>From here on: types of hosts.</summary>
+    /// <summary>The first value for the application's custom types.</summary>
     Custom = 64,
 }

@@ -3,13 +3,11 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>The name of an object as bytes: <c>u8 depth</c>, then from the outermost on <c>u8 kind |
-/// name</c>.</summary>
+/// <summary>An object's encoded path: <c>u8 depth</c>, then <c>u8 kind | name</c> per level, outermost first.</summary>
 internal static class ObjectPath
 {
-    /// <summary>Takes a path from bytes of somebody else.</summary>
-    /// <returns>False when it is too deep, a name is too long, or something lies in an object that holds
-    /// none.</returns>
+    /// <summary>Reads and validates a path.</summary>
+    /// <returns>False if it is malformed, exceeds a limit, or nests an object in a kind that holds none.</returns>
     internal static bool TryRead(scoped ref ByteReader source, out ReadOnlySpan<byte> path)
     {
         ReadOnlySpan<byte> start = source.Rest;
@@ -36,15 +34,14 @@ internal static class ObjectPath
         return true;
     }
 
-    /// <summary>A path below another, which may be empty.</summary>
+    /// <summary>Appends a path to a root path, which may be empty.</summary>
     internal static byte[] Join(ReadOnlySpan<byte> root, ReadOnlySpan<byte> path) =>
         root.IsEmpty ? [.. path] : [(byte)(root[0] + path[0]), .. root[1..], .. path[1..]];
 
-    /// <summary>Objects of this kind hold objects.</summary>
     internal static bool HoldsObjects(ObjectKind kind) =>
         kind is ObjectKind.Root or ObjectKind.Map or ObjectKind.UpdateWinsMap;
 
-    /// <summary>What the innermost object of a checked path is.</summary>
+    /// <summary>The kind of the innermost object of a validated path.</summary>
     internal static ObjectKind KindOf(ReadOnlySpan<byte> path)
     {
         var reader = new ByteReader(path);

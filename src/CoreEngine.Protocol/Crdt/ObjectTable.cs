@@ -6,7 +6,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>One object of a document: a place that entries and other objects belong to.</summary>
+/// <summary>One object of a document, which contains entries and other objects.</summary>
 internal struct ObjectRow
 {
     /// <summary>Hash of the whole path, kinds and names.</summary>
@@ -15,25 +15,27 @@ internal struct ObjectRow
     /// <summary>The object that holds this one; 0 is the document's keyspace.</summary>
     public int Parent;
 
-    /// <summary>The name's bytes in the arena.</summary>
+    /// <summary>The arena handle of the name.</summary>
     public int Name;
     public int NameLength;
 
-    /// <summary>Next row of the same bucket, or of the free ones; 0: none.</summary>
+    /// <summary>The next row in the hash bucket or free list; 0 if none.</summary>
     public int Next;
 
-    /// <summary>First of its live entries; -1: none.</summary>
+    /// <summary>The slot of the first live entry; -1 if none.</summary>
     public int FirstEntry;
 
-    /// <summary>Its live entries.</summary>
+    /// <summary>The number of live entries.</summary>
     public int Entries;
 
-    /// <summary>First of the objects that it holds, and its neighbours among its parent's; 0: none.</summary>
+    /// <summary>The first child row, and the links in the parent's list of children; 0 if none.</summary>
     public int FirstChild;
     public int NextSibling;
     public int PreviousSibling;
 
-    /// <summary>Entries, live or kept for a view, and objects that need this row. 0: it may go.</summary>
+    /// <summary>
+    /// The reference count, from children, entries (live or kept) and callers. The row is freed at 0.
+    /// </summary>
     public int References;
 
     public ObjectKind Kind;
@@ -44,14 +46,14 @@ internal struct ObjectRow
     /// <summary>The number of visible elements of a set, or of visible fields.</summary>
     public int Visible;
 
-    /// <summary>Live entries here and below, those with a mark not counted: none means that the object does not
-    /// show.</summary>
+    /// <summary>The number of unmarked live entries in this subtree. At 0 the object is invisible.</summary>
     public int Weight;
 }
 
-/// <summary>The objects of a document by path. An object is there while something is in it: creating and removing one
-/// leaves nothing behind.</summary>
-/// <remarks>Not thread-safe but for reading the path of a row that is held.</remarks>
+/// <summary>
+/// A document's objects by path. An object exists only while it has content, so it leaves no tombstone.
+/// </summary>
+/// <remarks>Not thread-safe, except for reading the path of a row that is held.</remarks>
 /// <param name="arena">Holds the names.</param>
 internal sealed class ObjectTable(ByteArena arena)
 {
@@ -61,16 +63,14 @@ internal sealed class ObjectTable(ByteArena arena)
     private int _free;
     private Dictionary<int, SortedIds>? _indexes;
 
-    /// <summary>Objects that are there, the keyspace not counted.</summary>
+    /// <summary>The number of objects, excluding the root.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>Rows to go through, free ones among them (<see cref="ObjectRow.References"/> is 0).</summary>
+    /// <summary>The number of rows to scan, including free ones (<see cref="ObjectRow.References"/> is 0).</summary>
     internal int RowsUsed => _used;
 
-    /// <summary>A row.</summary>
     internal ref ObjectRow this[int row] => ref _rows[row];
 
-    /// <summary>The name of an object.</summary>
     internal ReadOnlySpan<byte> NameOf(int row) => arena.Read(_rows[row].Name, _rows[row].NameLength);
 
     /// <summary>The sorted children of a map or entries of another object, if it has been read in pages.</summary>
@@ -91,7 +91,7 @@ internal sealed class ObjectTable(ByteArena arena)
         }
     }
 
-    /// <summary>An object by parent, kind and name; -1 when it is not there.</summary>
+    /// <summary>The row of an object; -1 if it does not exist.</summary>
     internal int Find(int parent, ObjectKind kind, ReadOnlySpan<byte> name) =>
         Find(parent, kind, name, StateHash.Of(name));
 
@@ -110,7 +110,7 @@ internal sealed class ObjectTable(ByteArena arena)
         return -1;
     }
 
-    /// <summary>An object here and one there have the same path.</summary>
+    /// <summary>Whether a row here and a row of another table have the same path.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     internal bool IsSame(int row, ObjectTable other, int otherRow)
     {
@@ -130,10 +130,8 @@ internal sealed class ObjectTable(ByteArena arena)
         return row == otherRow;
     }
 
-    /// <summary>The next object under a name: one key may hold objects of several kinds, made at the same time.
-    /// </summary>
-    /// <param name="kind">Of the one before, 0 at first; then of the one found.</param>
-    /// <returns>False when there is no more.</returns>
+    /// <summary>Enumerates the objects under one name. Concurrent writers may create several kinds there.</summary>
+    /// <param name="kind">The cursor: initially 0, then the kind found.</param>
     internal bool TryNext(int parent, ReadOnlySpan<byte> name, ref int kind, out int row)
     {
         ulong hash = StateHash.Of(name);
@@ -150,18 +148,19 @@ internal sealed class ObjectTable(ByteArena arena)
         return false;
     }
 
-    /// <summary>The same, made when it is not there. Goes again unless something holds it: see
-    /// <see cref="Release"/>.</summary>
+    /// <summary>
+    /// Finds or creates an object. The caller must hold it or add an entry: see <see cref="Release"/>.
+    /// </summary>
     internal int Open(int parent, ObjectKind kind, ReadOnlySpan<byte> name)
     {
         int row = Find(parent, kind, name);
         return row >= 0 ? row : Add(parent, kind, name);
     }
 
-    /// <summary>Something in the object needs its row.</summary>
+    /// <summary>Adds a reference to a row.</summary>
     internal void Hold(int row) => _rows[row].References++;
 
-    /// <summary>It does not need it any more.</summary>
+    /// <summary>Drops a reference, and frees the row and any ancestors that become unreferenced.</summary>
     internal void Release(int row)
     {
         while (row != 0)
@@ -180,7 +179,7 @@ internal sealed class ObjectTable(ByteArena arena)
         }
     }
 
-    /// <summary>Live entries came or went in an object: it and what holds it know.</summary>
+    /// <summary>Adjusts the <see cref="ObjectRow.Weight"/> of an object and its ancestors.</summary>
     internal void Weigh(int row, int change)
     {
         while (true)
@@ -197,7 +196,7 @@ internal sealed class ObjectTable(ByteArena arena)
         }
     }
 
-    /// <summary>Writes <c>u8 depth</c>, then from the outermost on <c>u8 kind | name</c>.</summary>
+    /// <summary>Writes a row's <see cref="ObjectPath"/>.</summary>
     /// <param name="root">An ancestor, below which the path starts.</param>
     internal void WritePath(int row, ByteBuffer target, int root = 0)
     {
@@ -220,7 +219,7 @@ internal sealed class ObjectTable(ByteArena arena)
     /// <summary>Finds or makes the object of a path that was checked by <see cref="ObjectPath.TryRead"/>.</summary>
     internal int Open(ReadOnlySpan<byte> path) => Walk(path, isMade: true);
 
-    /// <summary>Finds the object of a path; -1 when it is not there.</summary>
+    /// <summary>The row for a path; -1 if the object does not exist.</summary>
     internal int Find(ReadOnlySpan<byte> path) => Walk(path, isMade: false);
 
     private int Walk(ReadOnlySpan<byte> path, bool isMade)

@@ -3,8 +3,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>What a client wants done to an object. The byte in the log; each kind of object knows some of
-/// them.</summary>
+/// <summary>A client's operation, as stored in the log. Each kind of object supports a subset.</summary>
 internal enum OperationCode : byte
 {
     /// <summary>Adds the element.</summary>
@@ -13,26 +12,26 @@ internal enum OperationCode : byte
     /// <summary>Removes the element, or the key with all that is under it.</summary>
     Remove = 2,
 
-    /// <summary>Writes the value; of a map, at the element.</summary>
+    /// <summary>Writes the value. For a map, the element is the key.</summary>
     Assign = 3,
 
     /// <summary>Adds the amount, a zig-zag varint, to a counter.</summary>
     Increment = 4,
 
-    /// <summary>Forgets all that is known of the object, and of those that it holds.</summary>
+    /// <summary>Clears the observed content of the object and its descendants.</summary>
     Reset = 5,
 
-    /// <summary>Switches a flag on.</summary>
     Enable = 6,
 
-    /// <summary>Switches it off.</summary>
     Disable = 7,
 
-    /// <summary>Hands rights of a bounded counter, a varint amount, to the actor in the element; 0: to the reserve, out
-    /// of which ordered changes hand them on.</summary>
+    /// <summary>
+    /// Transfers a varint amount of a bounded counter's rights to the actor in the element. Actor 0 is the reserve,
+    /// from which ordered changes distribute them.
+    /// </summary>
     Grant = 8,
 
-    /// <summary>Adds as much of the amount, a zig-zag varint, as the counter has room for.</summary>
+    /// <summary>Adds as much of the amount, a zig-zag varint, as the counter's range allows.</summary>
     IncrementWithin = 9,
 
     /// <summary>Applies the client's change in the value. The object is the document's client ledger.</summary>
@@ -44,7 +43,7 @@ internal enum OperationCode : byte
     /// <summary>Moves an item of a list or tree.</summary>
     Move = 22,
 
-    /// <summary>From here on: operations of hosts' types.</summary>
+    /// <summary>The first value for operations of custom types.</summary>
     Custom = 64,
 }
 
@@ -57,7 +56,6 @@ internal readonly ref struct Operation
 
     public OperationCode Code { get; private init; }
 
-    /// <summary>The object.</summary>
     public ReadOnlySpan<byte> Path { get; private init; }
 
     public ReadOnlySpan<byte> Element { get; private init; }
@@ -72,7 +70,6 @@ internal readonly ref struct Operation
     internal static ReadOnlySpan<byte> WithoutPrefix(ReadOnlySpan<byte> transaction) =>
         transaction is [AnyResetSize, ..] ? transaction[1..] : transaction;
 
-    /// <summary>Takes the next operation of a transaction.</summary>
     internal static bool TryRead(scoped ref ByteReader source, out Operation operation)
     {
         operation = default;
@@ -88,7 +85,7 @@ internal readonly ref struct Operation
         return true;
     }
 
-    /// <summary>Writes an operation; the path as <see cref="ObjectPath"/> says.</summary>
+    /// <summary>Writes an operation. The path is an encoded <see cref="ObjectPath"/>.</summary>
     internal static void Write(
         ByteBuffer target,
         OperationCode code,
@@ -103,38 +100,35 @@ internal readonly ref struct Operation
     }
 }
 
-/// <summary>Why an operation was not done. Nothing of its transaction was.</summary>
+/// <summary>The reason why an operation, and with it its whole transaction, was refused.</summary>
 internal enum OperationRefusal : byte
 {
-    /// <summary>It was done.</summary>
     None = 0,
 
-    /// <summary>The bytes make no sense.</summary>
     Malformed,
 
-    /// <summary>The object's kind does not know the operation.</summary>
+    /// <summary>The object's kind does not support the operation.</summary>
     NotSupported,
 
-    /// <summary>This actor holds too few rights of the bounded counter: ask for more.</summary>
+    /// <summary>This actor holds too few of the bounded counter's rights and must request more.</summary>
     TooFewRights,
 
-    /// <summary>It needs an order that all replicas agree on: the control group's.</summary>
+    /// <summary>The operation must be ordered by the control group.</summary>
     NeedsOrder,
 
     /// <summary>The counter would leave the range of 64 bits.</summary>
     OutOfRange,
 
-    /// <summary>The transaction is longer than one may be.</summary>
+    /// <summary>The transaction or one of its entries exceeds a size limit.</summary>
     TooLarge,
 
-    /// <summary>This replica has no actor number, or its number was retired.</summary>
+    /// <summary>This replica has no actor ID, or its ID was retired.</summary>
     NoActor,
 
-    /// <summary>The host's type has refused it.</summary>
+    /// <summary>A custom type refused the operation.</summary>
     RefusedByType,
 
-    /// <summary>The host's type is not known here. Who finds that in a log must not go on: the operation would be lost.
-    /// </summary>
+    /// <summary>The custom type is not registered. Log replay must stop, or the operation would be lost.</summary>
     TypeMissing,
 
     /// <summary>A list or tree has no such item or index.</summary>

@@ -3,8 +3,10 @@ using System.Buffers.Binary;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Hashes of names, elements and entries: the same on every machine, for tables and for comparing states. Not
-/// for secrets, and no defence against somebody who looks for collisions.</summary>
+/// <summary>
+/// A portable hash of names, elements and entries, for hash tables and for comparing states. It is not cryptographic
+/// and does not resist deliberate collisions.
+/// </summary>
 /// <remarks>Multiplies 64 by 64 bits and folds the halves, eight bytes a step (as wyhash does).</remarks>
 internal static class StateHash
 {
@@ -12,7 +14,6 @@ internal static class StateHash
     private const ulong Second = 0xE7037ED1A0B428DB;
     private const ulong Third = 0x8EBC6AF09C88C6E3;
 
-    /// <summary>The hash of some bytes.</summary>
     internal static ulong Of(ReadOnlySpan<byte> bytes, ulong seed = 0)
     {
         ulong hash = Mix(seed ^ First, (ulong)bytes.Length ^ Second);
@@ -25,15 +26,14 @@ internal static class StateHash
         return Mix(hash ^ Rest(bytes), Third);
     }
 
-    /// <summary>The same of up to eight bytes that stand in one word, the first one lowest, followed by zeros.
-    /// </summary>
+    /// <summary>The same hash for up to eight bytes in a zero-padded little-endian word.</summary>
     internal static ulong Of(ulong bytes, int length, ulong seed)
     {
         ulong hash = Mix(seed ^ First, (ulong)length ^ Second);
         return length < 8 ? Mix(hash ^ bytes, Third) : Mix(Mix(hash ^ bytes, Second), Third);
     }
 
-    /// <summary>Fewer than eight bytes as one word: from both ends, which meet or overlap.</summary>
+    /// <summary>Loads fewer than eight bytes as one word, with overlapping reads from both ends.</summary>
     private static ulong Rest(ReadOnlySpan<byte> bytes)
     {
         int length = bytes.Length;
@@ -52,14 +52,14 @@ internal static class StateHash
         return bytes[0] | ((ulong)bytes[middle] << (8 * middle)) | ((ulong)bytes[last] << (8 * last));
     }
 
-    /// <summary>Joins two hashes; the order counts.</summary>
+    /// <summary>Combines two hashes. The order matters.</summary>
     internal static ulong Mix(ulong left, ulong right)
     {
         ulong high = Math.BigMul(left ^ Second, right ^ First, out ulong low);
         return high ^ low;
     }
 
-    /// <summary>The 128 bits by which an entry counts in the sum that is a state's digest.</summary>
+    /// <summary>An entry's 128-bit term in a state's digest.</summary>
     internal static UInt128 OfEntry(ulong dot, ulong place, ulong value)
     {
         ulong inner = Mix(dot, place);

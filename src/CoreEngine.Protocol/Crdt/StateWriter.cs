@@ -4,10 +4,12 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>Writes entries for snapshots: an object's path stands once, where its first entry does.</summary>
+/// <summary>
+/// Writes entries for snapshots and transfers. An object's path is written once, with its first entry.
+/// </summary>
 /// <remarks>
-/// <c>varint dot, zig-zag from the one before | varint object | [path, when the object is new] | u8 mark | element |
-/// value</c>. In the order of their dots the entries of equal states are equal bytes.
+/// <c>varint dot, zig-zag delta from the previous | varint object | [path, if the object is new] | u8 mark | element |
+/// value</c>. Equal states written in dot order give equal bytes.
 /// </remarks>
 /// <param name="root">The row below which paths start.</param>
 internal sealed class StateWriter(ObjectTable objects, int root = 0)
@@ -17,7 +19,7 @@ internal sealed class StateWriter(ObjectTable objects, int root = 0)
     private int _objects;
     private ulong _last;
 
-    /// <summary>The next entries are read by themselves.</summary>
+    /// <summary>Starts a chunk that can be read without the earlier ones.</summary>
     internal void Begin()
     {
         foreach (int row in _written)
@@ -30,8 +32,7 @@ internal sealed class StateWriter(ObjectTable objects, int root = 0)
         _last = 0;
     }
 
-    /// <summary>Writes the next entry.</summary>
-    /// <param name="bytes">Element and value, one behind the other.</param>
+    /// <param name="bytes">The element followed by the value.</param>
     internal void Write(ByteBuffer target, in DotEntry entry, ReadOnlySpan<byte> bytes)
     {
         target.Varint(Varint.ZigZag(unchecked((long)(entry.Dot - _last))));
@@ -77,15 +78,14 @@ internal sealed class StateWriter(ObjectTable objects, int root = 0)
 }
 
 /// <summary>Reads what a <see cref="StateWriter"/> wrote into a store.</summary>
-/// <param name="isReplacing">An entry that is there already is written over.</param>
+/// <param name="isReplacing">Whether an existing entry with the same dot is overwritten rather than an error.</param>
 internal sealed class StateReader(DotStore store, bool isReplacing = false)
 {
     private int[] _rows = new int[16];
     private int _objects;
     private ulong _last;
 
-    /// <summary>Takes the next entry.</summary>
-    /// <returns>False when the bytes make no sense; the store then holds what came before.</returns>
+    /// <returns>False if the entry is malformed; the store keeps the earlier entries.</returns>
     internal bool TryRead(scoped ref ByteReader source)
     {
         if (!source.TryVarint(out ulong gap) || !source.TryVarint(out ulong number) || number > (ulong)_objects)
@@ -119,7 +119,7 @@ internal sealed class StateReader(DotStore store, bool isReplacing = false)
         return true;
     }
 
-    /// <summary>All entries were read: objects stay by what is in them.</summary>
+    /// <summary>Finishes reading: releases the references to object rows and commits the entries.</summary>
     internal void End()
     {
         for (int i = 0; i < _objects; i++)

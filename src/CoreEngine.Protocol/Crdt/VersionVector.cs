@@ -4,25 +4,22 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt;
 
-/// <summary>For each actor the sequence up to which its events are known, without a gap (Parker and others 1983).
-/// </summary>
-/// <remarks>Dense by actor number; grows to the highest actor seen. Not thread-safe.</remarks>
+/// <summary>For each actor, the sequence up to which all its events are known (Parker and others 1983).</summary>
+/// <remarks>A dense array by actor ID that grows to the highest actor seen. Not thread-safe.</remarks>
 internal sealed class VersionVector : IEquatable<VersionVector>
 {
     private ulong[] _sequences = [];
 
-    /// <summary>An empty one.</summary>
     internal VersionVector()
     {
     }
 
-    /// <summary>A copy.</summary>
     internal VersionVector(VersionVector other) => CopyFrom(other);
 
     /// <summary>One more than the highest actor that may have a sequence.</summary>
     internal int Length { get; private set; }
 
-    /// <summary>The sequence of an actor; 0: nothing of it is known.</summary>
+    /// <summary>The sequence of an actor; 0 if none of its events is known.</summary>
     internal ulong this[int actor]
     {
         get => actor < Length ? _sequences[actor] : 0;
@@ -33,17 +30,15 @@ internal sealed class VersionVector : IEquatable<VersionVector>
         }
     }
 
-    /// <summary>The sequences by actor.</summary>
     internal ReadOnlySpan<ulong> Sequences => _sequences.AsSpan(0, Length);
 
-    /// <summary>The event is known.</summary>
     internal bool Covers(ulong dot)
     {
         int actor = (int)(dot >> Dot.SequenceBits);
         return actor < Length && (dot & Dot.SequenceMax) <= _sequences[actor];
     }
 
-    /// <summary>Everything that the other one knows is known here.</summary>
+    /// <summary>Whether no sequence of the other vector is greater than this one's.</summary>
     internal bool Includes(VersionVector other)
     {
         for (int actor = 0; actor < other.Length; actor++)
@@ -57,7 +52,7 @@ internal sealed class VersionVector : IEquatable<VersionVector>
         return true;
     }
 
-    /// <summary>Knows what either knows.</summary>
+    /// <summary>Takes the pointwise maximum.</summary>
     internal void Join(VersionVector other)
     {
         Grow(other.Length);
@@ -69,7 +64,7 @@ internal sealed class VersionVector : IEquatable<VersionVector>
         }
     }
 
-    /// <summary>Knows only what both know.</summary>
+    /// <summary>Takes the pointwise minimum.</summary>
     internal void Meet(VersionVector other)
     {
         for (int actor = 0; actor < Length; actor++)
@@ -78,7 +73,6 @@ internal sealed class VersionVector : IEquatable<VersionVector>
         }
     }
 
-    /// <summary>Becomes equal to another one.</summary>
     internal void CopyFrom(VersionVector other)
     {
         Grow(other.Length);
@@ -87,7 +81,6 @@ internal sealed class VersionVector : IEquatable<VersionVector>
         Length = other.Length;
     }
 
-    /// <summary>Knows nothing.</summary>
     internal void Clear()
     {
         _sequences.AsSpan(0, Length).Clear();
@@ -125,7 +118,7 @@ internal sealed class VersionVector : IEquatable<VersionVector>
     }
 
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
-    /// <returns>False when the bytes make no sense; the vector is then not to be used.</returns>
+    /// <returns>False if the bytes are malformed; the vector must then be discarded.</returns>
     internal bool TryRead(scoped ref ByteReader source) => TryRead(ref source, isTagged: false, out _);
 
     /// <inheritdoc cref="TryRead(ref ByteReader)"/>

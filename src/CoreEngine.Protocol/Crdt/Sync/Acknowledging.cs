@@ -3,11 +3,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Who has sent events hears what is applied here, hence durable: once a turn at most, and only news.
-/// </summary>
+/// <summary>Acknowledges applied, and therefore durable, events: once per turn at most, and only new ones.</summary>
 internal static class Acknowledging
 {
-    /// <summary>Tells a peer that waits for it.</summary>
+    /// <summary>Sends an acknowledgement if the peer is owed one.</summary>
     internal static void Answer(SyncState sync, SyncPeer peer)
     {
         if (!peer.OwesAcknowledgement)
@@ -41,7 +40,6 @@ internal static class Acknowledging
         peer.OwesAcknowledgement = !applied.Includes(sync.Proposed);
     }
 
-    /// <summary>A peer says what it has.</summary>
     internal static void OnAcknowledge(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
         var reader = new ByteReader(body);

@@ -6,37 +6,36 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Crdt.Sync;
 
 /// <summary>
-/// Keeps a document equal on all replicas: decides what to tell whom, and what to take in. No I/O, clock or chance of
-/// its own.
+/// Replicates a document: decides what to send to each peer and what to accept. Has no I/O, clock or randomness of its
+/// own.
 /// </summary>
 /// <remarks>
-/// Its caller notes what happened (<see cref="Receive"/>, <see cref="StateMoved"/>, <see cref="LinkChanged"/>) and ends
-/// each turn, and each wait until <see cref="DeadlineNs"/>, with <see cref="Tick"/>, which does all that has become
-/// due. Not thread-safe: it reads the document, on whose thread it runs.
+/// The caller reports inputs (<see cref="Receive"/>, <see cref="StateMoved"/>, <see cref="LinkChanged"/>), and calls
+/// <see cref="Tick"/> at the end of each turn and at <see cref="DeadlineNs"/>. Not thread-safe: it runs on the
+/// document's thread.
 /// </remarks>
 internal sealed class AntiEntropy
 {
     private readonly SyncState _sync;
     private bool _hasMoved;
 
-    /// <param name="self">This replica's number.</param>
-    /// <param name="document">As recovered from its log.</param>
+    /// <param name="self">This replica's ID.</param>
+    /// <param name="document">The state recovered from the local log.</param>
     internal AntiEntropy(uint self, DocumentState document, ISyncPort port, SyncOptions options) =>
         _sync = new SyncState(self, document, port, options);
 
-    /// <summary>When <see cref="Tick"/> has something to do though nothing else happens.</summary>
+    /// <summary>When <see cref="Tick"/> must next run if there is no input.</summary>
     internal long DeadlineNs => _sync.DeadlineNs;
 
-    /// <summary>What was done so far.</summary>
     internal SyncCounters Counters => _sync.Counters;
 
-    /// <summary>The other members, and what is known of them.</summary>
+    /// <summary>The other members.</summary>
     internal IReadOnlyList<SyncPeer> Peers => _sync.Peers;
 
     /// <summary>The other members.</summary>
     internal IReadOnlyList<SyncPeer> Members => _sync.Peers;
 
-    /// <summary>How many replicas, this one included, say to have an event on their medium.</summary>
+    /// <summary>The number of replicas, including this one, known to have an event on disk.</summary>
     internal int HoldersOf(ulong dot)
     {
         int holders = _sync.Document.Vector.Covers(dot) ? 1 : 0;
@@ -53,10 +52,9 @@ internal sealed class AntiEntropy
         return holders;
     }
 
-    /// <summary>The replica is one of the other members.</summary>
+    /// <summary>Whether a replica is one of the other members.</summary>
     internal bool IsMember(uint peer) => Find(_sync, peer) is not null;
 
-    /// <summary>A replica is a member now.</summary>
     internal void Add(uint peer)
     {
         Invariant.Holds(peer != _sync.Self);
@@ -64,7 +62,6 @@ internal sealed class AntiEntropy
         _sync.Peers.Add(new SyncPeer(peer));
     }
 
-    /// <summary>A replica is no member any more.</summary>
     internal void Remove(uint peer)
     {
         if (Find(_sync, peer) is { } removed)
@@ -75,7 +72,7 @@ internal sealed class AntiEntropy
         }
     }
 
-    /// <summary>The document is closed, or goes on under another core: nothing of it is held any more.</summary>
+    /// <summary>Releases the views held for peers, when the document closes or this instance is replaced.</summary>
     internal void Close()
     {
         foreach (SyncPeer peer in _sync.Peers)
@@ -84,7 +81,6 @@ internal sealed class AntiEntropy
         }
     }
 
-    /// <summary>A replica can be reached now, or cannot.</summary>
     internal void LinkChanged(uint peer, bool isUp)
     {
         if (Find(_sync, peer) is { } changed && changed.IsUp != isUp)
@@ -97,9 +93,9 @@ internal sealed class AntiEntropy
         }
     }
 
-    /// <summary>A message came.</summary>
-    /// <param name="nowNs">As of <see cref="Tick"/>: the last one may be long ago.</param>
-    /// <param name="wallNs">The same.</param>
+    /// <summary>
+    /// Handles a message. Takes the times as <see cref="Tick"/> does, since the last tick may be old.
+    /// </summary>
     internal void Receive(uint peer, SyncMessage type, ReadOnlySpan<byte> body, long nowNs, long wallNs)
     {
         _sync.NowNs = nowNs;
@@ -138,11 +134,11 @@ internal sealed class AntiEntropy
         }
     }
 
-    /// <summary>The document's log has applied commands.</summary>
+    /// <summary>Reports that the local log has applied commands.</summary>
     internal void StateMoved() => _hasMoved = true;
 
-    /// <summary>Does what is due.</summary>
-    /// <param name="nowNs">Time of the turn; never falls.</param>
+    /// <summary>Does all work that is due.</summary>
+    /// <param name="nowNs">The monotonic time of the turn.</param>
     /// <param name="wallNs">Wall clock, nanoseconds since 1970.</param>
     internal void Tick(long nowNs, long wallNs)
     {
@@ -172,8 +168,7 @@ internal sealed class AntiEntropy
         StateServing.Serve(_sync);
     }
 
-    /// <summary>Somebody knows the life in which we write, or there is nobody who could: that is noted in our log.
-    /// </summary>
+    /// <summary>Logs the confirmation of our boot once a peer knows it, or at once if there are no peers.</summary>
     private void Confirm()
     {
         DocumentState document = _sync.Document;
@@ -239,7 +234,6 @@ internal sealed class AntiEntropy
         }
     }
 
-    /// <summary>What is known of a member; null: it is none.</summary>
     internal static SyncPeer? Find(SyncState sync, uint id)
     {
         foreach (SyncPeer peer in sync.Peers)

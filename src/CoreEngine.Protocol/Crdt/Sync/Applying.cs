@@ -1,10 +1,8 @@
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Follows the document's own log: what it has applied, and what of the proposals has become of nothing.
-/// </summary>
+/// <summary>Tracks which proposals the local log has applied and which were lost.</summary>
 internal static class Applying
 {
-    /// <summary>The log has applied commands.</summary>
     internal static void OnMoved(SyncState sync)
     {
         VersionVector vector = sync.Document.Vector;
@@ -17,7 +15,7 @@ internal static class Applying
         }
     }
 
-    /// <summary>Proposals that are never applied must be asked for again.</summary>
+    /// <summary>Forgets proposals that were not applied in time, so that their events are pulled again.</summary>
     internal static void Watch(SyncState sync)
     {
         if (sync.Document.Vector.Includes(sync.Proposed))

@@ -4,17 +4,15 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Replicas compare all that they have: whoever lacks something learns of it, and equal ones fall silent until
-/// something changes.</summary>
+/// <summary>Replicas exchange digests to learn what they lack. Equal replicas stop until something changes.</summary>
 /// <remarks>
-/// <c>u8 1 when an answer is wanted | u128 digest of the state | vector | lives</c>: what the sender has, and in which
-/// lives that was written. Two writers under one number are told apart by that (see <see
-/// cref="DocumentState.Replace"/>), also where both sides have it from others. Of two replicas the one with the lower
-/// number asks first, so that one question and one answer do for both.
+/// <c>u8 1 if a reply is wanted | u128 state digest | vector | boots</c>. The boots expose two writers with one actor
+/// ID (see <see cref="DocumentState.Replace"/>), even if both sides got the events from third parties. The replica with
+/// the lower ID sends first, so that one request and one reply serve both.
 /// </remarks>
 internal static class Digests
 {
-    /// <summary>A link came up: what was under way may be lost, and the peer may be another one than before.</summary>
+    /// <summary>Resets a peer when its link comes up: messages may have been lost, and its state may differ.</summary>
     internal static void Begin(SyncState sync, SyncPeer peer)
     {
         peer.BeginPush(peer.PushActor);
@@ -26,7 +24,7 @@ internal static class Digests
         peer.DigestAtNs = sync.Self < peer.Id ? sync.NowNs : sync.NowNs + (peer.DigestNs / 2);
     }
 
-    /// <summary>Answers a peer, and asks it when it is time.</summary>
+    /// <summary>Sends a peer the digest reply and the digest request that are due.</summary>
     internal static void Exchange(SyncState sync, SyncPeer peer)
     {
         if (peer.OwesDigest && TrySend(sync, peer, isAsking: false))
@@ -61,7 +59,7 @@ internal static class Digests
         }
     }
 
-    /// <summary>The peer is asked in this turn, unless that was done since the last change.</summary>
+    /// <summary>Schedules a digest request now, unless one was sent since the last change.</summary>
     internal static void AskSoon(SyncState sync, SyncPeer peer)
     {
         if (peer.AskedAt != sync.Changes || peer.DigestAtNs == long.MaxValue)
@@ -71,7 +69,6 @@ internal static class Digests
         }
     }
 
-    /// <summary>A peer tells what it has.</summary>
     internal static void OnDigest(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
         var reader = new ByteReader(body);
@@ -86,7 +83,7 @@ internal static class Digests
         peer.OwesDigest |= asks != 0;
         peer.HasSpoken = true;
 
-        // Not joined: a replica that has lost its medium has less than it had.
+        // Overwrite rather than join: a replica that has lost its disk has less than before.
         if (theirs[peer.PushActor] < peer.Known[peer.PushActor])
         {
             peer.Known.CopyFrom(theirs);
@@ -103,7 +100,7 @@ internal static class Digests
 
         if (!theirs.Equals(document.Vector))
         {
-            // It may have been equal once, and have lost its medium since.
+            // The peer may have been equal once and lost its disk since.
             peer.EqualAt = ulong.MaxValue;
             Pulling.Consider(sync, peer);
         }
@@ -119,7 +116,7 @@ internal static class Digests
         }
     }
 
-    /// <summary>The peer has all that we have written, and nobody has said yet that it knows our life.</summary>
+    /// <summary>Whether the peer has all our events and no peer has confirmed our boot yet.</summary>
     private static bool IsLifeWanted(SyncState sync, SyncPeer peer)
     {
         DocumentState document = sync.Document;
@@ -127,16 +124,14 @@ internal static class Digests
             && peer.Known[document.Actor] == document.Vector[document.Actor];
     }
 
-    /// <summary>Two have written under one number, and the peer has taken it from another one than we; or the other one
-    /// writes as us.</summary>
-    /// <param name="theirs">What the peer has.</param>
+    /// <summary>Checks whether the peer has a second writer's events under some actor ID, possibly ours.</summary>
     private static bool IsForked(SyncState sync, SyncPeer peer, VersionVector theirs)
     {
         DocumentState document = sync.Document;
         int apart = document.FindApart(theirs, sync.TheirLives);
         peer.IsApart = apart != 0;
 
-        // Only what is durable here ever left: who has more of ours has it from another writer.
+        // We only send durable events, so a peer with more of ours got them from another writer.
         int forked = apart == 0 && document.IsCopied(theirs) ? document.Actor : apart;
         peer.IsForked = forked != 0;
         if (peer.IsForked)
@@ -145,7 +140,7 @@ internal static class Digests
             return true;
         }
 
-        // It may not have heard of our present life yet.
+        // The peer may not know our current boot yet.
         ulong known = sync.TheirLives.At(document.Actor, theirs[document.Actor]);
         sync.KnownLife = known != 0 && known == document.Life ? known : sync.KnownLife;
         return false;

@@ -3,22 +3,19 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Intervals that came before what they depend on. Bounded: what finds no room is dropped, and pulled later.
-/// </summary>
+/// <summary>Buffers intervals that arrived before their dependencies. Any that do not fit are pulled later.</summary>
 internal sealed class EarlyIntervals(SyncOptions options)
 {
-    /// <summary>A place whose buffer has grown longer gives it back.</summary>
+    /// <summary>A slot frees its buffer after holding more bytes than this.</summary>
     private const int KeptBytesMax = 64 * 1024;
 
     private readonly Place[] _places = new Place[options.EarlyMax];
 
-    /// <summary>Intervals kept.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>Their bytes.</summary>
     internal int Bytes { get; private set; }
 
-    /// <summary>Keeps an interval if there is room, and not the same one already.</summary>
+    /// <summary>Buffers an interval, unless there is no space or a buffered one contains it.</summary>
     internal void Keep(uint peer, in Interval interval, ReadOnlySpan<byte> body)
     {
         int free = -1;
@@ -51,9 +48,9 @@ internal sealed class EarlyIntervals(SyncOptions options)
         }
     }
 
-    /// <summary>What of an actor's events is neither known nor kept here.</summary>
-    /// <param name="first">The first event that is not known; moved behind what is kept from there on.</param>
-    /// <param name="last">The last one that is wanted; moved before what is kept of them.</param>
+    /// <summary>
+    /// Narrows an inclusive range of an actor's missing events to its first part that is not buffered.
+    /// </summary>
     internal void Narrow(int actor, ref ulong first, ref ulong last)
     {
         ulong end = last;
@@ -77,17 +74,15 @@ internal sealed class EarlyIntervals(SyncOptions options)
         }
     }
 
-    /// <summary>The place holds an interval.</summary>
     internal bool IsKept(int place) => _places[place].IsKept;
 
-    /// <summary>The interval of a place, and who has sent it.</summary>
+    /// <summary>The interval in a slot, and its sender.</summary>
     internal ReadOnlySpan<byte> Read(int place, out uint peer)
     {
         peer = _places[place].Peer;
         return _places[place].Body!.Written;
     }
 
-    /// <summary>The interval is not needed any more.</summary>
     internal void Drop(int place)
     {
         ref Place dropped = ref _places[place];

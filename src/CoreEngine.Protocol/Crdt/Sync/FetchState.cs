@@ -3,78 +3,76 @@ using CoreEngine.Protocol.Crdt.Reconciliation;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>A state that is being received from a peer.</summary>
+/// <summary>The receiver's progress in a state transfer.</summary>
 internal sealed class FetchState(SyncOptions options)
 {
-    /// <summary>Who serves it; null: nobody does.</summary>
+    /// <summary>The serving peer; null if no transfer is running.</summary>
     internal SyncPeer? Peer { get; set; }
 
-    /// <summary>Names it.</summary>
+    /// <summary>The transfer ID.</summary>
     internal ulong Transfer { get; set; }
 
-    /// <summary>Transfers begun so far.</summary>
+    /// <summary>The number of transfers started.</summary>
     internal ulong Count { get; set; }
 
-    /// <summary>The last transfer whose beginning was proposed to our log.</summary>
+    /// <summary>The last transfer whose start was proposed to the local log.</summary>
     internal ulong Begun { get; set; }
 
-    /// <summary>Nothing of another transfer is used.</summary>
+    /// <summary>The transfer starts from scratch rather than resuming the staged state.</summary>
     internal bool IsNew { get; set; }
 
-    /// <summary>What came from others does not fit to this peer's state.</summary>
+    /// <summary>Forces <see cref="IsNew"/>, because the staged state is not covered by this peer's.</summary>
     internal bool IsFresh { get; set; }
 
-    /// <summary>What it is for.</summary>
     internal StateUse Use { get; set; }
 
-    /// <summary>What was said to be here already.</summary>
+    /// <summary>The events whose entries we told the peer not to send.</summary>
     internal VersionVector Covered { get; } = new();
 
-    /// <summary>Some of that are entries, which may have been removed there.</summary>
+    /// <summary>We may have covered entries that the peer has removed, so the sets must be reconciled.</summary>
     internal bool HasEntries { get; set; }
 
-    /// <summary>The latest hybrid clock there.</summary>
+    /// <summary>The highest timestamp in the peer's state.</summary>
     internal ulong LatestStamp { get; set; }
 
-    /// <summary>The peer has said what its state reflects, and that stands in our log.</summary>
+    /// <summary>The peer's header has arrived and was proposed to the local log.</summary>
     internal bool IsOpen { get; set; }
 
-    /// <summary>The entries up to this dot stand in our log.</summary>
+    /// <summary>The dot up to which entries were proposed; <see cref="ulong.MaxValue"/> once all were.</summary>
     internal ulong Position { get; set; }
 
-    /// <summary>It is known what was removed there, and that stands in our log.</summary>
+    /// <summary>The peer's removals are known and were proposed to the local log.</summary>
     internal bool HasRemoved { get; set; }
 
-    /// <summary>The order to join it all stands in our log.</summary>
+    /// <summary>The final join command was proposed.</summary>
     internal bool IsJoining { get; set; }
 
-    /// <summary>Bytes of entries that came since more were asked for.</summary>
+    /// <summary>Bytes of entries received that the peer has not been given new credit for.</summary>
     internal int Received { get; set; }
 
-    /// <summary>When the peer is asked again, for it has sent nothing.</summary>
+    /// <summary>When to retry if the peer sends nothing.</summary>
     internal long RetryAtNs { get; set; }
 
-    /// <summary>How often that was.</summary>
+    /// <summary>Retries since the last progress.</summary>
     internal int Tries { get; set; }
 
-    /// <summary>What we have up to that vector, as symbols.</summary>
+    /// <summary>Encodes <see cref="Known"/> as coded symbols.</summary>
     internal SketchEncoder Ours { get; } = new();
 
-    /// <summary>What those are made of.</summary>
+    /// <summary>The dots of our covered entries.</summary>
     internal ReadOnlyMemory<ulong> Known { get; set; }
 
-    /// <summary>Entries that one side has and the other has not.</summary>
+    /// <summary>Decodes the symmetric difference of the covered entries.</summary>
     internal SketchDecoder Difference { get; } = new(options.SymbolsMax);
 
-    /// <summary>Looks for the difference range by range, where symbols do not tell it; null: they do.</summary>
+    /// <summary>The range comparison for a repair, or after the symbols failed to decode; otherwise null.</summary>
     internal RangeComparison? Comparison { get; set; }
 
-    /// <summary>It is known which entries are here and not there.</summary>
     internal bool IsDifferenceKnown => Comparison?.IsDone ?? Difference.IsComplete;
 
-    /// <summary>Those entries, when it is.</summary>
+    /// <summary>The dots that we have and the peer lacks, once <see cref="IsDifferenceKnown"/>.</summary>
     internal ReadOnlySpan<ulong> OnlyHere => Comparison is { } found ? found.OnlyHere : Difference.OnlyHere;
 
-    /// <summary>Nothing that is here counts: all of the next state comes.</summary>
+    /// <summary>The next transfer treats nothing as covered.</summary>
     internal bool IsWhole { get; set; }
 }

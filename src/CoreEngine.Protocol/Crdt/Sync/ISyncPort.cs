@@ -2,26 +2,25 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>What the replication of a document can do to the world.</summary>
-/// <remarks>False means that there is no room now: nothing is lost, it is tried again.</remarks>
+/// <summary>The outputs of <see cref="AntiEntropy"/>.</summary>
+/// <remarks>False means backpressure: nothing is lost, and the call is retried.</remarks>
 internal interface ISyncPort
 {
     /// <summary>Sends a message to a replica. The body is copied.</summary>
     bool TrySend(uint peer, SyncMessage type, ReadOnlySpan<byte> body);
 
-    /// <summary>Proposes a command to the document's own log, behind all that were proposed before. Copied.</summary>
+    /// <summary>Proposes a command to the document's local log, after all earlier ones. The bytes are copied.</summary>
     bool TryPropose(ReadOnlySpan<byte> command);
 
-    /// <summary>Something that an operator or the control group must know of: whose events were refused, and why.
-    /// </summary>
-    /// <param name="peer">From whom they came.</param>
+    /// <summary>Reports to the operator or control group that an actor's events from a peer were rejected.</summary>
     void Refused(RejectReason reason, int actor, uint peer);
 
-    /// <summary>The state of a peer is to take the place of ours, and lacks events of an actor that are here and will
-    /// be taken.</summary>
+    /// <summary>Reports that the state that should replace ours lacks valid events of an actor that we have.</summary>
     void Lacks(int actor);
 
-    /// <summary>A peer has the same events and another state: one of the two has lost or kept something that it should
-    /// not have. It is made good: what either has, both have then.</summary>
+    /// <summary>
+    /// Reports that a peer has the same events but different entries, so one side is corrupt. The repair gives both the
+    /// union.
+    /// </summary>
     void Differs(uint peer);
 }

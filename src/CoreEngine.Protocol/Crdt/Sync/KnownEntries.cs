@@ -2,10 +2,10 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>What a replica that fetches a state has of it already.</summary>
+/// <summary>Collects the entries that the receiver of a state transfer already has.</summary>
 internal static class KnownEntries
 {
-    /// <summary>What we have of the entries that the peer makes symbols of.</summary>
+    /// <summary>Collects our dots in the range that the peer encodes as symbols, and resets the sketches.</summary>
     internal static void Gather(SyncState sync, VersionVector view)
     {
         FetchState fetch = sync.Fetch;

@@ -2,14 +2,14 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>What a peer says of its state before it sends any of it.</summary>
-/// <param name="View">The events that it reflects.</param>
-/// <param name="Lives">Who wrote them.</param>
-/// <param name="LatestStamp">No hybrid clock in it is later.</param>
-/// <param name="Writer">The number under which the peer writes.</param>
+/// <summary>The header that a peer sends before the entries of its state.</summary>
+/// <param name="View">The events that the state reflects.</param>
+/// <param name="Lives">The boots that wrote them.</param>
+/// <param name="LatestStamp">An upper bound on its timestamps.</param>
+/// <param name="Writer">The peer's actor ID.</param>
 internal readonly record struct OfferedState(VersionVector View, ActorLives Lives, ulong LatestStamp, int Writer)
 {
-    /// <param name="head">As <see cref="StagedState.WriteHead"/> wrote it there.</param>
+    /// <param name="head">The output of <see cref="StagedState.WriteHead"/>.</param>
     internal static bool TryRead(ReadOnlySpan<byte> head, out OfferedState offered)
     {
         var view = new VersionVector();
@@ -19,14 +19,13 @@ internal readonly record struct OfferedState(VersionVector View, ActorLives Live
         return isRead;
     }
 
-    /// <summary>It may become part of our state, or take its place, as is wished now. Where it may not, somebody is
-    /// told who can do something about it.</summary>
+    /// <summary>Whether the state may be joined with ours or replace it. If not, aborts or reports the cause.</summary>
     internal bool IsWanted(SyncState sync, SyncPeer peer)
     {
         DocumentState document = sync.Document;
         if (document.IsBeyondEnds(View, Lives, Writer))
         {
-            // It has to give up some of its state itself, or may have to: another one is asked.
+            // The peer may have to discard events itself, so try another peer.
             StateFetching.GiveUp(sync);
             return false;
         }
@@ -35,7 +34,7 @@ internal readonly record struct OfferedState(VersionVector View, ActorLives Live
         int lacking = isReplacing ? document.FirstLacking(View) : -1;
         if (lacking >= 0)
         {
-            // It may get it from us event by event, if we still have those; from our state it takes nothing.
+            // The peer can still pull those events from us if we retain them, but it will not fetch our state.
             sync.Port.Lacks(lacking);
             StateFetching.GiveUp(sync);
             return false;

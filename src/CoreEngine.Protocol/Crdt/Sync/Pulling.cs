@@ -3,16 +3,17 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>A peer has events that we lack: it is asked for exactly those, by actor and sequence. Whoever has them
-/// serves them, so that two replicas without a link meet through a third.</summary>
+/// <summary>
+/// Requests missing events from a peer, by actor and sequence. Any replica that has them serves them, so two replicas
+/// without a link converge through a third.
+/// </summary>
 /// <remarks>
-/// The question: <c>varint actors, each varint actor | varint first | varint last</c>. After the intervals comes
-/// <see cref="SyncMessage.Served"/> with a vector of what is not kept any more: of each actor the first event that was
-/// asked for and is gone.
+/// Request: <c>varint actors, each varint actor | varint first | varint last</c>. The reply is intervals, then
+/// <see cref="SyncMessage.Served"/> with each actor's first requested sequence that is no longer retained.
 /// </remarks>
 internal static class Pulling
 {
-    /// <summary>The peer may have something that we lack.</summary>
+    /// <summary>Schedules a pull, because the peer may have events that we lack.</summary>
     internal static void Consider(SyncState sync, SyncPeer peer)
     {
         if (peer.PullAtNs == long.MaxValue)
@@ -21,7 +22,7 @@ internal static class Pulling
         }
     }
 
-    /// <summary>Asks a peer when it is time.</summary>
+    /// <summary>Sends a pull request if one is due.</summary>
     internal static void Pull(SyncState sync, SyncPeer peer)
     {
         if (sync.IsReplacing)
@@ -61,7 +62,6 @@ internal static class Pulling
         }
     }
 
-    /// <summary>A peer asks for events.</summary>
     internal static void OnPull(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
         var reader = new ByteReader(body);
@@ -83,7 +83,7 @@ internal static class Pulling
                 return;
             }
 
-            // Something of each: the event that all others wait for is the next one of some actor.
+            // Serve some events of every actor: any of them may be the dependency that all others wait for.
             last = ulong.Min(last, sync.Document.Vector[(int)actor]);
             Serve(sync, peer, (int)actor, first, last, sync.Options.PullBytesMax / count);
         }
@@ -93,7 +93,7 @@ internal static class Pulling
         _ = sync.TrySend(peer, SyncMessage.Served);
     }
 
-    /// <summary>The answer of a peer is complete.</summary>
+    /// <summary>Handles the end of a pull reply, and starts a state transfer if needed events are gone.</summary>
     internal static void OnServed(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
         var reader = new ByteReader(body);
@@ -103,7 +103,7 @@ internal static class Pulling
             return;
         }
 
-        // An answer that brought nothing is no reason to hurry: what it depends on may be with others.
+        // Back off if the reply brought no progress: its dependencies may be on other peers.
         bool isMoving = sync.Taken != peer.PulledAt;
         peer.PullNs = isMoving ? 0 : long.Clamp(2 * peer.PullNs, sync.Options.PullPatienceNs, sync.Options.DigestNsMax);
         peer.ServedByNs = 0;
@@ -126,7 +126,7 @@ internal static class Pulling
             int count = sync.Document.WriteInterval(actor, first, sync.Options.MessageBytesMax, sync.Body);
             if (count == 0)
             {
-                // Told by the first one that is missing.
+                // Report the first sequence that is no longer retained.
                 sync.Gone[actor] = first;
                 return;
             }
@@ -141,8 +141,8 @@ internal static class Pulling
         }
     }
 
-    /// <summary>Writes what the peer has and we lack.</summary>
-    /// <param name="isWaiting">Another peer was asked for some of it.</param>
+    /// <summary>Writes a request for the events that the peer has and we lack; false if there are none.</summary>
+    /// <param name="isWaiting">Some were left out because another peer's reply is awaited.</param>
     private static bool TryWrite(SyncState sync, SyncPeer peer, out bool isWaiting)
     {
         isWaiting = false;

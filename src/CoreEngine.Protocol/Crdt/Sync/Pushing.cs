@@ -1,8 +1,10 @@
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Own events go to every peer as soon as they are durable here, a window ahead of what it has acknowledged
-/// (Almeida, Shoker, Baquero: delta-intervals, Algorithm 2).</summary>
-/// <remarks>While the window is full new events gather and leave together: the load makes the batches.</remarks>
+/// <summary>
+/// Pushes local events to every peer once they are durable, within a window of unacknowledged messages (Almeida,
+/// Shoker, Baquero: delta-intervals, Algorithm 2).
+/// </summary>
+/// <remarks>New events accumulate while the window is full, so batches grow with the load.</remarks>
 internal static class Pushing
 {
     /// <summary>Sends a peer what it lacks of our own events, as far as the window allows.</summary>
@@ -29,7 +31,7 @@ internal static class Pushing
             int count = document.WriteInterval(actor, first, sync.Options.MessageBytesMax, sync.Body);
             if (count == 0)
             {
-                // It is too far behind for our memory: our digest will make it ask for what we have.
+                // The events are no longer retained. Our digest makes the peer request what it lacks.
                 Digests.AskSoon(sync, peer);
                 return;
             }
@@ -51,7 +53,7 @@ internal static class Pushing
         sync.Wake(peer.ResendAtNs);
     }
 
-    /// <summary>The peer has told what it has.</summary>
+    /// <summary>Advances the window after the peer has reported its vector.</summary>
     internal static void OnKnown(SyncState sync, SyncPeer peer)
     {
         if (peer.PushActor != 0 && peer.SettlePushed())
@@ -61,7 +63,7 @@ internal static class Pushing
         }
     }
 
-    /// <summary>What a peer has not acknowledged for long was lost: it goes again.</summary>
+    /// <summary>Rewinds to the last acknowledged event after a timeout, with exponential backoff.</summary>
     private static void Resend(SyncState sync, SyncPeer peer)
     {
         if (peer.PushedCount > 0 && sync.NowNs >= peer.ResendAtNs)

@@ -9,42 +9,40 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Sync;
 
 /// <summary>
-/// Finds where two states differ, by walking down the ranges whose sums differ: what it costs grows with the difference
-/// and with the logarithm of the states.
+/// Finds where two states differ by descending into the ranges whose hashes differ. The cost grows with the difference
+/// and with the logarithm of the state size.
 /// </summary>
 /// <remarks>
-/// One question is under way at a time, <c>ranges</c>; its answer has a <see cref="RangePage"/> for each of them, in
-/// that order. A question may be put again, an answer may come twice. Not thread-safe.
+/// One request, a list of ranges, is in flight at a time. Its reply has one <see cref="RangePage"/> per range, in
+/// order. Requests may be repeated and replies duplicated. Not thread-safe.
 /// </remarks>
-/// <param name="ours">What is here.</param>
-/// <param name="isByValue">Entries are compared with what they say, and the walk ends at the smallest ranges. Otherwise
-/// it ends at the single dots that are here and not there.</param>
-/// <param name="answerBytesMax">The longest answer.</param>
+/// <param name="isByValue">
+/// True compares values too and finds the smallest differing ranges. False finds the dots that only this side has.
+/// </param>
+/// <param name="answerBytesMax">The size limit of a reply.</param>
 internal sealed class RangeComparison(RangeSums ours, bool isByValue, int answerBytesMax)
 {
-    /// <summary>Ranges that are told apart; where more differ all entries are compared.</summary>
+    /// <summary>If more ranges differ, the whole state is treated as different.</summary>
     internal const int DifferingMax = 4096;
 
-    /// <summary>Ranges whose pages are still to come. The last ones are asked for first: few wait.</summary>
+    /// <summary>Ranges still to compare. Used as a stack, which keeps it short.</summary>
     private readonly List<DotRange> _open = [DotRange.Whole];
     private readonly List<DotRange> _next = [];
     private readonly List<DotRange> _differing = [];
     private readonly List<ulong> _onlyHere = [];
     private readonly RangeSum[] _sums = new RangeSum[DotRange.Fan];
 
-    /// <summary>How many of them the last question names.</summary>
+    /// <summary>The number of ranges in the last request.</summary>
     private int _asked;
 
-    /// <summary>All that differs is known.</summary>
     internal bool IsDone => _open.Count == 0;
 
-    /// <summary>Dots that are here and not there.</summary>
+    /// <summary>Dots that this side has and the peer lacks.</summary>
     internal ReadOnlySpan<ulong> OnlyHere => CollectionsMarshal.AsSpan(_onlyHere);
 
-    /// <summary>The smallest ranges that differ, ascending; all there is where those are too many.</summary>
+    /// <summary>The smallest ranges that differ, ascending; or the whole range if there are too many.</summary>
     internal IReadOnlyList<DotRange> Differing => _differing;
 
-    /// <summary>Writes the question that is due.</summary>
     internal void WriteQuestion(ByteBuffer target)
     {
         Invariant.Holds(!IsDone);
@@ -62,8 +60,8 @@ internal sealed class RangeComparison(RangeSums ours, bool isByValue, int answer
         }
     }
 
-    /// <summary>Takes an answer. One to an earlier question changes nothing.</summary>
-    /// <returns>False when the bytes are none: nothing was changed.</returns>
+    /// <summary>Processes a reply. A reply to an earlier request is ignored.</summary>
+    /// <returns>False, with nothing changed, if it is malformed.</returns>
     internal bool TryTake(ReadOnlySpan<byte> answer)
     {
         int differing = _differing.Count;
@@ -113,7 +111,7 @@ internal sealed class RangeComparison(RangeSums ours, bool isByValue, int answer
         ours.Read(page.Range, _sums);
         for (int i = 0; i < page.Range.ChildCount; i++)
         {
-            // What only they have tells nothing, unless we look for what is wrong.
+            // A range that only the peer has entries in matters only for a repair.
             if (page.Differs(i, _sums[i]) && (isByValue || _sums[i].Count > 0))
             {
                 DotRange child = page.Range.Child(i);

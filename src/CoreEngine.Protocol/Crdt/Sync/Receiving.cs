@@ -3,11 +3,11 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Events of others are judged, then proposed to the document's own log, in causal order: they become part of
-/// the state when they are durable.</summary>
+/// <summary>
+/// Validates remote events and proposes them to the local log in causal order. They are applied once they are durable.
+/// </summary>
 internal static class Receiving
 {
-    /// <summary>An interval came.</summary>
     internal static void OnInterval(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
         if (!Interval.TryRead(body, out Interval interval))
@@ -18,7 +18,7 @@ internal static class Receiving
 
         if (peer.IsApart)
         {
-            // Nothing is wrong with this one, but what it refers to may be something else here.
+            // The interval is valid, but the dots that it refers to may be different events here.
             sync.Counters.Refused++;
             return;
         }
@@ -33,14 +33,14 @@ internal static class Receiving
 
         if (sync.IsReplacing)
         {
-            // It would have to come again.
+            // The state is about to be replaced, which would discard these events.
             return;
         }
 
         peer.OwesAcknowledgement = true;
         if (interval.Last <= sync.Proposed[interval.Actor])
         {
-            // Its sender may not have heard that we have it.
+            // The sender may have missed our acknowledgement.
             sync.Counters.Duplicates++;
             peer.Told[interval.Actor] = 0;
             return;
@@ -48,7 +48,7 @@ internal static class Receiving
 
         if (!TryTake(sync, peer, interval, body))
         {
-            // Whoever has sent this has all that it depends on.
+            // The sender has all of the interval's dependencies.
             sync.Counters.Early++;
             peer.Known[interval.Actor] = ulong.Max(peer.Known[interval.Actor], interval.Last);
             sync.Early.Keep(peer.Id, interval, body);
@@ -60,7 +60,7 @@ internal static class Receiving
         }
     }
 
-    /// <summary>What waited may have its turn.</summary>
+    /// <summary>Proposes the buffered intervals whose dependencies have arrived.</summary>
     internal static void TakeEarly(SyncState sync)
     {
         bool any = sync.Early.Count > 0 && !sync.IsReplacing;
@@ -74,7 +74,7 @@ internal static class Receiving
                     ulong before = sync.Proposed[interval.Actor];
                     SyncPeer? peer = AntiEntropy.Find(sync, id);
 
-                    // Judged again: where its actor ends may have become known since it came.
+                    // Validate again, because its actor may have been retired since it arrived.
                     if (interval.Last <= before || peer is null || Judge(sync, peer, interval) != RejectReason.None
                         || TryTake(sync, peer, interval, sync.Early.Read(i, out _)))
                     {
@@ -99,13 +99,13 @@ internal static class Receiving
             return RejectReason.FutureStamp;
         }
 
-        // What we wrote ourselves comes back only as far as we have it, unless another writer uses our number.
+        // More events under our own actor ID than we have can only come from a second writer.
         bool isForked = sync.Document.IsOwn(interval.Actor) && interval.Last > sync.Document.Vector[interval.Actor];
         return isForked || sync.Document.IsForked(interval) ? RejectReason.Forked : RejectReason.None;
     }
 
-    /// <summary>Proposes an interval, or the first transactions of it that depend on nothing missing.</summary>
-    /// <returns>False when something of it is left.</returns>
+    /// <summary>Proposes an interval, or its leading transactions whose dependencies are present.</summary>
+    /// <returns>False if part of it must still wait.</returns>
     private static bool TryTake(SyncState sync, SyncPeer peer, in Interval interval, ReadOnlySpan<byte> body)
     {
         if (interval.First > sync.Proposed[interval.Actor] + 1)
@@ -146,8 +146,8 @@ internal static class Receiving
         return count == interval.Count || last == sync.EndOf(interval.Actor);
     }
 
-    /// <summary>How many events, whole transactions, find all that they depend on before them in our log.</summary>
-    /// <param name="length">Their bytes.</param>
+    /// <summary>Counts the events of the leading transactions whose dependencies are applied or proposed.</summary>
+    /// <param name="length">Their length in bytes.</param>
     private static int CountReady(SyncState sync, SyncPeer peer, in Interval interval, out int length)
     {
         var reader = new ByteReader(interval.Events);
@@ -183,7 +183,7 @@ internal static class Receiving
         {
             if (sync.Proposed[actor] < sequence)
             {
-                // The sender has applied it, for it has applied this.
+                // The sender applied this event, so it has the dependency.
                 peer.Known[actor] = ulong.Max(peer.Known[actor], sequence);
                 isReady = false;
             }

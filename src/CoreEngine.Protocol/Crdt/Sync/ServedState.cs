@@ -6,7 +6,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>The state as it was at one moment, for one peer that lacks much of it.</summary>
+/// <summary>The sender's side of a state transfer: a point-in-time view for one peer.</summary>
 internal sealed class ServedState
 {
     private readonly DotStore _store;
@@ -16,20 +16,19 @@ internal sealed class ServedState
     private readonly ulong[] _known;
     private readonly int _knownCount;
 
-    /// <summary>Places of the entries to send, ascending by dot.</summary>
+    /// <summary>The slots of the entries to send, ascending by dot.</summary>
     private readonly int[] _slots;
     private RangeSums? _sums;
 
-    /// <summary>The last block of symbols, which the peer asks for again if it was lost or came too early.</summary>
+    /// <summary>The last block of symbols, which the peer requests again if it was lost or came too early.</summary>
     private CodedSymbol[] _symbols = [];
     private int _count;
     private int _next;
     private ulong _position;
 
-    /// <param name="covered">What the peer has, or knows to be removed.</param>
-    /// <param name="orders">Up to where the peer has carried out what the control group ordered.</param>
-    /// <param name="isInRanges">The peer says later in which ranges it wants entries: see <see cref="TrySelect"/>.
-    /// </param>
+    /// <param name="covered">The events whose entries the peer has or knows to be removed.</param>
+    /// <param name="orders">The last control event (actor 0) that the peer has applied.</param>
+    /// <param name="isInRanges">The peer will choose ranges later: see <see cref="TrySelect"/>.</param>
     internal ServedState(
         SyncPeer peer,
         ulong transfer,
@@ -76,28 +75,28 @@ internal sealed class ServedState
 
     internal SyncPeer Peer { get; }
 
-    /// <summary>As the peer has named it.</summary>
+    /// <summary>The transfer ID.</summary>
     internal ulong Transfer { get; }
 
     /// <summary>Removed entries that the store still kept for earlier views when this one opened.</summary>
     internal int RetiredBefore { get; }
 
-    /// <summary>Bytes that the peer has room for.</summary>
+    /// <summary>The flow-control credit in bytes.</summary>
     internal long Room { get; set; }
 
-    /// <summary>Nothing is sent before: the link has other work.</summary>
+    /// <summary>The earliest time for the next chunk under the rate limit.</summary>
     internal long NextAtNs { get; set; }
 
-    /// <summary>Until when the peer may ask on.</summary>
+    /// <summary>When the transfer expires unless the peer sends another request.</summary>
     internal long EndsAtNs { get; set; }
 
-    /// <summary>It is known which entries the peer wants.</summary>
+    /// <summary>Whether the entries to send are determined.</summary>
     internal bool IsSelected { get; private set; }
 
     /// <summary>All entries were sent.</summary>
     internal bool IsDone => _position == ulong.MaxValue;
 
-    /// <summary>The peer goes on behind a dot.</summary>
+    /// <summary>Resumes sending after a dot.</summary>
     internal void Resume(ulong position)
     {
         int low = 0;
@@ -120,8 +119,8 @@ internal sealed class ServedState
         _position = position;
     }
 
-    /// <summary>Writes the next entries.</summary>
-    /// <returns>Where the piece ends, for <see cref="Advance"/>.</returns>
+    /// <summary>Writes the next chunk of entries.</summary>
+    /// <returns>The end of the chunk, for <see cref="Advance"/>.</returns>
     internal (int Next, ulong Position) Write(ByteBuffer target, int lengthMax)
     {
         Invariant.Holds(!IsDone);
@@ -143,11 +142,11 @@ internal sealed class ServedState
         return (next, position);
     }
 
-    /// <summary>A piece left.</summary>
+    /// <summary>Records that a chunk was sent.</summary>
     internal void Advance((int Next, ulong Position) end) => (_next, _position) = end;
 
-    /// <summary>Writes the next symbols of what the peer knows.</summary>
-    /// <returns>False when they are out of reach: the peer must begin anew.</returns>
+    /// <summary>Writes the next block of symbols for the covered entries, or repeats the last one.</summary>
+    /// <returns>False if another block was requested; the peer must restart the transfer.</returns>
     internal bool TryWriteSymbols(ByteBuffer target, int first)
     {
         if (first == _sketch.Produced)
@@ -168,9 +167,8 @@ internal sealed class ServedState
         return true;
     }
 
-    /// <summary>Writes what some ranges hold, of what the peer knows; or of everything, with what it says, where the
-    /// peer looks for ranges to select.</summary>
-    /// <returns>False when the bytes name no ranges, or more than an answer can hold.</returns>
+    /// <summary>Writes the pages of some ranges: over the covered dots or, for a repair, over all entries.</summary>
+    /// <returns>False if the ranges are malformed or missing, or their pages would not fit.</returns>
     internal bool TryWritePages(ByteBuffer target, ReadOnlySpan<byte> ranges, int bytesMax)
     {
         _sums ??= RangeSums.Of(_known.AsSpan(0, _knownCount));
@@ -191,9 +189,9 @@ internal sealed class ServedState
         return bytes > 0;
     }
 
-    /// <summary>Only entries of some ranges are wanted; the sending of them begins.</summary>
-    /// <param name="ranges">Ascending. Named again: what was left out stays so.</param>
-    /// <returns>False when the bytes are no such ranges: nothing was changed.</returns>
+    /// <summary>Restricts the transfer to some ranges and starts sending.</summary>
+    /// <param name="ranges">Ascending. A repeated call can only narrow the selection.</param>
+    /// <returns>False, with nothing changed, if the ranges are malformed.</returns>
     internal bool TrySelect(ReadOnlySpan<byte> ranges)
     {
         if (!AreAscending(ranges))
@@ -221,7 +219,6 @@ internal sealed class ServedState
         return true;
     }
 
-    /// <summary>Nobody needs it any more.</summary>
     internal void Close() => _store.Close(_view);
 
     private static bool AreAscending(ReadOnlySpan<byte> ranges)

@@ -4,22 +4,24 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>The join of the own state and one that was received: what either side has and the other has not seen stays,
-/// what the other has seen and does not have was removed.</summary>
+/// <summary>
+/// Joins a received state. An entry that only one side has stays, unless the other side has seen it and therefore
+/// removed it.
+/// </summary>
 /// <remarks>
-/// Of entries up to our vector at the beginning of the transfer those that were removed there are listed; of later ones
-/// all that the other side has came. So nothing else has to be known of its state.
+/// For dots up to our vector at the start of the transfer, the peer's removals are listed. For later dots, all its
+/// entries were received. That is enough to join without its whole state.
 /// </remarks>
 internal static class StagedJoin
 {
-    /// <summary>Joins the entries; vectors are the caller's affair.</summary>
+    /// <summary>Joins the entries. The caller joins the vectors.</summary>
     internal static void Join(DocumentState state, StagedState staged)
     {
         DotStore store = state.Store;
         DropRemoved(staged);
         if (store.Count == 0 && store.ViewCount == 0 && store.RetiredCount == 0)
         {
-            // A new replica, however much came: the entries stay where they are.
+            // A new replica adopts the staged store without copying it.
             RemoveKnown(staged.Store, state.Vector);
             state.Store = staged.Store;
             return;
@@ -32,7 +34,7 @@ internal static class StagedJoin
         }
     }
 
-    /// <summary>What was removed there while the state came may have come before.</summary>
+    /// <summary>Drops staged entries that the peer removed after they were received.</summary>
     private static void DropRemoved(StagedState staged)
     {
         foreach (ulong dot in staged.Removed)
@@ -43,7 +45,7 @@ internal static class StagedJoin
         staged.Store.Keep();
     }
 
-    /// <summary>Of which events the state tells whether their entries are still there.</summary>
+    /// <summary>The dots for which the staged state shows whether the peer still has the entry.</summary>
     private static CausalContext SeenBy(StagedState staged)
     {
         var runs = new List<(ulong First, ulong Last)>(staged.Removed.Count + staged.View.Length);
@@ -60,7 +62,7 @@ internal static class StagedJoin
             }
         }
 
-        // In their order each one goes to the end.
+        // Sorted runs are appended, which is cheap.
         runs.Sort();
         var seen = new CausalContext();
         foreach ((ulong first, ulong last) in runs)
@@ -71,7 +73,7 @@ internal static class StagedJoin
         return seen;
     }
 
-    /// <summary>What the control group has ordered there and not yet here has changed entries that both have.</summary>
+    /// <summary>Adopts the values that the peer has folded at cuts which are not applied here yet.</summary>
     private static void Rewrite(DotStore store, DotStore theirs)
     {
         foreach (DotColumn? column in theirs.Columns)
@@ -91,7 +93,7 @@ internal static class StagedJoin
         }
     }
 
-    /// <summary>All that either has; of two values under one dot the greater one, by its bytes.</summary>
+    /// <summary>Takes the union of the entries. Of two values under one dot, the bytewise greater wins.</summary>
     internal static void Unite(DotStore store, DotStore theirs)
     {
         var rewritten = new List<(int Mine, int Theirs)>();
@@ -122,7 +124,7 @@ internal static class StagedJoin
         }
     }
 
-    /// <summary>What our own events have covered and is not here any more was removed here.</summary>
+    /// <summary>Drops staged entries that our vector covers: our store is empty, so we have removed them.</summary>
     private static void RemoveKnown(DotStore store, VersionVector known)
     {
         var removed = new List<ulong>();

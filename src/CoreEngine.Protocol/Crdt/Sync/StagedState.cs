@@ -6,76 +6,74 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>What a command to lay aside a part of a state brings.</summary>
+/// <summary>The type of a <see cref="DocumentCommand.Stage"/> command.</summary>
 internal enum StageKind : byte
 {
-    /// <summary>The state of a replica begins, or that of another one goes on from what is there.</summary>
+    /// <summary>Starts a transfer, from scratch or by resuming from what is staged.</summary>
     Begin = 1,
 
     /// <summary>Entries, ascending by dot.</summary>
     Entries = 2,
 
-    /// <summary>Entries of ours that were removed there.</summary>
+    /// <summary>Dots of our entries that the peer has removed.</summary>
     Removed = 3,
 }
 
 /// <summary>
-/// The state of another replica as it comes, piece by piece through this replica's own log, out of sight until it is
-/// whole: then <see cref="DocumentState.Join(StagedState)"/> takes it in at once.
+/// A peer's state that arrives in chunks through the local log. It stays invisible until it is complete and
+/// <see cref="DocumentState.Join(StagedState)"/> applies it atomically.
 /// </summary>
 /// <remarks>
-/// Every piece names its transfer, and where it begins: one that does not fit changes nothing. What is here survives a
-/// restart, and a new transfer goes on from <see cref="Covered"/>.
+/// Each chunk names its transfer and start position, and is ignored if they do not match. The staged state survives a
+/// restart, and a new transfer resumes from <see cref="Covered"/>.
 /// </remarks>
 internal sealed class StagedState
 {
     private readonly ByteBuffer _cuts = new(16);
 
-    /// <summary>The entries that came.</summary>
+    /// <summary>The entries received.</summary>
     internal DotStore Store { get; private set; } = new();
 
-    /// <summary>Names the transfer; 0: nothing is laid aside.</summary>
+    /// <summary>The transfer ID; 0 if nothing is staged.</summary>
     internal ulong Transfer { get; private set; }
 
-    /// <summary>The last transfer that was joined.</summary>
+    /// <summary>The ID of the last transfer that ended.</summary>
     internal ulong Joined { get; private set; }
 
-    /// <summary>What the other replica's state reflects.</summary>
+    /// <summary>The events that the peer's state reflects.</summary>
     internal VersionVector View { get; } = new();
 
-    /// <summary>Our own vector at the beginning: entries up to it are in our own state, or were removed.</summary>
+    /// <summary>Our vector at the start: its entries are in our own state or were removed.</summary>
     internal VersionVector Base { get; } = new();
 
-    /// <summary>Entries up to it need not come in this transfer: they are here, or were covered by our own state.
-    /// </summary>
+    /// <summary>The events whose entries this transfer may skip: they are staged or covered by our own state.</summary>
     internal VersionVector Covered { get; } = new();
 
-    /// <summary>The last dot up to which this transfer's entries came.</summary>
+    /// <summary>The dot up to which entries have arrived; <see cref="ulong.MaxValue"/> once all have.</summary>
     internal ulong Position { get; private set; }
 
-    /// <summary>Entries of our own state that were removed there: sorted by no means.</summary>
+    /// <summary>Dots of our entries that the peer has removed, in no particular order.</summary>
     internal List<ulong> Removed { get; } = [];
 
-    /// <summary>Who wrote what there.</summary>
+    /// <summary>The boots of the peer's state.</summary>
     internal ActorLives Lives { get; } = new();
 
-    /// <summary>The latest hybrid clock there.</summary>
+    /// <summary>The highest timestamp in the peer's state.</summary>
     internal ulong LatestStamp { get; private set; }
 
-    /// <summary>The number under which the other replica writes; 0: it does not.</summary>
+    /// <summary>The peer's actor ID; 0 if it has none.</summary>
     internal int Writer { get; private set; }
 
-    /// <summary>All of it is part of the document now.</summary>
+    /// <summary>Ends the transfer after its state was used or discarded.</summary>
     internal void End()
     {
         Joined = Transfer;
         Clear();
     }
 
-    /// <summary>How far the control group's cuts had come there: see <see cref="DocumentState.WriteCuts"/>.</summary>
+    /// <summary>The peer's cuts, as <see cref="DocumentState.WriteCuts"/> wrote them.</summary>
     internal ReadOnlySpan<byte> Cuts => _cuts.Written;
 
-    /// <summary>Nothing is laid aside any more.</summary>
     internal void Clear()
     {
         Transfer = 0;
@@ -89,7 +87,7 @@ internal sealed class StagedState
         Removed.Clear();
     }
 
-    /// <summary>What would not have to come in the next transfer.</summary>
+    /// <summary>Computes the <see cref="Covered"/> vector for resuming in another transfer.</summary>
     internal void CopyReached(VersionVector target)
     {
         target.CopyFrom(Covered);
@@ -101,10 +99,9 @@ internal sealed class StagedState
         }
     }
 
-    /// <summary>Writes the command that begins a transfer.</summary>
-    /// <param name="isNew">All begins anew; otherwise what is here and covered stays.</param>
-    /// <param name="covered">Entries up to it do not come.</param>
-    /// <param name="head">As <see cref="WriteHead"/> wrote it there.</param>
+    /// <summary>Writes the command that starts a transfer.</summary>
+    /// <param name="isNew">True discards what is staged; false keeps the covered part.</param>
+    /// <param name="head">The peer's output of <see cref="WriteHead"/>.</param>
     internal static void WriteBegin(
         ByteBuffer target, ulong transfer, bool isNew, VersionVector covered, ReadOnlySpan<byte> head)
     {
@@ -116,7 +113,7 @@ internal sealed class StagedState
         target.Raw(head);
     }
 
-    /// <summary>Writes what there is to know of a state beside its entries.</summary>
+    /// <summary>Writes a state's header for a transfer: everything except its entries.</summary>
     internal static void WriteHead(ByteBuffer target, DocumentState state)
     {
         state.Vector.Write(target);
@@ -206,8 +203,8 @@ internal sealed class StagedState
         return true;
     }
 
-    /// <summary>Takes in a piece.</summary>
-    /// <returns>False when it does not fit: nothing was changed.</returns>
+    /// <summary>Applies a staging command.</summary>
+    /// <returns>False if it is malformed or does not match the transfer and position.</returns>
     internal bool TryTake(ReadOnlySpan<byte> command)
     {
         var reader = new ByteReader(command);
@@ -271,7 +268,7 @@ internal sealed class StagedState
         return true;
     }
 
-    /// <summary>Entries that come again, or were removed meanwhile and do not.</summary>
+    /// <summary>Drops staged entries that are not covered. They are sent again unless they were removed.</summary>
     private void DropUncovered()
     {
         var dropped = new List<ulong>();
@@ -307,7 +304,7 @@ internal sealed class StagedState
         var entries = new StateReader(Store, isReplacing: true);
         while (!reader.IsAtEnd)
         {
-            // It was checked before it was proposed.
+            // The chunk was validated before it was proposed.
             bool read = entries.TryRead(ref reader);
             Invariant.Holds(read);
         }

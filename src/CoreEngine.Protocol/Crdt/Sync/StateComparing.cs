@@ -2,11 +2,13 @@ using CoreEngine.Protocol.Crdt.Reconciliation;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Two states are compared range by range, as two Merkle trees: where symbols do not tell what was removed,
-/// and where replicas with the same events have different states.</summary>
+/// <summary>
+/// Compares two states range by range, like Merkle trees. Used if the symbols fail to decode, and to repair replicas
+/// that have the same events but different entries.
+/// </summary>
 internal static class StateComparing
 {
-    /// <summary>The symbols did not do: the peer has removed too much, or some of them came damaged.</summary>
+    /// <summary>Falls back from symbols, because the difference is too large or the symbols are corrupt.</summary>
     internal static void BeginByDots(SyncState sync)
     {
         FetchState fetch = sync.Fetch;
@@ -15,7 +17,7 @@ internal static class StateComparing
         GoOn(sync);
     }
 
-    /// <summary>The peer's state is another one than ours, and should not be.</summary>
+    /// <summary>Starts the comparison for a repair.</summary>
     internal static void BeginByValue(SyncState sync)
     {
         sync.Fetch.Comparison = new RangeComparison(
@@ -23,7 +25,7 @@ internal static class StateComparing
         GoOn(sync);
     }
 
-    /// <summary>Asks what is next, or uses what was found. Again, where nothing came.</summary>
+    /// <summary>Sends the next request, or acts on the finished comparison. Also called to retry.</summary>
     internal static void GoOn(SyncState sync)
     {
         RangeComparison comparison = sync.Fetch.Comparison!;
@@ -49,7 +51,6 @@ internal static class StateComparing
         }
     }
 
-    /// <summary>The peer says what it holds.</summary>
     internal static void OnPages(SyncState sync, SyncPeer peer, ulong transfer, System.ReadOnlySpan<byte> pages)
     {
         FetchState fetch = sync.Fetch;

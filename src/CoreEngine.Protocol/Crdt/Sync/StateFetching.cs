@@ -5,17 +5,17 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Events that we lack are kept nowhere any more: what came of them is fetched instead, as entries.</summary>
+/// <summary>Fetches a peer's entries if the events that we lack are no longer retained.</summary>
 /// <remarks>
-/// All of it goes through the document's own log, out of sight until one command joins it: the vector never claims what
-/// is lacking. What has come is not fetched again when the peer, the link or this process fails.
+/// Everything is staged through the local log until one command joins it, so the vector never covers missing data. A
+/// transfer resumes after the peer, the link or this process fails.
 /// </remarks>
 internal static class StateFetching
 {
-    /// <summary>Dots in one command.</summary>
+    /// <summary>Removed dots per command.</summary>
     private const int RemovedMax = 16 * 1024;
 
-    /// <summary>A peer has what nobody can tell event by event.</summary>
+    /// <summary>Starts a transfer from a peer, unless one is running.</summary>
     internal static void Want(SyncState sync, SyncPeer peer)
     {
         if (sync.Fetch.Peer is null)
@@ -26,7 +26,7 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>A peer has the same events and another state.</summary>
+    /// <summary>Starts a repair from a peer that has the same events but different entries.</summary>
     internal static void Repair(SyncState sync, SyncPeer peer)
     {
         if (sync.Fetch.Peer is null)
@@ -37,7 +37,7 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>Asks again where nothing comes, and ends what is complete.</summary>
+    /// <summary>Resumes, retries or finishes the transfer, as due.</summary>
     internal static void Run(SyncState sync)
     {
         FetchState fetch = sync.Fetch;
@@ -66,7 +66,7 @@ internal static class StateFetching
         sync.Wake(fetch.RetryAtNs);
     }
 
-    /// <summary>The peer says what its state reflects.</summary>
+    /// <summary>Handles the header of the peer's state.</summary>
     internal static void OnOpened(SyncState sync, SyncPeer peer, ulong transfer, ReadOnlySpan<byte> head)
     {
         FetchState fetch = sync.Fetch;
@@ -89,7 +89,7 @@ internal static class StateFetching
 
         if (!fetch.IsNew && !offered.View.Includes(sync.Document.Staged.View))
         {
-            // It has not seen all that a peer before it had: what that one removed would be missing for good.
+            // This peer is behind the one that we staged from, so resuming could lose entries for good.
             fetch.IsFresh = true;
             Open(sync);
             return;
@@ -117,7 +117,6 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>Entries came.</summary>
     internal static void OnEntries(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
         var reader = new ByteReader(body);
@@ -160,7 +159,7 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>Symbols of the entries that the peer has up to the vector that we named.</summary>
+    /// <summary>Handles coded symbols of the peer's covered entries.</summary>
     internal static void OnSymbols(SyncState sync, SyncPeer peer, ulong transfer, ReadOnlySpan<byte> body)
     {
         FetchState fetch = sync.Fetch;
@@ -201,7 +200,7 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>The peer does not serve it, or no longer.</summary>
+    /// <summary>Handles the peer's refusal or expiry of the transfer.</summary>
     internal static void OnClosed(SyncState sync, SyncPeer peer, ulong transfer)
     {
         FetchState fetch = sync.Fetch;
@@ -213,7 +212,7 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>A peer is no member any more: another one has the rest.</summary>
+    /// <summary>Drops a removed member as the source, so that another peer resumes the transfer.</summary>
     internal static void Forget(SyncState sync, SyncPeer peer)
     {
         if (sync.Fetch.Peer == peer)
@@ -224,8 +223,7 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>A part of a state is here, from before a restart or from a peer that fell silent: another one has the
-    /// rest.</summary>
+    /// <summary>Picks a peer to resume an interrupted transfer or to supply a replacement state.</summary>
     private static void GoOn(SyncState sync)
     {
         FetchState fetch = sync.Fetch;
@@ -249,14 +247,14 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>Asks for the state from what is here on: our own, and what has come of another one.</summary>
+    /// <summary>Requests the entries that neither our state nor the staged one covers.</summary>
     private static void Open(SyncState sync)
     {
         FetchState fetch = sync.Fetch;
         DocumentState document = sync.Document;
         StagedState staged = document.Staged;
 
-        // While a beginning is on its way to the medium, what is laid aside is about to be something else.
+        // The staged state is about to change if a proposed start is not applied yet.
         bool isSettled = fetch.Begun == 0 || fetch.Begun == staged.Transfer;
         fetch.IsNew = staged.Transfer == 0 || !isSettled || fetch.IsWhole || fetch.IsFresh;
         ulong orders = document.Vector[0];
@@ -275,7 +273,7 @@ internal static class StateFetching
             orders = staged.Base[0];
         }
 
-        // A seed that the other side cannot know beforehand is not needed: both are of one cluster.
+        // The ID also seeds the sketch. It need not be unpredictable, because peers are trusted.
         fetch.Count++;
         ulong name = StateHash.Mix(StateHash.Mix(sync.Self, fetch.Count), (ulong)sync.WallNs);
         fetch.Transfer = name | 1;
@@ -296,7 +294,7 @@ internal static class StateFetching
         sync.Wake(fetch.RetryAtNs);
     }
 
-    /// <summary>What only we have was removed there. What only they have was removed here.</summary>
+    /// <summary>Proposes the covered dots that only we have, which the peer must have removed.</summary>
     internal static void ProposeRemoved(SyncState sync)
     {
         ulong[] removed = sync.Fetch.OnlyHere.ToArray();
@@ -324,7 +322,7 @@ internal static class StateFetching
         sync.Fetch.HasRemoved = true;
     }
 
-    /// <summary>Joins the state when all of it is here.</summary>
+    /// <summary>Proposes the join once all entries and removals are proposed.</summary>
     internal static void TryJoin(SyncState sync)
     {
         FetchState fetch = sync.Fetch;
@@ -339,14 +337,14 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>Nothing has come for long, or our log had no room.</summary>
+    /// <summary>Retries after a timeout, or after the local log had no space.</summary>
     private static void Retry(SyncState sync)
     {
         FetchState fetch = sync.Fetch;
         fetch.Tries++;
         if (fetch.Tries > sync.Options.FetchTriesMax)
         {
-            // What has come stays; whoever answers next goes on from there.
+            // Keep what is staged; the next peer resumes from it.
             GiveUp(sync);
             return;
         }
@@ -360,7 +358,7 @@ internal static class StateFetching
 
         if (fetch.Use == StateUse.Repair && fetch.Position == 0)
         {
-            // No entries come before they are named.
+            // A repair sends no entries until ranges are selected.
             StateComparing.GoOn(sync);
             return;
         }
@@ -397,7 +395,7 @@ internal static class StateFetching
         }
     }
 
-    /// <summary>The peer does not help: another one may, or it later.</summary>
+    /// <summary>Stops using the current peer. The transfer may resume later from any peer.</summary>
     internal static void GiveUp(SyncState sync)
     {
         sync.Fetch.Peer = null;
@@ -428,7 +426,7 @@ internal static class StateFetching
         sync.Wake(sync.NowNs);
     }
 
-    /// <summary>Our state is another one: what was under way for the last one does not count.</summary>
+    /// <summary>Resets the progress of replication after the state was replaced.</summary>
     private static void BeginAnew(SyncState sync)
     {
         sync.Applied.CopyFrom(sync.Document.Vector);
@@ -447,7 +445,7 @@ internal static class StateFetching
         _ = sync.TrySend(sync.Fetch.Peer!, SyncMessage.More);
     }
 
-    /// <summary>Proposes the command that was written.</summary>
+    /// <summary>Proposes the command in <see cref="SyncState.Body"/>.</summary>
     private static bool TryPropose(SyncState sync)
     {
         FetchState fetch = sync.Fetch;

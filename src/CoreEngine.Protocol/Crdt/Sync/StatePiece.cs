@@ -6,13 +6,14 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>A stretch of a state on its way: <c>u64 transfer | u64 from | u64 to | entries</c>, which a
-/// <see cref="StateWriter"/> writes: all that the state has with a dot above the first and up to the second, as far as
-/// it was asked for.</summary>
+/// <summary>
+/// A chunk of a state transfer: <c>u64 transfer | u64 from | u64 to | entries</c>. It holds every requested entry with
+/// a dot in (from, to], in the format of <see cref="StateWriter"/>.
+/// </summary>
 internal static class StatePiece
 {
-    /// <summary>Writes what stands before the entries.</summary>
-    /// <returns>Where the end goes, for <see cref="WriteEnd"/>.</returns>
+    /// <summary>Writes the header.</summary>
+    /// <returns>The offset of <c>to</c>, for <see cref="WriteEnd"/>.</returns>
     internal static int WriteHead(ByteBuffer target, ulong transfer, ulong from)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), transfer);
@@ -22,11 +23,11 @@ internal static class StatePiece
         return end;
     }
 
-    /// <summary>All entries are written.</summary>
+    /// <summary>Fills in <c>to</c> after the entries are written.</summary>
     internal static void WriteEnd(ByteBuffer target, int position, ulong to) =>
         BinaryPrimitives.WriteUInt64LittleEndian(target.Open(position, sizeof(ulong)), to);
 
-    /// <summary>Reads what follows the transfer.</summary>
+    /// <summary>Reads the bounds that follow the transfer ID.</summary>
     internal static bool TryReadHead(scoped ref ByteReader reader, out ulong from, out ulong to)
     {
         from = 0;
@@ -41,8 +42,7 @@ internal static class StatePiece
         return from < to;
     }
 
-    /// <summary>Whether entries from outside can be taken in: every one makes sense by the rule of its kind, and all
-    /// ascend within the piece.</summary>
+    /// <summary>Whether every entry is valid for its kind, and the dots ascend within the bounds.</summary>
     internal static bool AreSound(ReadOnlySpan<byte> entries, ulong from, ulong to, ulong latestStamp)
     {
         var reader = new ByteReader(entries);

@@ -4,14 +4,14 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Serves the state to peers that lack events which are not kept any more.</summary>
+/// <summary>Serves the state to peers that lack events which are no longer retained.</summary>
 /// <remarks>
-/// <see cref="SyncMessage.Open"/>: <c>u64 transfer | u8 wish | varint orders | vector</c> of what the asker has or
-/// knows to be removed. The answer, <see cref="SyncMessage.Opened"/>: <c>u64 transfer | u64 name</c> and
-/// what the state reflects; then under that name all entries beyond that vector in pieces, and coded symbols of the
-/// entries up to it, from which the asker finds what was removed here (rateless reconciliation: Yang, Gilad, Alizadeh
-/// 2024). <see cref="SyncMessage.More"/>: <c>u64 name | u8 what | u64 from</c>. The name says what is served: a
-/// question that the network repeats when the state is another one does not mix the two.
+/// <see cref="SyncMessage.Open"/> is <c>u64 request ID | u8 mode | varint last control event | covered vector</c>. The
+/// reply, <see cref="SyncMessage.Opened"/>, is <c>u64 request ID | u64 transfer ID | header</c>. Chunks of all entries
+/// beyond the vector follow, and coded symbols of the entries within it, from which the receiver finds our removals
+/// (rateless reconciliation: Yang, Gilad, Alizadeh 2024). <see cref="SyncMessage.More"/> is <c>u64 transfer ID | u8
+/// what | u64 from</c>. The transfer ID depends on the state, so a request that the network duplicates after a change
+/// cannot mix two states.
 /// </remarks>
 internal static class StateServing
 {
@@ -19,19 +19,18 @@ internal static class StateServing
     internal const byte EntriesAgain = 2;
     internal const byte MoreSymbols = 3;
 
-    /// <summary>The asker wants all that it does not cover.</summary>
+    /// <summary>Mode: send every entry that is not covered.</summary>
     internal const byte Whole = 0;
 
-    /// <summary>The same; and it has entries: symbols tell it which of them were removed here.</summary>
+    /// <summary>Mode: also send symbols, from which the receiver finds which covered entries we have removed.</summary>
     internal const byte WithSymbols = 1;
 
-    /// <summary>It wants entries of some ranges, and names those later (<see cref="SyncMessage.Select"/>).</summary>
+    /// <summary>Mode: send only the ranges that a later <see cref="SyncMessage.Select"/> lists.</summary>
     internal const byte InRanges = 2;
 
     private const int MoreBytes = (2 * sizeof(ulong)) + 1;
     private const long NsPerSecond = 1_000_000_000;
 
-    /// <summary>A peer asks for the state.</summary>
     internal static void OnOpen(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
         var reader = new ByteReader(body);
@@ -55,7 +54,7 @@ internal static class StateServing
         {
             if (old.Transfer == served)
             {
-                // The question came twice.
+                // A duplicate request.
                 return;
             }
 
@@ -82,7 +81,6 @@ internal static class StateServing
         }
     }
 
-    /// <summary>A peer asks for more of the state that is served to it.</summary>
     internal static void OnMore(SyncState sync, SyncPeer peer, ReadOnlySpan<byte> body)
     {
         if (body.Length != MoreBytes)
@@ -118,7 +116,7 @@ internal static class StateServing
         }
     }
 
-    /// <summary>A peer asks what some ranges hold.</summary>
+    /// <summary>Replies with the pages of the requested ranges.</summary>
     internal static void OnRanges(SyncState sync, SyncPeer peer, ulong transfer, ReadOnlySpan<byte> ranges)
     {
         if (Find(sync, peer) is not { } served || served.Transfer != transfer)
@@ -139,7 +137,6 @@ internal static class StateServing
         }
     }
 
-    /// <summary>A peer names the ranges whose entries it wants.</summary>
     internal static void OnSelect(SyncState sync, SyncPeer peer, ulong transfer, ReadOnlySpan<byte> ranges)
     {
         if (Find(sync, peer) is not { } served || served.Transfer != transfer)
@@ -159,7 +156,6 @@ internal static class StateServing
         }
     }
 
-    /// <summary>A peer has all that it asked for.</summary>
     internal static void OnClose(SyncState sync, SyncPeer peer, ulong transfer)
     {
         if (Find(sync, peer) is { } served && served.Transfer == transfer)
@@ -168,7 +164,7 @@ internal static class StateServing
         }
     }
 
-    /// <summary>A peer is served no longer.</summary>
+    /// <summary>Closes the transfer to a peer, if there is one.</summary>
     internal static void Forget(SyncState sync, SyncPeer peer)
     {
         if (Find(sync, peer) is { } served)
@@ -177,7 +173,7 @@ internal static class StateServing
         }
     }
 
-    /// <summary>Sends entries, as far as peers have room and the link has other work to do.</summary>
+    /// <summary>Sends chunks within each peer's credit and the rate limit, and closes expired transfers.</summary>
     internal static void Serve(SyncState sync)
     {
         for (int i = sync.Served.Count - 1; i >= 0; i--)
@@ -213,14 +209,14 @@ internal static class StateServing
         }
     }
 
-    /// <summary>Writes the transfer's name, with which every message about it begins.</summary>
+    /// <summary>Starts a message with the transfer ID.</summary>
     internal static void Begin(SyncState sync, ulong transfer)
     {
         sync.Body.Clear();
         BinaryPrimitives.WriteUInt64LittleEndian(sync.Body.Take(sizeof(ulong)), transfer);
     }
 
-    /// <summary>Another one for each state that is served, and for each question.</summary>
+    /// <summary>Derives a nonzero transfer ID from the request ID and the served state.</summary>
     private static ulong NameOf(ulong transfer, ReadOnlySpan<byte> head, UInt128 digest) =>
         StateHash.Mix(StateHash.Of(head, transfer), unchecked((ulong)digest ^ (ulong)(digest >> 64))) | 1;
 

@@ -2,7 +2,7 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>What the replication of a document has done, for meters and tests.</summary>
+/// <summary>Replication statistics of one document, for metrics and tests.</summary>
 internal sealed class SyncCounters
 {
     private readonly long[] _messages = new long[32];
@@ -13,22 +13,22 @@ internal sealed class SyncCounters
     /// <summary>Bytes of their bodies.</summary>
     internal long Bytes { get; private set; }
 
-    /// <summary>Messages of others that made no sense.</summary>
+    /// <summary>Received messages that were malformed.</summary>
     internal long Malformed { get; set; }
 
-    /// <summary>Intervals of which everything was known.</summary>
+    /// <summary>Intervals that had no new event.</summary>
     internal long Duplicates { get; set; }
 
-    /// <summary>Intervals that came before what they depend on.</summary>
+    /// <summary>Intervals that arrived before their dependencies.</summary>
     internal long Early { get; set; }
 
-    /// <summary>Intervals refused: see <see cref="RejectReason"/>.</summary>
+    /// <summary>Intervals and offered states that were rejected: see <see cref="RejectReason"/>.</summary>
     internal long Refused { get; set; }
 
-    /// <summary>Times that own events were sent again because nobody had acknowledged them.</summary>
+    /// <summary>Retransmissions of local events after a timeout.</summary>
     internal long Resent { get; set; }
 
-    /// <summary>Peers found to differ though they had the same events.</summary>
+    /// <summary>Digests that differed although the peer had the same events.</summary>
     internal long Unequal { get; set; }
 
     /// <summary>States that were served to peers, whole or in part.</summary>

@@ -1,45 +1,45 @@
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>What replicas of a document say to each other. The byte on the wire.</summary>
+/// <summary>The message types of document replication. The values are sent on the wire.</summary>
 internal enum SyncMessage : byte
 {
     /// <summary>Events: an <see cref="Crdt.Interval"/>.</summary>
     Interval = 1,
 
-    /// <summary>What the sender has applied, hence durable, as far as it is news: a vector.</summary>
+    /// <summary>A vector of the events that the sender has newly applied, and so has on disk.</summary>
     Acknowledge = 2,
 
-    /// <summary>All that the sender has, and the digest of its state: see <see cref="Digests"/>.</summary>
+    /// <summary>The sender's vector and state digest: see <see cref="Digests"/>.</summary>
     Digest = 3,
 
-    /// <summary>Asks for events: see <see cref="Pulling"/>.</summary>
+    /// <summary>Requests events: see <see cref="Pulling"/>.</summary>
     Pull = 4,
 
-    /// <summary>The answer to a pull is complete; names what is not kept any more.</summary>
+    /// <summary>Ends the reply to a pull, and lists the events that are no longer retained.</summary>
     Served = 5,
 
-    /// <summary>Asks for the whole state, but for what is covered: see <see cref="StateServing"/>.</summary>
+    /// <summary>Requests a state transfer: see <see cref="StateServing"/>.</summary>
     Open = 6,
 
-    /// <summary>What the state reflects that is being served from now on.</summary>
+    /// <summary>The header of the served state.</summary>
     Opened = 7,
 
-    /// <summary>Entries of it: see <see cref="StatePiece"/>.</summary>
+    /// <summary>A chunk of its entries: see <see cref="StatePiece"/>.</summary>
     Entries = 8,
 
-    /// <summary>Coded symbols of those that are covered.</summary>
+    /// <summary>Coded symbols of its covered entries.</summary>
     Symbols = 9,
 
-    /// <summary>Asks for more of either.</summary>
+    /// <summary>Requests more entries or symbols.</summary>
     More = 10,
 
-    /// <summary>That state is not needed any more, or not served.</summary>
+    /// <summary>Ends or refuses a transfer.</summary>
     Close = 11,
 
-    /// <summary>Asks what it holds in some ranges: see <see cref="RangeComparison"/>.</summary>
+    /// <summary>Requests the hashes of some ranges: see <see cref="RangeComparison"/>.</summary>
     Ranges = 12,
 
-    /// <summary>Says that.</summary>
+    /// <summary>The reply to <see cref="Ranges"/>.</summary>
     Pages = 13,
 
     /// <summary>Names the ranges whose entries are wanted.</summary>

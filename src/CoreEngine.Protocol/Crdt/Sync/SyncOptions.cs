@@ -2,7 +2,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>Windows and waits of the replication of one document.</summary>
+/// <summary>The windows and timeouts for replicating one document.</summary>
 internal sealed class SyncOptions
 {
     private const long NsPerMs = 1_000_000;
@@ -10,77 +10,75 @@ internal sealed class SyncOptions
     /// <summary>Bytes of events in one message; a longer transaction goes alone.</summary>
     internal int MessageBytesMax { get; init; } = 64 * 1024;
 
-    /// <summary>Bytes of own events sent to a peer and not acknowledged.</summary>
+    /// <summary>Bytes of pushed, unacknowledged events per peer.</summary>
     internal int PushBytesMax { get; init; } = 1024 * 1024;
 
-    /// <summary>Messages with such events. While all are under way new events gather for the next.</summary>
+    /// <summary>Pushed, unacknowledged messages per peer. At the limit, new events accumulate into a batch.</summary>
     internal int PushMessagesMax { get; init; } = 8;
 
-    /// <summary>After so long without an acknowledgement events are sent again; each time twice as long.</summary>
+    /// <summary>The initial retransmission timeout, which doubles with each retry.</summary>
     internal long ResendNs { get; init; } = 500 * NsPerMs;
 
-    /// <summary>The longest such wait.</summary>
+    /// <summary>The longest retransmission timeout.</summary>
     internal long ResendNsMax { get; init; } = 16_000 * NsPerMs;
 
-    /// <summary>Digests go to a peer that is not known to be equal so often; while nothing changes ever more seldom.
-    /// </summary>
+    /// <summary>The digest interval for a peer not known to be equal. Doubles while nothing changes.</summary>
     internal long DigestNs { get; init; } = 1000 * NsPerMs;
 
-    /// <summary>The longest wait between them.</summary>
+    /// <summary>The longest digest interval.</summary>
     internal long DigestNsMax { get; init; } = 32_000 * NsPerMs;
 
-    /// <summary>What a peer is known to have is waited for so long before it is asked for: mostly it is on its way.
-    /// </summary>
+    /// <summary>The delay before pulling events that a peer has, because they are usually already in flight.</summary>
     internal long PullPatienceNs { get; init; } = 50 * NsPerMs;
 
-    /// <summary>A pull that is not answered by then is asked again.</summary>
+    /// <summary>The timeout of a pull or transfer request.</summary>
     internal long PullNs { get; init; } = 1000 * NsPerMs;
 
-    /// <summary>Bytes of events in the answer to one pull.</summary>
+    /// <summary>Bytes of events in the reply to one pull.</summary>
     internal int PullBytesMax { get; init; } = 1024 * 1024;
 
-    /// <summary>Actors whose events one pull asks for.</summary>
+    /// <summary>Actors per pull request.</summary>
     internal int PullActorsMax { get; init; } = 64;
 
-    /// <summary>Intervals that came before what they depend on.</summary>
+    /// <summary>Buffered intervals that wait for their dependencies.</summary>
     internal int EarlyMax { get; init; } = 64;
 
     /// <summary>Their bytes.</summary>
     internal int EarlyBytesMax { get; init; } = 2 * 1024 * 1024;
 
-    /// <summary>A hybrid clock may be ahead of our wall clock by so much.</summary>
+    /// <summary>How far a timestamp may be ahead of our wall clock.</summary>
     internal long DriftMs { get; init; } = 500;
 
-    /// <summary>Where the port has no room it is tried again after so long.</summary>
+    /// <summary>The retry delay after backpressure from the port.</summary>
     internal long RoomNs { get; init; } = NsPerMs;
 
-    /// <summary>What was proposed to the own log and has not been applied by then is taken for lost.</summary>
+    /// <summary>The time after which an unapplied proposal to the local log counts as lost.</summary>
     internal long ApplyNs { get; init; } = 10_000 * NsPerMs;
 
-    /// <summary>States that are served at a time.</summary>
+    /// <summary>Concurrent outgoing state transfers.</summary>
     internal int ViewsMax { get; init; } = 2;
 
-    /// <summary>A state that nobody asks for more of is served no longer.</summary>
+    /// <summary>The idle timeout of an outgoing transfer.</summary>
     internal long ViewNs { get; init; } = 30_000 * NsPerMs;
 
-    /// <summary>Removed entries that are kept for who is being served; beyond, it must begin anew from what it has.
+    /// <summary>
+    /// Removed entries kept for an outgoing transfer. Beyond this it closes, and the peer must reopen it.
     /// </summary>
     internal int RetiredMax { get; init; } = 1 << 20;
 
-    /// <summary>Bytes of a state that are under way to one peer.</summary>
+    /// <summary>Bytes of a state in flight to one peer.</summary>
     internal int StateBytesMax { get; init; } = 512 * 1024;
 
-    /// <summary>Bytes of states sent to one peer in a second: fresh events have the rest of the link.</summary>
+    /// <summary>The transfer rate limit per peer, which leaves bandwidth for new events.</summary>
     internal long StateBytesPerSecond { get; init; } = 64 * 1024 * 1024;
 
-    /// <summary>Symbols that are taken before the two states count as too unlike: they are compared by ranges
-    /// then.</summary>
+    /// <summary>Symbols to receive before falling back to a range comparison.</summary>
     internal int SymbolsMax { get; init; } = 128 * 1024;
 
-    /// <summary>Times that a peer is asked again for what it does not send, before another one may be asked.</summary>
+    /// <summary>Retries without progress before another peer may be tried.</summary>
     internal int FetchTriesMax { get; init; } = 5;
 
-    /// <summary>Asserts the relations between them.</summary>
+    /// <summary>Asserts the relations between the options.</summary>
     internal void Verify()
     {
         Invariant.Holds(MessageBytesMax <= PushBytesMax);

@@ -2,88 +2,91 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>What this replica knows of another one, and what is under way between the two.</summary>
+/// <summary>The replication state for one peer.</summary>
 internal sealed class SyncPeer(uint id)
 {
-    /// <summary>Places for pushed messages.</summary>
+    /// <summary>The capacity of the ring of unacknowledged messages.</summary>
     internal const int PushSlots = 64;
 
     private readonly (ulong Last, int Bytes)[] _pushed = new (ulong, int)[PushSlots];
     private int _firstPushed;
 
-    /// <summary>The replica's number.</summary>
     internal uint Id { get; } = id;
 
-    /// <summary>Messages reach it, as far as the transport knows.</summary>
+    /// <summary>Whether the transport reports the link as up.</summary>
     internal bool IsUp { get; set; }
 
-    /// <summary>It has told what it has since the link came up: before that nothing is pushed, for it may have all, or
-    /// something else.</summary>
+    /// <summary>
+    /// Whether the peer has sent a digest since the link came up. Nothing is pushed before that, because it may already
+    /// have the events, or different ones.
+    /// </summary>
     internal bool HasSpoken { get; set; }
 
-    /// <summary>It has other events than we in the same places: two have written under one number. Until that is
-    /// settled neither takes anything from the other: what an event refers to would be something else there.</summary>
+    /// <summary>
+    /// Whether the peer has different events under the same dots. Until that is resolved, neither side accepts the
+    /// other's events, whose references would mean something else.
+    /// </summary>
     internal bool IsApart { get; set; }
 
     /// <summary>Its last digest showed two writers with one actor ID, so <see cref="Known"/> may refer to other events
     /// than ours and proves no copy.</summary>
     internal bool IsForked { get; set; }
 
-    /// <summary>What it says to have on its medium.</summary>
+    /// <summary>The events that the peer has on disk, as it reported or as its messages imply.</summary>
     internal VersionVector Known { get; } = new();
 
-    /// <summary>Under which number the events were written that are pushed.</summary>
+    /// <summary>The actor whose events are being pushed.</summary>
     internal int PushActor { get; private set; }
 
-    /// <summary>Own events up to here were sent, or are known there.</summary>
+    /// <summary>The last local sequence that was sent or that the peer already has.</summary>
     internal ulong Sent { get; private set; }
 
-    /// <summary>Messages of them that are not acknowledged.</summary>
+    /// <summary>Pushed messages that are not acknowledged.</summary>
     internal int PushedCount { get; private set; }
 
     /// <summary>Their bytes.</summary>
     internal int PushedBytes { get; private set; }
 
-    /// <summary>When they are sent again.</summary>
+    /// <summary>When they are retransmitted.</summary>
     internal long ResendAtNs { get; set; } = long.MaxValue;
 
-    /// <summary>How long that wait is by now.</summary>
+    /// <summary>The current retransmission timeout.</summary>
     internal long ResendNs { get; set; }
 
-    /// <summary>It has sent events and waits to hear that they are safe.</summary>
+    /// <summary>Whether the peer has sent events that may still need an acknowledgement.</summary>
     internal bool OwesAcknowledgement { get; set; }
 
-    /// <summary>What was acknowledged to it, as far as that surely arrived.</summary>
+    /// <summary>The events acknowledged to the peer. Reset if an acknowledgement may have been lost.</summary>
     internal VersionVector Told { get; } = new();
 
-    /// <summary>It has asked for our digest.</summary>
+    /// <summary>Whether the peer has requested our digest.</summary>
     internal bool OwesDigest { get; set; }
 
-    /// <summary>When it is asked for its digest; <see cref="long.MaxValue"/>: it need not be.</summary>
+    /// <summary>When to request its digest; <see cref="long.MaxValue"/> if there is no need.</summary>
     internal long DigestAtNs { get; set; } = long.MaxValue;
 
-    /// <summary>How long that wait is by now.</summary>
+    /// <summary>The current digest interval.</summary>
     internal long DigestNs { get; set; }
 
-    /// <summary>Its state was equal to ours after so many changes of ours.</summary>
+    /// <summary><see cref="SyncState.Changes"/> when its state was last found equal to ours.</summary>
     internal ulong EqualAt { get; set; } = ulong.MaxValue;
 
-    /// <summary>It was asked after so many changes of ours.</summary>
+    /// <summary><see cref="SyncState.Changes"/> at the last digest request.</summary>
     internal ulong AskedAt { get; set; } = ulong.MaxValue;
 
-    /// <summary>When events that it has and we lack are asked for.</summary>
+    /// <summary>When to pull missing events from it.</summary>
     internal long PullAtNs { get; set; } = long.MaxValue;
 
-    /// <summary>Until when its answer is waited for; 0: it was not asked.</summary>
+    /// <summary>The deadline of the pull in flight; 0 if there is none.</summary>
     internal long ServedByNs { get; set; }
 
-    /// <summary>How many intervals had been taken from anybody when it was asked.</summary>
+    /// <summary><see cref="SyncState.Taken"/> when the last pull was sent.</summary>
     internal ulong PulledAt { get; set; }
 
-    /// <summary>The next question waits so long when the last answer brought nothing.</summary>
+    /// <summary>The backoff after a pull that brought no progress.</summary>
     internal long PullNs { get; set; }
 
-    /// <summary>The first actor that the next question is about, where there are too many for one.</summary>
+    /// <summary>The actor at which the next pull starts, if one request cannot list them all.</summary>
     internal int PullFrom { get; set; }
 
     /// <summary>The future timestamp for which its events are held back; 0 if none are.</summary>
@@ -96,7 +99,7 @@ internal sealed class SyncPeer(uint id)
     /// <summary>The earliest time for the next <see cref="SyncMessage.ClockRequest"/>.</summary>
     internal long ClockRequestAtNs { get; set; }
 
-    /// <summary>Own events are pushed from what the peer has on.</summary>
+    /// <summary>Restarts pushing after the last event that the peer is known to have.</summary>
     internal void BeginPush(int actor)
     {
         PushActor = actor;
@@ -106,7 +109,7 @@ internal sealed class SyncPeer(uint id)
         ResendAtNs = long.MaxValue;
     }
 
-    /// <summary>Own events up to a sequence left.</summary>
+    /// <summary>Records a pushed message that ends at a sequence.</summary>
     internal void NotePushed(ulong last, int bytes)
     {
         Invariant.Holds(last > Sent);
@@ -117,8 +120,7 @@ internal sealed class SyncPeer(uint id)
         Sent = last;
     }
 
-    /// <summary>Forgets the messages that are known to have arrived.</summary>
-    /// <returns>True when there were any.</returns>
+    /// <summary>Removes acknowledged messages from the window, and returns whether there were any.</summary>
     internal bool SettlePushed()
     {
         ulong known = Known[PushActor];

@@ -3,7 +3,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sync;
 
-/// <summary>The variables of the replication of one document, which its rules share.</summary>
+/// <summary>The replication state of one document, shared by the rules in this folder.</summary>
 internal sealed class SyncState
 {
     private long _deadlineNs;
@@ -21,7 +21,7 @@ internal sealed class SyncState
         Applied.CopyFrom(document.Vector);
     }
 
-    /// <summary>This replica's number.</summary>
+    /// <summary>This replica's ID.</summary>
     internal uint Self { get; }
 
     internal DocumentState Document { get; }
@@ -38,66 +38,65 @@ internal sealed class SyncState
     /// <summary>The time of this turn.</summary>
     internal long NowNs { get; set; }
 
-    /// <summary>What the wall clock shows, nanoseconds since 1970.</summary>
+    /// <summary>The wall clock, in nanoseconds since 1970.</summary>
     internal long WallNs { get; set; }
 
-    /// <summary>What is applied, or stands in the own log before anything that is proposed from now on.</summary>
+    /// <summary>The events that are applied or already proposed to the local log.</summary>
     internal VersionVector Proposed { get; } = new();
 
-    /// <summary>What was applied at the last look.</summary>
+    /// <summary>The document's vector when it was last checked.</summary>
     internal VersionVector Applied { get; } = new();
 
-    /// <summary>When what was proposed and is not applied counts as lost.</summary>
+    /// <summary>When unapplied proposals count as lost.</summary>
     internal long LostAtNs { get; set; } = long.MaxValue;
 
-    /// <summary>Changes of the document since this replica started.</summary>
+    /// <summary>Rises whenever the document is seen to have changed.</summary>
     internal ulong Changes { get; set; }
 
-    /// <summary>Intervals that wait for what they depend on.</summary>
     internal EarlyIntervals Early { get; }
 
-    /// <summary>States that are served to peers.</summary>
+    /// <summary>The outgoing state transfers.</summary>
     internal List<ServedState> Served { get; } = [];
 
-    /// <summary>The state that is being received.</summary>
+    /// <summary>The incoming state transfer.</summary>
     internal FetchState Fetch { get; }
 
-    /// <summary>Another state will take the place of ours: until then it stands still but for what clients change.
-    /// </summary>
+    /// <summary>Whether a replacement state is being fetched. Meanwhile no remote events are accepted.</summary>
     internal bool IsReplacing => Fetch.Peer is not null && Fetch.Use == StateUse.Replace;
 
-    /// <summary>The life of ours that some peer knows.</summary>
+    /// <summary>The last boot ID of ours that a peer's digest showed.</summary>
     internal ulong KnownLife { get; set; }
 
-    /// <summary>When it is noted again that a peer knows our life, should that have been lost.</summary>
+    /// <summary>When to propose the boot's confirmation again, in case the proposal was lost.</summary>
     internal long ConfirmAtNs { get; set; }
 
-    /// <summary>The last event of an actor that is taken: of a retired one there is a last one.</summary>
+    /// <summary>The last accepted sequence of a retired actor; <see cref="ulong.MaxValue"/> for a live one.</summary>
     internal ulong EndOf(int actor) =>
         Document.Ends.TryGetValue(actor, out ActorEnd end) ? end.Last : ulong.MaxValue;
 
-    /// <summary>Room for a body or a command.</summary>
+    /// <summary>Scratch buffer for a message body or a command.</summary>
     internal ByteBuffer Body { get; } = new(1024);
 
-    /// <summary>Intervals proposed to the own log since this replica started.</summary>
+    /// <summary>The number of intervals proposed to the local log.</summary>
     internal ulong Taken { get; set; }
 
-    /// <summary>Room for what is asked for.</summary>
+    /// <summary>Scratch buffer for the ranges of a pull request.</summary>
     internal ByteBuffer Ranges { get; } = new(256);
 
-    /// <summary>Room for what is not kept any more.</summary>
+    /// <summary>Scratch vector for the events that are no longer retained.</summary>
     internal VersionVector Gone { get; } = new();
 
-    /// <summary>Room for what a peer says of lives.</summary>
+    /// <summary>Scratch table for the boots in a peer's digest.</summary>
     internal ActorLives TheirLives { get; } = new();
 
-    /// <summary>Room for a vector.</summary>
     internal VersionVector Scratch { get; } = new();
 
-    /// <summary>The first instant at which there is something to do though nothing happens.</summary>
+    /// <summary>The earliest time passed to <see cref="Wake"/> since the turn began.</summary>
     internal long DeadlineNs => _deadlineNs;
 
-    /// <summary>A turn's work begins: who waits for something says until when.</summary>
+    /// <summary>
+    /// Starts a turn. Clears the deadline, so each rule that waits must call <see cref="Wake"/> again.
+    /// </summary>
     internal void BeginTurn(long nowNs, long wallNs)
     {
         NowNs = nowNs;
@@ -105,11 +104,10 @@ internal sealed class SyncState
         _deadlineNs = long.MaxValue;
     }
 
-    /// <summary>There is something to do then.</summary>
+    /// <summary>Requests a turn no later than the given time.</summary>
     internal void Wake(long atNs) => _deadlineNs = long.Min(_deadlineNs, atNs);
 
-    /// <summary>Sends the body that was written.</summary>
-    /// <returns>False when there was no room: it is tried again soon.</returns>
+    /// <summary>Sends <see cref="Body"/>. On backpressure, schedules a retry and returns false.</summary>
     internal bool TrySend(SyncPeer peer, SyncMessage type)
     {
         if (Port.TrySend(peer.Id, type, Body.Written))

@@ -4,21 +4,18 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>
-/// Counters that never fall below zero, whatever is done at the same time (escrow: Balegas and others 2015).
-/// </summary>
+/// <summary>Counters that never fall below zero under concurrent updates (escrow: Balegas and others 2015).</summary>
 /// <remarks>
-/// Who adds has the right to take as much, and may hand rights on. Each actor writes one entry, its element is the
-/// actor's number: <c>varint added | varint spent | count x (varint actor, varint given to it)</c>, by actor, all sums
-/// since it began. An actor can spend only what its own entry and the gifts that it has seen allow: what it has not
-/// seen yet can only be more. Another bound than zero, or one from above, is a counter of what is left. The control
-/// group holds rights like an actor, as a reserve to refill others from, and those of retired actors fall to it: it
-/// hands them to itself in their entries, and only once, since all that they ever spent is known by then.
+/// An increment gives its actor the right to subtract as much, and rights can be granted to others. Each actor writes
+/// one entry, with its ID as the element: <c>varint added | varint spent | count x (varint actor, varint granted)</c>,
+/// all cumulative and sorted by actor. An actor spends only what its entry and the grants it has seen allow; unseen
+/// grants can only add to that. Other bounds, lower or upper, count the distance to the bound. The control group holds
+/// rights too, as a reserve. It takes over those of retired actors by writing a grant into their entries, which is safe
+/// because all their spending is known by then.
 /// </remarks>
 internal static class BoundedCounterRule
 {
-    /// <summary>Adds, takes, or hands rights on. The result is the value afterwards, of a gift the rights kept.
-    /// </summary>
+    /// <summary>Adds, subtracts or grants. The result is the new value or, for a grant, the remaining rights.</summary>
     internal static OperationRefusal Execute(Mutation mutation, in Operation operation, out long result)
     {
         result = 0;
@@ -63,8 +60,7 @@ internal static class BoundedCounterRule
         return Write(mutation, mutation.Actor, added: 0, size, to: -1, given: 0);
     }
 
-    /// <summary>The operation takes from a bounded counter, or hands its rights on: no two may do that with the same
-    /// rights.</summary>
+    /// <summary>Whether an operation spends or grants rights, which two writers must never both use.</summary>
     internal static bool UsesRights(in Operation operation)
     {
         var reader = new ByteReader(operation.Value);
@@ -74,10 +70,9 @@ internal static class BoundedCounterRule
             && ObjectPath.KindOf(operation.Path) == ObjectKind.BoundedCounter;
     }
 
-    /// <summary>What is left.</summary>
     internal static long Value(DotStore store, int row) => Clamp(Sum(store, row));
 
-    /// <summary>How much an actor may take, by all that is known here.</summary>
+    /// <summary>The amount that an actor may subtract, according to this state.</summary>
     internal static ulong RightsOf(DotStore store, int row, int actor)
     {
         UInt128 held = 0;
@@ -98,8 +93,7 @@ internal static class BoundedCounterRule
         return held <= gone ? 0 : (ulong)UInt128.Min(held - gone, ulong.MaxValue);
     }
 
-    /// <summary>Somebody holds rights who may be spending them at the same time: not the control group, nor a retired
-    /// actor.</summary>
+    /// <summary>Whether a live actor holds rights, and so may be spending them concurrently.</summary>
     internal static bool AreRightsOut(Mutation mutation, int row)
     {
         UInt128 free = RightsOf(mutation.Store, row, 0);
@@ -111,7 +105,7 @@ internal static class BoundedCounterRule
         return Sum(mutation.Store, row) > free;
     }
 
-    /// <summary>The control group spends what is left. What others add at the same time stays.</summary>
+    /// <summary>Resets the counter by having the control group spend the rest. Concurrent increments survive.</summary>
     internal static void Reset(Mutation mutation, int row)
     {
         Invariant.Holds(mutation.Actor == 0);
@@ -127,7 +121,7 @@ internal static class BoundedCounterRule
         mutation.Object = before;
     }
 
-    /// <summary>The bytes are an actor's entry.</summary>
+    /// <summary>Whether a value is a well-formed entry.</summary>
     internal static bool IsRow(ReadOnlySpan<byte> value)
     {
         var reader = new ByteReader(value);
@@ -174,8 +168,9 @@ internal static class BoundedCounterRule
             : Write(mutation, mutation.Actor, added: 0, spent: 0, (int)to, amount);
     }
 
-    /// <summary>The rights of the writer. The control group first takes over those of retired actors, if its own are
-    /// too few.</summary>
+    /// <summary>
+    /// The writer's rights. If the control group has too few, it first takes over those of retired actors.
+    /// </summary>
     private static ulong Gather(Mutation mutation, ulong wanted)
     {
         DotStore store = mutation.Store;
@@ -214,7 +209,7 @@ internal static class BoundedCounterRule
 
     private static long Clamp(UInt128 value) => (long)UInt128.Min(value, long.MaxValue);
 
-    /// <summary>Writes an actor's entry anew, with something more in it.</summary>
+    /// <summary>Replaces an actor's entry with one whose totals are increased by the given amounts.</summary>
     private static OperationRefusal Write(
         Mutation mutation, int holder, ulong added, ulong spent, int to, ulong given)
     {
@@ -296,7 +291,7 @@ internal static class BoundedCounterRule
         return (int)holder;
     }
 
-    /// <summary>Reads an entry; its gifts follow.</summary>
+    /// <summary>Reads an entry's totals and returns a reader at its grants.</summary>
     private static ByteReader Open(DotStore store, int slot, out ulong added, out ulong spent)
     {
         var reader = new ByteReader(store.ValueOf(slot));

@@ -8,10 +8,10 @@ namespace CoreEngine.Protocol.Crdt.Types;
 /// Counters that can be reset (the problem of embedded counters: Baquero, Almeida, Lerche 2016).
 /// </summary>
 /// <remarks>
-/// Each actor has one entry, its element is the actor's number: <c>varint added | varint taken | varint added before |
-/// varint taken before</c>, sums since it began and what of them a reset has taken back. A reset removes the entries
-/// that it saw and leaves one with a mark, which says how far each actor had come: an entry written without knowing the
-/// reset counts only from there on. When all know of the reset, its numbers go into the entries.
+/// Each actor has one entry, with its ID as the element: <c>varint added | varint subtracted | varint added before |
+/// varint subtracted before</c>, which are its cumulative totals and the parts that resets have cancelled. A reset
+/// removes the entries that it saw and leaves a tombstone with each actor's totals, so a concurrent entry counts only
+/// beyond them. Once the reset is closed, its totals are folded into the entries.
 /// </remarks>
 internal static class CounterRule
 {
@@ -71,10 +71,10 @@ internal static class CounterRule
         return OperationRefusal.None;
     }
 
-    /// <summary>The counter's value, within 64 bits: where actors together went beyond, the nearest end.</summary>
+    /// <summary>The counter's value, clamped to 64 bits if concurrent updates went beyond.</summary>
     internal static long Value(DotStore store, int row) => Clamp(Sum(store, row));
 
-    /// <summary>Takes back what is seen, and leaves word of how much that was.</summary>
+    /// <summary>Removes the observed entries and writes a tombstone with their totals.</summary>
     internal static void Reset(Mutation mutation, int row)
     {
         DotStore store = mutation.Store;
@@ -109,8 +109,8 @@ internal static class CounterRule
         mutation.Add(row, default, seen.Written, ResetMark);
     }
 
-    /// <summary>Whoever counts on has seen the reset: what it took back stands in the entries from now on.</summary>
-    /// <remarks>Of this reset alone: others may be known here and not yet elsewhere.</remarks>
+    /// <summary>Folds a closed reset into the actors' entries. Every later update has seen it.</summary>
+    /// <remarks>Folds only this reset, because other replicas may not know the others yet.</remarks>
     internal static void Fold(DotStore store, int slot)
     {
         int row = store[slot].Object;
@@ -133,7 +133,7 @@ internal static class CounterRule
         store.Objects.Release(row);
     }
 
-    /// <summary>Four numbers are what an actor can have counted: resets take back no more than that.</summary>
+    /// <summary>Whether an entry's reset amounts are no greater than its totals.</summary>
     internal static bool IsShare(ReadOnlySpan<byte> value)
     {
         var share = Share.Read(value);
@@ -146,11 +146,15 @@ internal static class CounterRule
         return store.First(row, element[..Varint.Write(element, (ulong)actor)]);
     }
 
-    /// <summary>Where actors together have left the range, each may still lead back.</summary>
+    /// <summary>
+    /// Whether an update is allowed. If concurrent updates overflowed, one towards the range still is.
+    /// </summary>
     private static bool IsWithin(Int128 value, long amount) =>
         amount == 0 || (amount < 0 ? value + amount >= long.MinValue : value + amount <= long.MaxValue);
 
-    /// <summary>So much of an amount that the value stays within 64 bits; nothing where it is beyond already.</summary>
+    /// <summary>
+    /// The part of an amount that keeps the value within 64 bits; 0 if it is already at or past that limit.
+    /// </summary>
     private static long Within(Int128 value, long amount) => amount < 0
         ? (long)Int128.Min(0, Int128.Max(amount, long.MinValue - value))
         : (long)Int128.Max(0, Int128.Min(amount, long.MaxValue - value));
@@ -172,8 +176,8 @@ internal static class CounterRule
         return value;
     }
 
-    /// <summary>What an actor has counted, with all resets that are known here.</summary>
-    /// <param name="own">Its entry; -1: it has none, and goes on behind what was reset.</param>
+    /// <summary>An actor's totals, with all known resets applied.</summary>
+    /// <param name="own">The slot of its entry, or -1 to continue from the totals that were reset.</param>
     private static Share ShareOf(DotStore store, int row, int actor, int own)
     {
         Share share = own < 0 ? default : Share.Read(store.ValueOf(own));
@@ -189,7 +193,7 @@ internal static class CounterRule
         return share;
     }
 
-    /// <summary>Reads how far the next actor had come when a reset was made.</summary>
+    /// <summary>Reads the next actor's totals from a reset's tombstone.</summary>
     private static bool TryPart(scoped ref ByteReader reset, out int actor, out ulong added, out ulong taken)
     {
         added = 0;
@@ -210,7 +214,7 @@ internal static class CounterRule
             return new Share(added, taken, addedBefore, takenBefore);
         }
 
-        /// <summary>A reset has taken back what was counted up to here.</summary>
+        /// <summary>Applies a reset that cancelled the given totals.</summary>
         internal Share Behind(ulong added, ulong taken) => new(
             ulong.Max(Added, added),
             ulong.Max(Taken, taken),

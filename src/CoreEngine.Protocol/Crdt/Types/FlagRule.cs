@@ -2,12 +2,12 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>Flags: sets of the one empty element, with additions or removals that win.</summary>
+/// <summary>Flags, stored as add-wins or remove-wins sets of the empty element.</summary>
 internal static class FlagRule
 {
     private const byte OffMark = 1;
 
-    /// <summary>Switches the flag; the result is 1 when that changed it.</summary>
+    /// <summary>Sets the flag. The result is 1 if it changed.</summary>
     internal static OperationRefusal Execute(Mutation mutation, in Operation operation, out long result)
     {
         int row = mutation.Object;
@@ -38,6 +38,5 @@ internal static class FlagRule
         return OperationRefusal.None;
     }
 
-    /// <summary>The flag is on.</summary>
     internal static bool IsOn(DotStore store, int row) => TwoPhaseRule.Contains(store, row, default);
 }

@@ -1,11 +1,9 @@
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>Entries that a cut of the control group may have written anew under their dots: all others are the same
-/// wherever they are.</summary>
+/// <summary>Identifies entries that folding may rewrite under the same dot. All others are immutable.</summary>
 internal static class FoldedEntries
 {
-    /// <summary>The entry may differ from the one with the same dot on a replica that has not come to that cut.
-    /// </summary>
+    /// <summary>Whether the entry may differ on a replica that has applied fewer cuts.</summary>
     internal static bool MayBe(DotStore store, int slot) =>
         store.Objects[store[slot].Object].Kind is ObjectKind.GrowCounter or ObjectKind.Counter;
 }

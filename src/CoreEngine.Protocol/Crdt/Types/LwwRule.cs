@@ -4,17 +4,16 @@ using System.Buffers.Binary;
 namespace CoreEngine.Protocol.Crdt.Types;
 
 /// <summary>
-/// The latest write wins, by hybrid clock, then by actor: a register, and a map of them. A value begins with its stamp,
-/// 8 bytes. A key that is removed keeps an entry with a mark until all know of it.
+/// Last-writer-wins registers and maps, ordered by HLC timestamp and then by actor. A value starts with its 8-byte
+/// timestamp. A removed key keeps a tombstone until the removal is closed.
 /// </summary>
-/// <remarks>Bytes never have to decide: an actor's next write removes its last one, so one value of each actor is there
-/// to choose from.</remarks>
+/// <remarks>There are no further ties: each write removes its actor's previous one.</remarks>
 internal static class LwwRule
 {
     internal const int StampBytes = 8;
     private const byte RemovedMark = 1;
 
-    /// <summary>Writes a value, or removes the key of a map; the result is 1 when there was one before.</summary>
+    /// <summary>Writes or removes a value. The result is 1 if there was one before.</summary>
     internal static OperationRefusal Execute(Mutation mutation, in Operation operation, out long result)
     {
         int row = mutation.Object;
@@ -43,21 +42,19 @@ internal static class LwwRule
         return OperationRefusal.None;
     }
 
-    /// <summary>The entry that shows at a key; -1: none does.</summary>
+    /// <summary>The slot of a key's visible entry; -1 if there is none.</summary>
     internal static int Latest(DotStore store, int row, ReadOnlySpan<byte> element)
     {
         int latest = Winner(store, row, element);
         return latest >= 0 && store[latest].Mark == 0 ? latest : -1;
     }
 
-    /// <summary>The value of an entry, without its stamp.</summary>
+    /// <summary>The value of an entry, without its timestamp.</summary>
     internal static ReadOnlySpan<byte> ValueOf(DotStore store, int slot) => store.ValueOf(slot)[StampBytes..];
 
-    /// <summary>The stamp of an entry's value.</summary>
     internal static ulong StampOf(ReadOnlySpan<byte> value) => BinaryPrimitives.ReadUInt64LittleEndian(value);
 
-    /// <summary>All know of the removal and of what was written at the same time: if it has lost it goes alone, else
-    /// with all that it has won over.</summary>
+    /// <summary>Drops a closed tombstone. If it is the winner, also drops the entries that it beat.</summary>
     internal static void Fold(DotStore store, int slot)
     {
         int row = store[slot].Object;

@@ -2,11 +2,10 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>Maps of objects (OR-Map with reset-remove): a key is there while anything is in its objects.</summary>
+/// <summary>Maps of objects (OR-Map with reset-remove). A key exists while any of its objects has content.</summary>
 internal static class MapRule
 {
-    /// <summary>Removes a key: everything that is seen under it, of every kind. The result is how many entries that
-    /// were.</summary>
+    /// <summary>Removes the observed content of every kind under a key. The result is the number of entries.</summary>
     internal static OperationRefusal Execute(Mutation mutation, in Operation operation, out long result)
     {
         result = 0;
@@ -30,8 +29,10 @@ internal static class MapRule
         return OperationRefusal.None;
     }
 
-    /// <summary>An object shows: something is in it that no removed key hides. Its holders are not looked at: see
-    /// <see cref="UpdateWinsRule.IsHidden(DotStore, int)"/>.</summary>
+    /// <summary>
+    /// Whether an object has content that no removed key hides. Does not check its ancestors: see
+    /// <see cref="UpdateWinsRule.IsHidden(DotStore, int)"/>.
+    /// </summary>
     internal static bool Shows(DotStore store, int row)
     {
         ObjectTable objects = store.Objects;
@@ -53,8 +54,9 @@ internal static class MapRule
         return false;
     }
 
-    /// <summary>How many kinds of objects show under a key. More than one: a conflict, and the reader says which it
-    /// means.</summary>
+    /// <summary>
+    /// The number of visible kinds under a key. More than one is a conflict, which the reader resolves.
+    /// </summary>
     internal static int KindsAt(DotStore store, int map, ReadOnlySpan<byte> key)
     {
         int count = 0;
@@ -66,10 +68,9 @@ internal static class MapRule
         return count;
     }
 
-    /// <summary>The next kind of object that shows under a key.</summary>
-    /// <param name="map">-1: the map is not there, and nothing is in it.</param>
-    /// <param name="kind">Of the one before, 0 at first; then of the one found.</param>
-    /// <returns>False when there is no more.</returns>
+    /// <summary>Enumerates the visible kinds of object under a key.</summary>
+    /// <param name="map">The map's row; -1 if it does not exist.</param>
+    /// <param name="kind">The cursor: initially 0, then the kind found.</param>
     internal static bool TryNextAt(DotStore store, int map, ReadOnlySpan<byte> key, ref int kind)
     {
         while (map >= 0 && store.Objects.TryNext(map, key, ref kind, out int row))

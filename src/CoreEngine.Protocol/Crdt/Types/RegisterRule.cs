@@ -4,11 +4,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>Registers that keep what was written at once (MV), or the greatest or least value, compared as bytes.
-/// </summary>
+/// <summary>Multi-value (MV) registers, and max and min registers that compare values as bytes.</summary>
 internal static class RegisterRule
 {
-    /// <summary>Writes the value; the result is 1 when it shows afterwards.</summary>
+    /// <summary>Writes the value. The result is 1 if it was stored.</summary>
     internal static OperationRefusal Execute(Mutation mutation, in Operation operation, out long result)
     {
         result = 0;
@@ -43,8 +42,9 @@ internal static class RegisterRule
         return OperationRefusal.None;
     }
 
-    /// <summary>The entry whose value a max- or min-register shows; of an MV-register the greatest by bytes; -1: none
-    /// was written.</summary>
+    /// <summary>
+    /// The slot of the least value for a min register, otherwise of the greatest; -1 if there is none.
+    /// </summary>
     internal static int Best(DotStore store, int row)
     {
         int best = row < 0 ? -1 : store.FirstOf(row);
@@ -58,8 +58,8 @@ internal static class RegisterRule
     }
 
     /// <summary>
-    /// A client that writes on the ground of an older read names the dots that it read, as <c>varint count, count x u64
-    /// </c>: only those are replaced (dotted version vectors, Preguica and others 2010).
+    /// Removes only the dots that the client had read, given as <c>varint count, count x u64</c> (dotted version
+    /// vectors, Preguica and others 2010).
     /// </summary>
     private static bool TryRemoveRead(Mutation mutation, ReadOnlySpan<byte> context)
     {

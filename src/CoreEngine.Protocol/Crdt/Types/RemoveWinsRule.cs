@@ -3,9 +3,8 @@ using System;
 namespace CoreEngine.Protocol.Crdt.Types;
 
 /// <summary>
-/// Sets in which a removal wins. A removal is an entry with a mark; an addition that has seen it takes its place, one
-/// that has not stands beside it and does not count. The element is there by the same test as in
-/// <see cref="TwoPhaseRule.Contains"/>.
+/// Remove-wins sets. A removal writes a tombstone. An addition that has seen it replaces it; a concurrent addition
+/// stays hidden by it. Membership is tested by <see cref="TwoPhaseRule.Contains"/>.
 /// </summary>
 internal static class RemoveWinsRule
 {
@@ -38,8 +37,7 @@ internal static class RemoveWinsRule
         }
     }
 
-    /// <summary>Whoever adds from now on has seen the removal: it goes, and with it the additions that had not.
-    /// </summary>
+    /// <summary>Drops a closed tombstone and the concurrent additions. Every later addition has seen it.</summary>
     internal static void Fold(DotStore store, int slot)
     {
         int row = store[slot].Object;

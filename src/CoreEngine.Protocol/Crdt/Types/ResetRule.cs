@@ -2,12 +2,10 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>Forgets what is seen of an object and of all that it holds. What is written at the same time
-/// stays.</summary>
+/// <summary>Clears the observed content of an object and its descendants. Concurrent writes survive.</summary>
 internal static class ResetRule
 {
-    /// <summary>Removes the entries of an object and of those below.</summary>
-    /// <returns>How many there were.</returns>
+    /// <summary>Resets an object, and returns the number of unmarked entries that its subtree had.</summary>
     internal static long Reset(Mutation mutation, int row)
     {
         DotStore store = mutation.Store;
@@ -48,9 +46,11 @@ internal static class ResetRule
         return weight;
     }
 
-    /// <summary>Whether an object can be reset by who writes. Rights of a bounded counter nobody can take back alone:
-    /// who holds them may be spending. The control group can when they are its own.</summary>
-    /// <param name="isHidden">The object is to be hidden, and may come back: its rights would too.</param>
+    /// <summary>
+    /// Checks whether the writer may reset an object. Only the control group can reset a bounded counter, and only if
+    /// no live actor holds rights that it may be spending.
+    /// </summary>
+    /// <param name="isHidden">The object would only be hidden, so it could reappear with its rights.</param>
     internal static OperationRefusal Judge(Mutation mutation, int row, bool isHidden = false)
     {
         ObjectTable objects = mutation.Store.Objects;
@@ -84,8 +84,8 @@ internal static class ResetRule
         // Sorting what remains is cheaper than taking everything out of the index.
         objects.DropIndex(row);
 
-        // Marks of removals stay until they are folded: what they have won over must not come back. Not those that end
-        // with what they mark.
+        // Keep tombstones until they are folded, or the entries that they beat would reappear. Those of two-phase sets
+        // and update-wins maps go with the content.
         bool areMarksKept = objects[row].Kind is not (ObjectKind.TwoPhaseSet or ObjectKind.UpdateWinsMap);
         for (int slot = store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
         {

@@ -2,7 +2,7 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>Sets in which an addition wins (OR-Set, Shapiro and others 2011), and sets that only grow.</summary>
+/// <summary>Add-wins sets (OR-Set, Shapiro and others 2011) and grow-only sets.</summary>
 internal static class SetRule
 {
     /// <summary>Adds or removes the element; the result is 1 when that changed the set.</summary>
@@ -17,7 +17,7 @@ internal static class SetRule
             case OperationCode.Add when grows && isPresent:
                 return OperationRefusal.None;
             case OperationCode.Add:
-                // The new dot takes the place of the ones seen, so that a removal that saw only those does not win.
+                // Replace the observed dots with a new one, which a concurrent removal has not seen.
                 mutation.RemoveAll(row, operation.Element);
                 mutation.Add(row, operation.Element, default);
                 result = isPresent ? 0 : 1;
@@ -31,7 +31,6 @@ internal static class SetRule
         }
     }
 
-    /// <summary>The element is in a set of this kind.</summary>
     internal static bool Contains(DotStore store, int row, ReadOnlySpan<byte> element) =>
         row >= 0 && store.First(row, element) >= 0;
 }

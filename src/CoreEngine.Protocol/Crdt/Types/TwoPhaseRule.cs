@@ -2,14 +2,14 @@ using System;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>Sets whose removed elements never come back (2P-Set): a removal is an entry with a mark, for
-/// ever.</summary>
+/// <summary>Two-phase sets (2P-Set). A removal leaves a permanent tombstone, so the element never returns.</summary>
 internal static class TwoPhaseRule
 {
     private const byte RemovedMark = 1;
 
-    /// <summary>Adds or removes the element; the result is 1 when that changed the set, -1 when the element was removed
-    /// for good.</summary>
+    /// <summary>
+    /// Adds or removes the element. The result is 1 if the set changed, or -1 if it was removed earlier.
+    /// </summary>
     internal static OperationRefusal Execute(Mutation mutation, in Operation operation, out long result)
     {
         int row = mutation.Object;
@@ -41,7 +41,7 @@ internal static class TwoPhaseRule
         }
     }
 
-    /// <summary>The element is in the set: some entry, and none with the mark.</summary>
+    /// <summary>Whether the element has an entry and no tombstone.</summary>
     internal static bool Contains(DotStore store, int row, ReadOnlySpan<byte> element)
     {
         bool any = false;

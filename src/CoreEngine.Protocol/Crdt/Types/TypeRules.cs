@@ -5,13 +5,12 @@ using CoreEngine.Protocol.Crdt.Text;
 
 namespace CoreEngine.Protocol.Crdt.Types;
 
-/// <summary>What each kind of object makes of an operation, and what is folded when all replicas know.</summary>
+/// <summary>Dispatches operations and tombstone folding to the rule for each kind of object.</summary>
 internal static class TypeRules
 {
-    /// <summary>Carries out one operation on the mutation's object.</summary>
-    /// <param name="types">The hosts' types.</param>
-    /// <param name="result">What it changed or made; meaning by type.</param>
-    /// <returns>None when it was done, also when nothing had to be.</returns>
+    /// <summary>Executes one operation on the mutation's object.</summary>
+    /// <param name="result">Its meaning depends on the type.</param>
+    /// <returns>None on success, even if nothing changed.</returns>
     internal static OperationRefusal Execute(
         Mutation mutation, ObjectTypes types, in Operation operation, out long result)
     {
@@ -30,7 +29,7 @@ internal static class TypeRules
         {
             if (operation.Code is OperationCode.Remove or OperationCode.Reset or OperationCode.Disable)
             {
-                // There is nothing to take away: the removal of the key stays, and may still lose.
+                // The object is already hidden. Keep the key's tombstone, which a concurrent update may still beat.
                 result = 0;
                 return OperationRefusal.None;
             }
@@ -48,7 +47,7 @@ internal static class TypeRules
         return refusal;
     }
 
-    /// <summary>The same without regard to the maps around the object.</summary>
+    /// <summary>Executes an operation without regard to the enclosing maps.</summary>
     internal static OperationRefusal ExecuteHere(
         Mutation mutation, ObjectTypes types, in Operation operation, out long result)
     {
@@ -111,13 +110,12 @@ internal static class TypeRules
         }
     }
 
-    /// <summary>Entries with a mark in objects of this kind go when all know of them. Those of two-phase sets stay.
-    /// </summary>
+    /// <summary>Whether this kind's tombstones are dropped once they are closed.</summary>
     internal static bool IsFolded(ObjectKind kind) => kind != ObjectKind.TwoPhaseSet;
 
     /// <summary>
-    /// An entry with a mark is closed: every replica has it, and everything that anybody wrote without knowing it. What
-    /// it stood for is worked into the state, and it goes. All replicas do so at the same place of the history.
+    /// Folds a closed tombstone into the state and drops it. Every replica has it and all concurrent events, and does
+    /// this at the same control event.
     /// </summary>
     internal static void Fold(DotStore store, int slot)
     {

@@ -6,13 +6,13 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Types;
 
 /// <summary>
-/// Maps in which a change wins over the removal of its key: the key then stays whole, with all that it had.
+/// Maps in which an update wins over a concurrent removal of its key, which then keeps all its content.
 /// </summary>
 /// <remarks>
-/// A removal takes nothing out. It is an entry of the map with a mark; its value is the past that the remover saw under
-/// the key, the latest event of each actor there. The key is hidden while nothing lies under it beyond that past.
-/// Whoever changes a hidden key first clears what was hidden; whoever changes a shown one drops removals that have
-/// lost. When all know of the removal, it goes, and what it hides with it.
+/// A removal deletes nothing. It writes a tombstone whose value is a version vector of the entries seen under the key,
+/// and the key is hidden while that vector covers all of them. An update to a hidden key first clears the hidden
+/// content; an update to a visible key drops the tombstones that lost. Once a removal is closed, its tombstone and any
+/// content that it hides are dropped.
 /// </remarks>
 internal static class UpdateWinsRule
 {
@@ -74,7 +74,7 @@ internal static class UpdateWinsRule
         return OperationRefusal.None;
     }
 
-    /// <summary>The object, or one that holds it, lies under a key that was removed.</summary>
+    /// <summary>Whether the object or an ancestor is under a removed key.</summary>
     internal static bool IsHidden(DotStore store, int row)
     {
         ObjectTable objects = store.Objects;
@@ -90,7 +90,7 @@ internal static class UpdateWinsRule
         return false;
     }
 
-    /// <summary>The key was removed, and nobody has changed it without knowing that.</summary>
+    /// <summary>Whether the key was removed and has no concurrent update.</summary>
     internal static bool IsHidden(DotStore store, int map, ReadOnlySpan<byte> key)
     {
         for (int slot = store.First(map, key); slot >= 0; slot = store.Next(slot))
@@ -104,7 +104,7 @@ internal static class UpdateWinsRule
         return false;
     }
 
-    /// <summary>Before an object under hidden keys is changed: what they hide goes for good.</summary>
+    /// <summary>Deletes the hidden content of the keys above an object, before the object is changed.</summary>
     internal static void ClearHidden(Mutation mutation, int row)
     {
         DotStore store = mutation.Store;
@@ -124,7 +124,7 @@ internal static class UpdateWinsRule
         }
     }
 
-    /// <summary>After an object was changed: removals of the keys that it lies under have lost.</summary>
+    /// <summary>Drops the tombstones of the keys above an object, after the object was changed.</summary>
     internal static void DropLost(Mutation mutation, int row)
     {
         ObjectTable objects = mutation.Store.Objects;
@@ -137,7 +137,7 @@ internal static class UpdateWinsRule
         }
     }
 
-    /// <summary>All know of the removal, and of what was changed at the same time.</summary>
+    /// <summary>Drops a closed tombstone, and the key's content if the removal won.</summary>
     internal static void Fold(DotStore store, int slot)
     {
         int map = store[slot].Object;
@@ -161,7 +161,7 @@ internal static class UpdateWinsRule
         store.Objects.Release(map);
     }
 
-    /// <summary>The bytes are a removal: a key, and a past as a <see cref="VersionVector"/> writes itself.</summary>
+    /// <summary>Whether a tombstone is well formed: a key and an encoded <see cref="VersionVector"/>.</summary>
     internal static bool IsRemoval(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (key.Length > CrdtLimits.NameBytesMax)
@@ -208,7 +208,7 @@ internal static class UpdateWinsRule
     private static bool IsLastOfActor(List<ulong> dots, int at) =>
         at == dots.Count - 1 || dots[at] >> Dot.SequenceBits != dots[at + 1] >> Dot.SequenceBits;
 
-    /// <summary>A removal hides its key: it has seen every entry there is under it.</summary>
+    /// <summary>Whether a tombstone's vector covers every entry under its key.</summary>
     private static bool Covers(DotStore store, int slot)
     {
         int map = store[slot].Object;
@@ -227,7 +227,7 @@ internal static class UpdateWinsRule
     {
         for (int slot = store.FirstOf(row); slot >= 0; slot = store[slot].NextInObject)
         {
-            // Marks are removals and resets: no change that could win.
+            // Tombstones of removals and resets do not count as updates.
             if (store[slot].Mark == 0 && !Covers(past, store[slot].Dot))
             {
                 return false;

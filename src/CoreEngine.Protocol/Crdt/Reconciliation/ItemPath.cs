@@ -3,16 +3,14 @@ using System.Runtime.CompilerServices;
 
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
-/// <summary>The symbols that an item falls on: index 0 always, index i with probability 1 / (1 + i / 2).</summary>
-/// <remarks>
-/// Only correctly rounded operations of IEEE 754 are used: every machine finds the same path.
-/// </remarks>
+/// <summary>The symbols that an item maps to: index 0 always, index i with probability 1 / (1 + i / 2).</summary>
+/// <remarks>Uses only correctly rounded IEEE 754 operations, so every machine computes the same path.</remarks>
 internal static class ItemPath
 {
-    /// <summary>Beyond every symbol that is ever made.</summary>
+    /// <summary>An index beyond every symbol.</summary>
     internal const int End = 1 << 30;
 
-    /// <summary>Spreads an item over 64 bits under a seed: one to one, so that no two items share a hash.</summary>
+    /// <summary>A seeded 64-bit hash. It is a bijection, so no two items collide.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static ulong Hash(ulong item, ulong seed)
     {
@@ -29,16 +27,17 @@ internal static class ItemPath
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static uint Check(ulong hash) => unchecked((uint)hash);
 
-    /// <summary>The state in which an item's path begins at index 0. Odd: a product of odd numbers never ends in
-    /// zero.</summary>
+    /// <summary>
+    /// The generator state at index 0. It is odd, so multiplying by an odd constant never gives zero.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static ulong Start(ulong hash) => hash | 1;
 
-    /// <summary>The next index that the item falls on, above <paramref name="index"/>.</summary>
+    /// <summary>The item's next index after <paramref name="index"/>.</summary>
     /// <remarks>
-    /// From i none of the next x indices is met with probability (i+1)(i+2) / ((i+x+1)(i+x+2)), close to the square
-    /// of (i+1.5) / (i+x+1.5); solved for x at a uniform u. The root does not wait for the index, so that a
-    /// processor works on several steps at once.
+    /// From i, the next x indices are all skipped with probability (i+1)(i+2) / ((i+x+1)(i+x+2)), about the square of
+    /// (i+1.5) / (i+x+1.5). This is solved for x at a uniform u. The square root does not depend on the index, so the
+    /// processor can overlap steps.
     /// </remarks>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal static int Next(int index, ref ulong state)

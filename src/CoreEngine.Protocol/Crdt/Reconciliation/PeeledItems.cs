@@ -3,7 +3,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
-/// <summary>Items that a decoder has found on one side, with the places where their paths go on.</summary>
+/// <summary>The items that a decoder has found on one side, each with the next index of its path.</summary>
 internal sealed class PeeledItems
 {
     private ulong[] _items = [];
@@ -16,7 +16,7 @@ internal sealed class PeeledItems
 
     internal void Clear() => _count = 0;
 
-    /// <summary>Makes room beforehand, so that nothing grows while symbols are peeled.</summary>
+    /// <summary>Reserves capacity, so that peeling does not allocate.</summary>
     internal void Reserve(int capacity)
     {
         if (_items.Length < capacity)
@@ -27,7 +27,7 @@ internal sealed class PeeledItems
         }
     }
 
-    /// <summary>Adds an item whose path goes on at index 0. Returns its place.</summary>
+    /// <summary>Adds an item at the start of its path, and returns its slot.</summary>
     internal int Add(ulong item, ulong hash)
     {
         Invariant.Holds(_count < _items.Length);
@@ -37,7 +37,9 @@ internal sealed class PeeledItems
         return _count++;
     }
 
-    /// <summary>The next index of an item below <paramref name="end"/>. False when its path goes on beyond.</summary>
+    /// <summary>
+    /// Returns an item's next index and advances, unless that index is at least <paramref name="end"/>.
+    /// </summary>
     internal bool TryStep(int place, int end, out int index)
     {
         index = _next[place];

@@ -5,11 +5,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
-/// <summary>What one side has in the ranges that a range splits into, on the wire: whoever reads it finds those that
-/// differ from its own.</summary>
+/// <summary>One side's hashes of a range's children, from which the other side finds those that differ.</summary>
 /// <remarks>
-/// <c>u64 first | u8 bits | u64 filled</c>, then a <c>u64 hash</c> for each range that holds something, lowest first. A
-/// smallest range has no hashes: it splits into single dots, and they are there or not.
+/// <c>u64 first | u8 bits | u64 filled</c>, then a <c>u64 hash</c> per nonempty child, lowest first. The smallest range
+/// has no hashes, because its children are single dots.
 /// </remarks>
 internal readonly ref struct RangePage
 {
@@ -25,13 +24,12 @@ internal readonly ref struct RangePage
         _hashes = hashes;
     }
 
-    /// <summary>What the page is about.</summary>
     internal DotRange Range { get; }
 
-    /// <summary>A bit for each range, or dot, that is not empty there.</summary>
+    /// <summary>One bit per child range or dot, set if the sender has entries in it.</summary>
     internal ulong Filled { get; }
 
-    /// <summary>Bytes of the longest page about a range of that size.</summary>
+    /// <summary>The maximum size of a page for a range of this size.</summary>
     internal static int BytesMax(int bits) =>
         RangeBytes + sizeof(ulong) + (bits == DotRange.FanBits ? 0 : DotRange.Fan * sizeof(ulong));
 
@@ -42,7 +40,6 @@ internal readonly ref struct RangePage
         target.Byte((byte)range.Bits);
     }
 
-    /// <summary>Reads a range; false when the bytes are none.</summary>
     internal static bool TryReadRange(scoped ref ByteReader source, out DotRange range)
     {
         bool read = source.TryTake(sizeof(ulong), out ReadOnlySpan<byte> first) & source.TryByte(out byte bits);
@@ -50,7 +47,6 @@ internal readonly ref struct RangePage
         return read && range.IsValid;
     }
 
-    /// <summary>Writes the page of a range.</summary>
     internal static void Write(ByteBuffer target, RangeSums sums, DotRange range)
     {
         WriteRange(target, range);
@@ -78,7 +74,6 @@ internal readonly ref struct RangePage
         }
     }
 
-    /// <summary>Reads a page; false when the bytes are none.</summary>
     internal static bool TryRead(scoped ref ByteReader source, out RangePage page)
     {
         page = default;
@@ -100,9 +95,7 @@ internal readonly ref struct RangePage
         return true;
     }
 
-    /// <summary>A range holds something else there than here.</summary>
-    /// <param name="child">Its place among those that the page's range splits into.</param>
-    /// <param name="ours">What is here.</param>
+    /// <summary>Whether the sender's content of a child range differs from ours.</summary>
     internal bool Differs(int child, RangeSum ours)
     {
         bool isFilled = ((Filled >> child) & 1) != 0;

@@ -1,4 +1,4 @@
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
-/// <summary>What a range holds: the sum of its entries' hashes, modulo 2^64, and their number.</summary>
+/// <summary>The sum of a range's entry hashes, modulo 2^64, and the number of its entries.</summary>
 internal readonly record struct RangeSum(ulong Hash, int Count);

@@ -3,17 +3,16 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
-/// <summary>Sums of hashes over any range of dots, of a state as it was at one moment: two replicas walk down to the
-/// ranges that differ (<see cref="RangePage"/>), as down two Merkle trees.</summary>
-/// <remarks>
-/// Made when it is needed, which is seldom: 16 bytes for each entry, and nothing is kept up meanwhile. A sum is the
-/// difference of two sums from the beginning on. Not changed afterwards: safe to read on any thread.
-/// </remarks>
+/// <summary>
+/// Hash sums over any range of dots of a point-in-time state. Two replicas descend to the ranges that differ
+/// (<see cref="RangePage"/>), as in Merkle trees.
+/// </summary>
+/// <remarks>Prefix sums of 16 bytes per entry, built on demand because they are rarely needed. Immutable.</remarks>
 internal sealed class RangeSums
 {
     private readonly ulong[] _dots;
 
-    /// <summary>The sum of the hashes before each dot, and of all.</summary>
+    /// <summary>Element i is the sum of the hashes of the first i dots.</summary>
     private readonly ulong[] _before;
 
     private RangeSums(ulong[] dots, ulong[] before)
@@ -22,8 +21,7 @@ internal sealed class RangeSums
         _before = before;
     }
 
-    /// <summary>Of dots alone: what is there.</summary>
-    /// <param name="dots">Each once, in any order; copied.</param>
+    /// <summary>Hashes only the dots, which must be distinct. They may be in any order and are copied.</summary>
     internal static RangeSums Of(ReadOnlySpan<ulong> dots)
     {
         ulong[] sorted = dots.ToArray();
@@ -37,7 +35,7 @@ internal sealed class RangeSums
         return new RangeSums(sorted, before);
     }
 
-    /// <summary>Of all entries with what they say.</summary>
+    /// <summary>Hashes whole entries, including their values.</summary>
     internal static RangeSums Of(DotStore store)
     {
         ulong[] dots = new ulong[store.Count];
@@ -60,8 +58,8 @@ internal sealed class RangeSums
         return new RangeSums(dots, before);
     }
 
-    /// <summary>What the ranges hold that a range splits into.</summary>
-    /// <param name="children">As many as <see cref="DotRange.Fan"/>; those beyond the range's last are empty.</param>
+    /// <summary>Computes the sums of a range's children.</summary>
+    /// <param name="children"><see cref="DotRange.Fan"/> elements; the unused ones are cleared.</param>
     internal void Read(DotRange range, Span<RangeSum> children)
     {
         Invariant.Holds(range.IsValid && range.Bits > DotRange.FanBits && children.Length == DotRange.Fan);
@@ -75,7 +73,7 @@ internal sealed class RangeSums
         }
     }
 
-    /// <summary>Which dots of a smallest range are there: the lowest bit is the first one.</summary>
+    /// <summary>A bit mask of the dots present in a smallest range, with the first dot in bit 0.</summary>
     internal ulong ReadDots(DotRange range)
     {
         Invariant.Holds(range.IsValid && range.Bits == DotRange.FanBits);
@@ -88,7 +86,7 @@ internal sealed class RangeSums
         return filled;
     }
 
-    /// <summary>The first one at or behind a dot.</summary>
+    /// <summary>The index of the first dot that is not less than the given one.</summary>
     private int IndexOf(ulong dot) => dot == 0 ? 0 : IndexBehind(dot - 1);
 
     private int IndexBehind(ulong dot)

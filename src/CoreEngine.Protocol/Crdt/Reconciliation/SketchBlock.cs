@@ -6,14 +6,13 @@ namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
 /// <summary>A run of coded symbols on the wire: about 13 bytes each.</summary>
 /// <remarks>
-/// <c>varint first | varint items | varint symbols</c>, then for each symbol <c>u64 sum | u32 check | varint
-/// count</c>. Counts are told by how far they are from what is expected of a set of that size, zigzag: mostly one
-/// byte.
+/// <c>varint first | varint items | varint symbols</c>, then for each symbol <c>u64 sum | u32 check | varint count</c>.
+/// A count is the zig-zag difference from its expected value for the set's size, usually one byte.
 /// </remarks>
 /// <param name="First">Index of the first symbol.</param>
 /// <param name="Items">Items in the sender's set.</param>
 /// <param name="Symbols">Symbols in the block.</param>
-/// <param name="HeadBytes">Where the symbols begin.</param>
+/// <param name="HeadBytes">The length of the header.</param>
 internal readonly record struct SketchBlock(int First, int Items, int Symbols, int HeadBytes)
 {
     /// <summary>Symbols in one block.</summary>
@@ -61,8 +60,8 @@ internal readonly record struct SketchBlock(int First, int Items, int Symbols, i
         return true;
     }
 
-    /// <summary>Reads what stands before the symbols: with it the caller knows how much room they take.</summary>
-    /// <returns>False when a limit is passed, or more symbols are announced than the bytes can hold.</returns>
+    /// <summary>Reads the header, so that the caller can allocate the symbols.</summary>
+    /// <returns>False if a limit is exceeded or the bytes are too short for the declared symbols.</returns>
     internal static bool TryReadHead(ReadOnlySpan<byte> source, out SketchBlock block)
     {
         int read = 0;
@@ -129,7 +128,7 @@ internal readonly record struct SketchBlock(int First, int Items, int Symbols, i
         target[written++] = (byte)value;
     }
 
-    /// <summary>The shortest form only: equal blocks are equal bytes.</summary>
+    /// <summary>Accepts only the shortest form, so that the encoding is canonical.</summary>
     private static bool TryReadVarint(ReadOnlySpan<byte> source, ref int read, out uint value)
     {
         ulong sum = 0;

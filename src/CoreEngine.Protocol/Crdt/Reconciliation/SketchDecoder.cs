@@ -4,16 +4,15 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
 /// <summary>
-/// Finds the items in which two sets differ from their coded symbols: one that a single item falls on gives the item
-/// away, which then leaves all its other symbols, and so on.
+/// Finds the symmetric difference of two sets by peeling their coded symbols. A pure symbol, which has exactly one
+/// item, reveals that item. Removing the item from its other symbols may make those pure.
 /// </summary>
 /// <remarks>
-/// Theirs may be lies. A symbol that has become empty stays empty, for no item is left that could fall on it: what
-/// would fill it again is a contradiction. So every item found empties one symbol for good, and the work is bounded
-/// by the symbols received. Reused through <see cref="Reset"/>; memory grows with the symbols, up to the budget. Not
-/// thread-safe.
+/// The peer's symbols may be invalid. No remaining item can map to an empty symbol, so changing one is a contradiction.
+/// Each item found therefore empties one symbol for good, which bounds the work by the symbols received. Reused through
+/// <see cref="Reset"/>; memory grows up to the budget. Not thread-safe.
 /// </remarks>
-/// <param name="symbolsMax">The budget: symbols taken in one reconciliation.</param>
+/// <param name="symbolsMax">The budget of symbols for one reconciliation.</param>
 internal sealed class SketchDecoder(int symbolsMax)
 {
     private readonly PeeledItems _there = new();
@@ -22,17 +21,17 @@ internal sealed class SketchDecoder(int symbolsMax)
     /// <summary>Symbols of the difference, without the items found so far.</summary>
     private CodedSymbol[] _symbols = [];
 
-    /// <summary>Indices of symbols that looked like one item when they were noted.</summary>
+    /// <summary>A stack of the indices of symbols that were pure when they were pushed.</summary>
     private int[] _ripe = [];
 
     private int _ripeCount;
 
-    /// <summary>Symbols that are not empty yet.</summary>
+    /// <summary>The number of nonempty symbols.</summary>
     private int _filled;
 
     private ulong _seed;
 
-    /// <summary>Symbols taken so far.</summary>
+    /// <summary>The number of symbols received.</summary>
     internal int Count { get; private set; }
 
     internal SketchResult Result { get; private set; }
@@ -45,7 +44,6 @@ internal sealed class SketchDecoder(int symbolsMax)
     /// <summary>Items that only this side has.</summary>
     internal ReadOnlySpan<ulong> OnlyHere => _here.Items;
 
-    /// <summary>Begins another reconciliation.</summary>
     internal void Reset(ulong seed)
     {
         _seed = seed;
@@ -57,8 +55,8 @@ internal sealed class SketchDecoder(int symbolsMax)
         Result = SketchResult.More;
     }
 
-    /// <summary>Takes the next symbols of both sides, from index <see cref="Count"/> on.</summary>
-    /// <returns>Where it stands; once it is not <see cref="SketchResult.More"/> it stays so.</returns>
+    /// <summary>Adds the next symbols of both sides, from index <see cref="Count"/> on.</summary>
+    /// <returns>The status. Any other than <see cref="SketchResult.More"/> is final.</returns>
     internal SketchResult Add(ReadOnlySpan<CodedSymbol> theirs, ReadOnlySpan<CodedSymbol> ours)
     {
         Invariant.Holds(theirs.Length == ours.Length);
@@ -98,7 +96,7 @@ internal sealed class SketchDecoder(int symbolsMax)
         }
     }
 
-    /// <summary>Items found earlier leave the new symbols.</summary>
+    /// <summary>Removes the items already found from the new symbols.</summary>
     private bool TryStripKnown()
     {
         for (int i = 0; i < _there.Items.Length; i++)
@@ -156,7 +154,7 @@ internal sealed class SketchDecoder(int symbolsMax)
         return true;
     }
 
-    /// <summary>One item leaves all symbols that it falls on and has not left yet.</summary>
+    /// <summary>Removes an item from all received symbols that still contain it.</summary>
     private bool TryStrip(PeeledItems side, int place, int sign, bool isNoting)
     {
         ulong item = side.Items[place];
@@ -183,7 +181,7 @@ internal sealed class SketchDecoder(int symbolsMax)
         return true;
     }
 
-    /// <summary>An honest symbol ripens once: more notes than symbols are a contradiction.</summary>
+    /// <summary>A valid symbol becomes pure once, so more pushes than symbols are a contradiction.</summary>
     private bool TryNote(int index)
     {
         if (_ripeCount == Count)
@@ -195,7 +193,7 @@ internal sealed class SketchDecoder(int symbolsMax)
         return true;
     }
 
-    /// <summary>Exactly one item falls on the symbol, as far as 32 bits can tell.</summary>
+    /// <summary>Whether the symbol has exactly one item, according to its 32-bit check.</summary>
     private bool IsRipe(in CodedSymbol symbol, out ulong hash)
     {
         hash = 0;
@@ -208,7 +206,9 @@ internal sealed class SketchDecoder(int symbolsMax)
         return ItemPath.Check(hash) == symbol.Check;
     }
 
-    /// <summary>Every item falls on symbol 0: when that is empty all are found, and nothing may be left over.</summary>
+    /// <summary>
+    /// Every item maps to symbol 0. Once it is empty all items are found, and all symbols must be empty.
+    /// </summary>
     private SketchResult Standing()
     {
         Invariant.Holds(_filled >= 0);

@@ -4,8 +4,8 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
 /// <summary>
-/// Makes the coded symbols 0, 1, 2, ... of a set, as many as the other side turns out to need: about 1.5 for each
-/// item in which the sets differ, however large they are.
+/// Produces a set's coded symbols 0, 1, 2, ... on demand. The peer needs about 1.5 per differing item, whatever the
+/// size of the sets.
 /// </summary>
 /// <remarks>
 /// Twelve bytes per item are kept between blocks, allocated by <see cref="Reset"/> when a set is larger than all
@@ -13,14 +13,13 @@ namespace CoreEngine.Protocol.Crdt.Reconciliation;
 /// </remarks>
 internal sealed class SketchEncoder
 {
-    /// <summary>Items walked side by side: their states and the list of those under way stay in the nearest
-    /// cache.</summary>
+    /// <summary>Items processed together: few enough that their state stays in the L1 cache.</summary>
     private const int RoundItems = 256;
 
-    /// <summary>Places of the items whose paths still meet the block.</summary>
+    /// <summary>The items whose paths still have an index in the block.</summary>
     private readonly int[] _open = new int[RoundItems];
 
-    /// <summary>Where each item's path goes on: the first index at or above <see cref="Produced"/>.</summary>
+    /// <summary>Each item's next index, which is at least <see cref="Produced"/>.</summary>
     private int[] _next = [];
 
     /// <summary>The state of each item's path at that index.</summary>
@@ -35,9 +34,9 @@ internal sealed class SketchEncoder
     /// <summary>Items in the set.</summary>
     internal int ItemCount => _items.Length;
 
-    /// <summary>Begins with another set, at symbol 0.</summary>
-    /// <param name="items">Distinct items; not copied: they stay as they are until the next call.</param>
-    /// <param name="seed">The same on both sides, drawn anew for every reconciliation.</param>
+    /// <summary>Starts encoding a set at symbol 0.</summary>
+    /// <param name="items">Distinct items. Not copied, so they must not change until the next call.</param>
+    /// <param name="seed">The same on both sides, and new for every reconciliation.</param>
     internal void Reset(ReadOnlyMemory<ulong> items, ulong seed)
     {
         if (_next.Length < items.Length)
@@ -72,11 +71,10 @@ internal sealed class SketchEncoder
         Produced += block.Length;
     }
 
-    /// <summary>Takes some items through the block, a step of each in turn.</summary>
+    /// <summary>Adds some items to a block, interleaving the steps of their paths.</summary>
     /// <remarks>
-    /// Along one path a step waits for the one before, and where it ends nobody can foretell. Steps of different paths
-    /// do not wait for each other, and the list of those under way is kept without a jump: twice as fast as one item
-    /// after the other (SketchBenchmarks.Encode).
+    /// Each step of a path depends on the last, and its end is unpredictable. Interleaving independent paths with a
+    /// branch-free active list is twice as fast as one item at a time (SketchBenchmarks.Encode).
     /// </remarks>
     private void Walk(int first, int count, Span<CodedSymbol> block)
     {

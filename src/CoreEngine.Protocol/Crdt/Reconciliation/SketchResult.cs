@@ -1,18 +1,20 @@
 namespace CoreEngine.Protocol.Crdt.Reconciliation;
 
-/// <summary>How far a <see cref="SketchDecoder"/> has come.</summary>
+/// <summary>The status of a <see cref="SketchDecoder"/>.</summary>
 internal enum SketchResult : byte
 {
     /// <summary>More symbols are needed.</summary>
     More,
 
-    /// <summary>Both lists are whole.</summary>
+    /// <summary>The whole difference is known.</summary>
     Complete,
 
-    /// <summary>The symbols are those of no two sets: damaged, made up, or made under another seed. Ranges tell the
-    /// difference (<see cref="RangePage"/>).</summary>
+    /// <summary>
+    /// The symbols are inconsistent: corrupt, forged or made with another seed. The caller falls back to comparing
+    /// ranges (<see cref="RangePage"/>).
+    /// </summary>
     Contradiction,
 
-    /// <summary>The sets differ by more than the budget was meant for: ranges are cheaper.</summary>
+    /// <summary>The difference exceeds the budget, and comparing ranges is cheaper.</summary>
     OverBudget,
 }

@@ -1,29 +1,30 @@
 namespace CoreEngine.Loop;
 
-/// <summary>How many groups of a shard may campaign, so that thousands that lost their leaders at once, or start at
-/// once, are led one after the other in place of all being led by nobody.</summary>
+/// <summary>
+/// Rate-limits a shard's elections, so that thousands of leaderless groups elect leaders one after another instead of
+/// all failing together.
+/// </summary>
 /// <remarks>
-/// A question of liveness alone. A shard that is behind hears heartbeats late, and would take every leader for dead;
-/// each campaign costs it more of the time that it lacks, and each group led sends every heartbeat until its
-/// followers accept fewer. So a bucket of tokens is filled fast while turns are short and few groups send every
-/// heartbeat, and slowly otherwise; a group that finds it empty waits for another election timeout. Few groups never
-/// find it empty. Shard's thread only.
+/// This affects only liveness. An overloaded shard handles heartbeats late and suspects every leader; each election
+/// adds load, and each new leader sends heartbeats at full rate for a while. So a token bucket fills quickly while
+/// turns are short and few groups are at full rate, and slowly otherwise. A group without a token waits for another
+/// election timeout. Shard's thread only.
 /// </remarks>
 internal sealed class CampaignPace
 {
-    /// <summary>Campaigns that may begin at once.</summary>
+    /// <summary>Elections that may start at once.</summary>
     internal const int BurstMax = 256;
 
-    /// <summary>The same of a shard that is behind, or leads many.</summary>
+    /// <summary>The burst of a shard that is overloaded or leads many groups.</summary>
     internal const int SlowBurstMax = 16;
 
-    /// <summary>Nanoseconds until one more may begin.</summary>
+    /// <summary>The time to gain one token.</summary>
     internal const long PeriodNs = 250_000;
 
-    /// <summary>The same of a shard that is behind, or leads many.</summary>
+    /// <summary>The period of a shard that is overloaded or leads many groups.</summary>
     internal const long SlowPeriodNs = 8_000_000;
 
-    /// <summary>A shard with so many groups that send every heartbeat lets them slow down first.</summary>
+    /// <summary>With this many groups sending heartbeats at full rate, the slow limits apply.</summary>
     internal const int FullRateMax = 256;
 
     private readonly long _turnNsMax;
@@ -34,21 +35,19 @@ internal sealed class CampaignPace
     private long _filledNs;
     private long _tokens = BurstMax;
 
-    /// <param name="heartbeatNs">A turn that lasts longer than that is a long one, and the shard is behind until four
-    /// heartbeats after the last of them.</param>
+    /// <param name="heartbeatNs">A turn longer than this marks the shard as overloaded for four heartbeats.</param>
     internal CampaignPace(long heartbeatNs)
     {
         _turnNsMax = heartbeatNs;
         _behindNs = 4 * heartbeatNs;
     }
 
-    /// <summary>A turn was a long one, and another one followed at once.</summary>
+    /// <summary>A recent turn was long, and the next one followed without a pause.</summary>
     internal bool IsBehind => _turnBeganNs < _behindUntilNs;
 
-    /// <summary>Campaigns that were put off.</summary>
+    /// <summary>The number of elections postponed.</summary>
     internal long Held { get; private set; }
 
-    /// <summary>A turn begins.</summary>
     internal void Begin(long nowNs)
     {
         if (_wentOn && nowNs - _turnBeganNs > _turnNsMax)
@@ -59,11 +58,9 @@ internal sealed class CampaignPace
         _turnBeganNs = nowNs;
     }
 
-    /// <summary>The turn is over.</summary>
-    /// <param name="goesOn">The next one follows at once.</param>
+    /// <param name="goesOn">The next turn follows without a pause.</param>
     internal void End(bool goesOn) => _wentOn = goesOn;
 
-    /// <summary>Takes a token; false when there is none.</summary>
     internal bool TryTake(int ledAtFullRate, long nowNs)
     {
         bool isSlow = IsBehind || ledAtFullRate >= FullRateMax;

@@ -5,12 +5,11 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Loop;
 
-/// <summary>The orderly end of a shard.</summary>
+/// <summary>A shard's orderly shutdown.</summary>
 internal static class Closing
 {
     /// <summary>
-    /// The end begins: nothing new is taken, and where this replica leads another one shall, so that nobody has to
-    /// notice our silence first.
+    /// Refuses new calls and transfers leadership, so that peers need not wait for an election timeout.
     /// </summary>
     internal static void Begin(EngineLoop loop)
     {
@@ -21,8 +20,8 @@ internal static class Closing
     }
 
     /// <summary>
-    /// True when no proposal waits in any group: decided, or still in a queue that is refused anyway, or without any
-    /// member that could decide it.
+    /// Whether no proposal or leadership transfer is pending, apart from those in groups that can no longer reach a
+    /// quorum.
     /// </summary>
     internal static bool IsDrained(EngineLoop loop)
     {
@@ -63,8 +62,10 @@ internal static class Closing
         return true;
     }
 
-    /// <summary>Nobody else has been linked for a while, and the group needs others: the last one of a cluster to end
-    /// does not wait for those that have ended before.</summary>
+    /// <summary>
+    /// Whether the group needs other members and none has been connected for a while. The last replica of a cluster to
+    /// shut down must not wait for the others.
+    /// </summary>
     private static bool IsAlone(EngineLoop loop, GroupContext group)
     {
         if (loop.Shard.Now - loop.Shard.LinksChangedNs < loop.Shard.LeaderlessPatienceNs)
@@ -85,9 +86,7 @@ internal static class Closing
         return self < 0 || !new QuorumSystem(configuration).IsQuorum(1UL << self);
     }
 
-    /// <summary>
-    /// Ends what is undecided as Unknown and marks the log as closed in good order, as far as the medium lets it.
-    /// </summary>
+    /// <summary>Completes undecided proposals as Unknown and tries to mark the log as cleanly closed.</summary>
     internal static void Seal(EngineLoop loop)
     {
         foreach (GroupRuntime group in loop.Groups)

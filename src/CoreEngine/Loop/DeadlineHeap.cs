@@ -3,7 +3,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Loop;
 
-/// <summary>The groups that want to be ticked at some time, the earliest first: a binary heap.</summary>
+/// <summary>A binary min-heap of the groups' deadlines.</summary>
 /// <remarks>Shard's thread only. A busy group postpones its deadline in every turn. In a large heap that leaves the key
 /// as it is, and the key is corrected when it expires.</remarks>
 internal sealed class DeadlineHeap

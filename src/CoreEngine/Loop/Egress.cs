@@ -8,12 +8,10 @@ using CoreEngine.Storage;
 
 namespace CoreEngine.Loop;
 
-/// <summary>
-/// Turns outbound messages into frames. Entries are gathered here, from memory or from a peer's window.
-/// </summary>
+/// <summary>Turns outbound messages into frames, attaching entries from memory or from a peer's log window.</summary>
 internal static class Egress
 {
-    /// <summary>Sends what may leave now and keeps the rest for its ticket.</summary>
+    /// <summary>Sends the messages that may leave now, and holds those that must wait for an fsync.</summary>
     internal static bool Send(ShardContext shard, GroupRuntime group)
     {
         foreach (ref readonly OutboundMessage message in group.Outputs.SendNow)
@@ -31,7 +29,7 @@ internal static class Egress
     }
 
     /// <summary>
-    /// Sends one message; a frame that the link cannot take is dropped and counted, the protocol will notice.
+    /// Sends one message. If the link cannot take it, it is dropped and counted; the protocol retries.
     /// </summary>
     internal static void Send(ShardContext shard, GroupRuntime group, in OutboundMessage message)
     {

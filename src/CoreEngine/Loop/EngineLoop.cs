@@ -14,22 +14,37 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Loop;
 
-/// <summary>One shard: one thread, one ring, one log, any number of groups. Reads in the order of a turn.</summary>
+/// <summary>The event loop of a shard: one thread, one I/O ring, one log and any number of groups.</summary>
 /// <remarks>
-/// <see cref="Turn"/> never blocks and can be stepped from outside; production wraps it in a thread that parks
-/// between turns.
-/// Nothing locks, awaits or allocates inside a turn.
+/// <see cref="Turn"/> never awaits or waits for I/O. The simulator calls it directly; in production a thread parks
+/// between turns. The fast path does not allocate in steady state, but cold paths do.
+/// A turn does take short locks that other threads share: when a group's frontiers move (FrontierWaiters), a batch goes
+/// to a worker (ApplicationCalls), a proposal queue grows or is released, or a message is logged, and on cold paths
+/// such as leadership transfers, snapshots and membership changes. Feeds, documents and transports have their own.
+/// Inline state machines and inline continuations run within the turn, and stall it if they block.
 /// </remarks>
 internal sealed class EngineLoop
 {
     private const int EventsMax = 256;
 
+    /// <summary>I/O completions. Only the shard's thread uses them.</summary>
     private readonly IoEvent[] _events = new IoEvent[EventsMax];
+
+    /// <summary>Set once, by the first fault.</summary>
     private EngineFault? _fault;
+
+    /// <summary>Serializes the threads that refuse late calls after the shard's thread has ended.</summary>
     private readonly Lock _drainLock = new();
+
     private bool _stopped;
+
+    /// <summary>The completions that <see cref="Park"/> left in <see cref="_events"/> for the next turn.</summary>
     private int _eventCount;
+
+    /// <summary>When timeouts and peer connections are checked next. Monotonic nanoseconds.</summary>
     private long _timersAt;
+
+    /// <summary>Whether the log was full in the previous turn.</summary>
     private bool _wasLogFull;
 
     internal EngineLoop(LoopSetup setup, LostRanges unknown, StateLossRecords doubts)
@@ -48,7 +63,7 @@ internal sealed class EngineLoop
         Doubts = doubts;
         Campaigns = new CampaignPace(ShardContext.Nanoseconds(setup.Options.Heartbeat));
 
-        // Before the log is turned for the first time: it may give up a segment then.
+        // This must precede the log's first turn, which may delete the corrupt segment.
         _ = Doubts.TryStage(Shard.Log);
     }
 
@@ -56,10 +71,12 @@ internal sealed class EngineLoop
 
     internal ShardParking Parking { get; }
 
+    /// <summary>Decides whether a group has work, and when its proposals are dequeued.</summary>
     internal GroupWork Work { get; }
 
     internal TurnStages Stages { get; }
 
+    /// <summary>Tracks the slots and timeouts of the proposals of all groups.</summary>
     internal ProposalTracker Proposals { get; }
 
     internal PeerConnections PeerConnections { get; }
@@ -67,54 +84,58 @@ internal sealed class EngineLoop
     /// <summary>Null in the simulator.</summary>
     internal PeerMonitor? PeerMonitor { get; set; }
 
+    /// <summary>Keeps frames from reaching a group that the sender knows under another identity.</summary>
     internal IdentityCheck Identities { get; }
 
+    /// <summary>The work of a turn that belongs to no single group.</summary>
     internal ShardServices Services { get; } = new();
 
-    /// <summary>Any thread: what is to be done at the start of the next turn.</summary>
+    /// <summary>Any thread. Actions to run at the start of the next turn.</summary>
     internal ShardRequests Requests { get; }
 
-    /// <summary>For whom small writes wait.</summary>
     internal BatchDelay BatchDelay { get; }
 
-    /// <summary>Takes the times of writes and commits; null: nobody measures.</summary>
+    /// <summary>Samples write and commit latencies; null if they are not measured.</summary>
     internal LatencyTaps? Latencies { get; set; }
 
+    /// <summary>The one accepted incarnation of each peer.</summary>
     internal PeerIncarnations Peers { get; }
 
+    /// <summary>The corrupt ranges of the log whose records recovery could not identify.</summary>
     internal LostRanges Unknown { get; }
 
-    /// <summary>What recovery doubts and the log does not say yet.</summary>
+    /// <summary>Possible state loss that is not in the log yet. No segment is deleted while any is pending.</summary>
     internal StateLossRecords Doubts { get; }
 
-    /// <summary>The groups, and which of them have something to do.</summary>
+    /// <summary>All open groups, and those that have work in this turn.</summary>
     internal GroupSchedule Schedule { get; } = new();
 
-    /// <summary>Which of the groups may campaign now.</summary>
+    /// <summary>Limits how many groups may start an election.</summary>
     internal CampaignPace Campaigns { get; }
 
-    /// <summary>Memory of the machines' batches and replies.</summary>
+    /// <summary>Buffers for applied batches and their replies, lent to one group at a time.</summary>
     internal ApplyMemoryPool ApplyMemory { get; } = new();
 
+    /// <summary>Limits the disk reads that the change feeds of all groups may have in flight.</summary>
     internal FeedBudget FeedBudget { get; } = new();
 
-    /// <summary>Any thread. Why the shard stopped.</summary>
+    /// <summary>Any thread. Why the shard stopped; null while it runs.</summary>
     internal EngineFault? Fault => Volatile.Read(ref _fault);
 
-    /// <summary>Any thread. The shard's thread has ended: whoever enqueues now must drain himself.</summary>
+    /// <summary>
+    /// Any thread. The shard's thread has ended, so a caller that enqueues must then call <see cref="DrainAll"/>.
+    /// </summary>
     internal bool IsStopped
     {
         get => Volatile.Read(ref _stopped);
         set => Volatile.Write(ref _stopped, value);
     }
 
-    /// <summary>
-    /// Largest piece handed to the log at once: half a batch, so that it fits into an empty one with its overheads.
-    /// </summary>
+    /// <summary>The most bytes staged at once: half a batch, so that they fit an empty one with its overhead.</summary>
     internal int StageBytesMax => Shard.Log.Options.BatchBytes / 2;
 
     /// <summary>
-    /// One round of everything. Returns true when there was something to do: then turn again before parking.
+    /// Runs every stage once. Returns true if there was work, and the loop must turn again before parking.
     /// </summary>
     internal bool Turn(long monotonicNs, long wallNs)
     {
@@ -137,7 +158,7 @@ internal sealed class EngineLoop
         BatchDelay.TurnTaken();
         Services.BeforeWrite();
 
-        // Who was answered by this replica alone need not wait for what is sent and written now.
+        // Callers whose proposals are already complete need not wait for this turn's sends and writes.
         Shard.Completions.Dispatch();
         any |= Stages.Write(groups) | Shard.Log.Compression.Turn();
         any |= Stages.Complete(groups);
@@ -161,7 +182,7 @@ internal sealed class EngineLoop
         return any;
     }
 
-    /// <summary>The shard's thread: a group takes part from the next turn on.</summary>
+    /// <summary>The shard's thread: adds a group, which runs from the next turn on.</summary>
     internal void Add(GroupRuntime group)
     {
         Invariant.Holds(Find(group.Number) is null);
@@ -197,8 +218,7 @@ internal sealed class EngineLoop
 
     internal GroupRuntime? Find(uint number) => Schedule.Find(number);
 
-    /// <summary>Takes a group into this turn, if it is not part of it yet. Comes before any call of its core, and
-    /// before its outputs are touched.</summary>
+    /// <summary>Includes a group in this turn. Must precede any call to its core and any use of its outputs.</summary>
     internal void Activate(GroupRuntime group)
     {
         _ = Schedule.Activate(group);
@@ -206,7 +226,7 @@ internal sealed class EngineLoop
     }
 
     /// <summary>
-    /// Stops one group: what waits ends as Unknown, what is new is refused, the rest of the shard goes on.
+    /// Stops one group. Proposals in flight end as Unknown, new ones are refused, and other groups continue.
     /// </summary>
     internal void Fail(GroupRuntime group, EngineFault fault)
     {
@@ -237,9 +257,7 @@ internal sealed class EngineLoop
         Shard.Completions.Flush(Shard.Now);
     }
 
-    /// <summary>
-    /// Refuses whatever reached a stopped group. After the shard's thread ended, disposal calls it once more.
-    /// </summary>
+    /// <summary>Refuses the calls that have reached a stopped group. Repeated for calls that arrive later.</summary>
     internal void Drain(GroupRuntime group)
     {
         RefusalCode code = group.IsClosing ? RefusalCode.Closing : RefusalCode.GroupFaulted;
@@ -253,7 +271,7 @@ internal sealed class EngineLoop
         Shard.Completions.Flush(Shard.Now);
     }
 
-    /// <summary>Any thread, after the shard's thread has ended: refuses what came too late.</summary>
+    /// <summary>Any thread, after the shard's thread has ended: refuses late calls in all groups.</summary>
     internal void DrainAll()
     {
         lock (_drainLock)
@@ -268,7 +286,7 @@ internal sealed class EngineLoop
         }
     }
 
-    /// <summary>Writes started so far.</summary>
+    /// <summary>The number of log writes started so far.</summary>
     internal long Submissions => Stages.Submissions;
 
     /// <summary>Sleeps until something may have happened.</summary>
@@ -286,11 +304,10 @@ internal sealed class EngineLoop
     }
 
     /// <summary>Any thread: runs an action on the shard's thread at the start of a turn. A cold path.</summary>
-    /// <param name="request">What is to be done.</param>
-    /// <param name="lost">Runs instead when the shard turns no more.</param>
+    /// <param name="lost">Runs instead if the shard has stopped.</param>
     internal void Post(Action request, Action? lost = null) => Requests.Add(request, lost);
 
-    /// <summary>When the loop must turn at the latest, if nothing happens before. Monotonic nanoseconds.</summary>
+    /// <summary>The latest time for the next turn. Monotonic nanoseconds.</summary>
     internal long NextDeadline()
     {
         long deadline = long.Min(Shard.Now + 1_000_000_000, long.Min(Schedule.NextDeadline, Services.NextDeadline));
@@ -300,7 +317,7 @@ internal sealed class EngineLoop
         return Shard.Completions.IsWaiting ? long.Min(deadline, Shard.Now + Completions.RescuePeriodNs) : deadline;
     }
 
-    /// <summary>Room in the log is every group's business, also of those that have nothing else to do.</summary>
+    /// <summary>Every group, even an idle one, must learn that the log has filled up or has space again.</summary>
     private void ActivateAllIfRoomChanged()
     {
         if (Shard.IsLogFull == _wasLogFull)

@@ -1,37 +1,40 @@
 namespace CoreEngine.Loop;
 
-/// <summary>What one group may take of what all groups of the shard share, so that one which proposes without end does
-/// not move the others' latencies.</summary>
+/// <summary>Limits each group's share of the shard, so that a busy group does not raise the others' latency.</summary>
 /// <remarks>
-/// Alone it has everything. As soon as another group is awake, its share of a turn, of each link, of a batch of the log
-/// and of the memory for entries is bounded; what it does not get now it gets a turn later.
+/// While several groups are awake, each has a bounded share of a turn, of each link, of the log's writes and of the
+/// entry cache. The rest of its work waits for a later turn.
 /// </remarks>
 internal static class GroupCredits
 {
     /// <summary>
-    /// Bytes of proposals that a group may take in within one turn: one batch. With four, everything that clients had
-    /// outstanding moved as one lump, and processor and disk took turns instead of working side by side.
+    /// Bytes of proposals that a group may dequeue per turn: one batch. With four, all outstanding proposals moved
+    /// together, and processor and disk alternated instead of overlapping.
     /// </summary>
     internal const int TurnBytesMax = Ingress.ProposalBatchBytesMax;
 
-    /// <summary>Bytes of entries that all groups led here may have under way to one peer; half of its queue.</summary>
+    /// <summary>
+    /// Bytes of entries that all groups together may have in flight to one peer: half its send queue.
+    /// </summary>
     internal const long LinkBytes = 4L * 1024 * 1024;
 
-    /// <summary>Of it, what one group has at most beside others, and at least.</summary>
+    /// <summary>The bounds of one group's part of that, if several groups are led here.</summary>
     internal const long GroupLinkBytesMax = 512 * 1024;
     internal const long GroupLinkBytesMin = 64 * 1024;
 
-    /// <summary>Writes that stand before that of a group, where several are awake.</summary>
+    /// <summary>The limit of log writes in flight while several groups are awake.</summary>
     internal const int WritesShared = 2;
 
-    /// <summary>Bytes of recent entries that the groups of a shard keep in memory, or one mebibyte for each that is
-    /// awake, where that is more: the largest entry must find room.</summary>
+    /// <summary>
+    /// Bytes of recent entries cached for all groups. Each awake group gets at least 1 MiB regardless, so that the
+    /// largest entry fits.
+    /// </summary>
     internal const long SuffixBytes = 256L * 1024 * 1024;
 
-    /// <summary>Of those, the bytes kept although they are applied and replicated.</summary>
+    /// <summary>The part of the cache that keeps entries that are already applied and replicated.</summary>
     internal const long KeptBytes = 64 * 1024;
 
-    /// <summary>A group's part of the turn begins: it is told what it may take.</summary>
+    /// <summary>Sets a group's limits at the start of its turn.</summary>
     internal static void Give(EngineLoop loop, GroupRuntime group)
     {
         GroupSchedule schedule = loop.Schedule;

@@ -26,18 +26,17 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
 
     internal CommandCompressor Compressor { get; } = new(group.Options is { CompressCommands: true, Byzantine: null });
 
-    /// <summary>Any thread: what was queued last waits for no medium, so it is taken at once. Set behind the queue,
-    /// cleared before it is looked at.</summary>
+    /// <summary>
+    /// Any thread. A queued proposal needs only memory durability, so the queue is drained without a batch delay. Set
+    /// after enqueuing, and cleared before the queue is read.
+    /// </summary>
     internal bool IsHurried => Volatile.Read(ref _isHurried);
 
-    /// <summary>Any thread: rents a place, queues the command, wakes the shard.</summary>
-    /// <param name="command">Copied before the call returns.</param>
-    /// <param name="reply">Receives the machine's reply.</param>
-    /// <param name="terms">How it is proposed.</param>
-    /// <param name="isQueued">False when the answer is a refusal, made here.</param>
-    /// <param name="cancellationToken">Stops the wait.</param>
-    /// <remarks>Inlined into a host's async method it would make the method's frame so large that clearing it costs
-    /// more than the call.</remarks>
+    /// <summary>Any thread: rents a slot, queues a copy of the command and wakes the shard.</summary>
+    /// <param name="reply">Receives the state machine's reply.</param>
+    /// <param name="isQueued">False if the proposal was refused at once.</param>
+    /// <param name="cancellationToken">Cancels the wait, not the proposal.</param>
+    /// <remarks>Not inlined: clearing the enlarged frame of a caller's async method costs more than the call.</remarks>
     [MethodImpl(MethodImplOptions.NoInlining)]
     internal ValueTask<Receipt> ProposeAsync(
         ReadOnlySpan<byte> command,
@@ -75,8 +74,8 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
 
         source.Await(cancellationToken);
 
-        // Made here, and by a call: where it was just written in parts, the processor would wait for all that is
-        // written to the queue before it copies it.
+        // Built early and by a call. If its fields had just been stored, copying it on return would stall until the
+        // stores to the queue had finished.
         source.GetAnswer(out ValueTask<Receipt> answer);
         source.Cell.Level = level;
         source.Cell.IsInline = terms.Resumption == Resumption.Inline;
@@ -93,7 +92,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         return answer;
     }
 
-    /// <summary>Any thread: ends a proposal that was not queued.</summary>
+    /// <summary>Any thread: completes a proposal that was not queued.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     internal ValueTask<Receipt> Refused(Refusal refusal)
     {
@@ -110,7 +109,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         CancellationToken cancellationToken) =>
         ProposeAsync(command.Span, reply, terms, out _, cancellationToken);
 
-    /// <summary>Any thread: proposes a plain command whose receipt is polled.</summary>
+    /// <summary>Any thread: proposes a command without session or key, whose receipt is polled by ticket.</summary>
     internal bool TryEnqueue(ReadOnlySpan<byte> command, out ProposalTicket ticket, out Refusal refusal)
     {
         ticket = default;
@@ -165,7 +164,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         return true;
     }
 
-    /// <summary>Any thread: has the shard do something with the group, in a turn of its own.</summary>
+    /// <summary>Any thread: starts a membership operation in the group's next turn.</summary>
     internal void AskShard(
         Action<TaskCompletionSource<MembershipOutcome>> start,
         TaskCompletionSource<MembershipOutcome> done)
@@ -199,7 +198,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         return done.Task;
     }
 
-    /// <summary>The queue is about to be emptied.</summary>
+    /// <summary>Called just before the queue is drained.</summary>
     internal void EndHurry()
     {
         if (IsHurried)

@@ -23,15 +23,26 @@ using CoreEngine.Typed;
 namespace CoreEngine.Loop;
 
 /// <summary>One open group: assembles its stages and its protocol driver, and publishes its status.</summary>
+/// <remarks>
+/// Shard's thread only, unless a member says otherwise. The constructor's order of allocations matters:
+/// <see cref="Prefetch.Between"/> loads everything from this object to <see cref="Inbox"/>.
+/// </remarks>
 internal sealed class GroupRuntime : IGroupControl
 {
     private readonly EngineLoop _loop;
+
+    /// <summary>Null until first use, then never replaced. Any thread may create it, as with the feed.</summary>
     private GroupEvents? _events;
+
     private GroupFeed? _feed;
+
+    /// <summary>The core's status at the last <see cref="Publish"/>, for detecting changes.</summary>
     private CoreStatus _lastStatus;
+
+    /// <summary>The frontiers at the last <see cref="Publish"/>.</summary>
     private FrontierValues _lastFrontiers;
 
-    /// <summary>The group's part of the shard's schedule, which alone touches it.</summary>
+    /// <summary>The group's scheduling state. Other threads touch only its link in the list of arrivals.</summary>
     internal ScheduleEntry Schedule;
 
     internal GroupRuntime(EngineLoop loop, GroupSetup setup, Func<GroupRuntime, IGroupDriver> createDriver)
@@ -58,14 +69,18 @@ internal sealed class GroupRuntime : IGroupControl
 
     internal GroupContext Context { get; }
 
+    /// <summary>Any thread. The entry point for the application's calls.</summary>
     internal GroupInbox Inbox { get; }
 
     internal GroupProposals Proposals { get; }
 
+    /// <summary>The group's pending writes to the shard's log, and its reads from it.</summary>
     internal GroupLog Log { get; }
 
+    /// <summary>The reads that wait for a read index or for the state machine.</summary>
     internal ReadScheduler Reads { get; }
 
+    /// <summary>Applies committed entries, and alone advances the applied index.</summary>
     internal Applier Applier { get; }
 
     internal GroupSnapshots Snapshots { get; }
@@ -76,6 +91,7 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>Null unless the state machine is typed.</summary>
     internal GroupReleases? Releases { get; }
 
+    /// <summary>The protocol's adapter to the loop. It receives the group's frames and proposals.</summary>
     internal IGroupDriver Driver { get; }
 
     internal string Name => Context.Name;
@@ -128,6 +144,7 @@ internal sealed class GroupRuntime : IGroupControl
 
     internal KeyTableWatch KeyTable { get; }
 
+    /// <summary>Any thread. The callers that wait for a frontier to reach an index.</summary>
     internal FrontierWaiters Waiters { get; } = new();
 
     /// <summary>Any thread. Created on first use.</summary>
@@ -147,16 +164,18 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>Null until the group has had a feed consumer.</summary>
     internal GroupFeed? Feed => Volatile.Read(ref _feed);
 
-    /// <summary>Since when nobody could take the head of the queue; 0 when it moves. Monotonic nanoseconds.</summary>
+    /// <summary>
+    /// Since when the protocol has not accepted the head of the queue; 0 while it moves. Monotonic ns.
+    /// </summary>
     internal long QueueHeldSince { get; set; }
 
-    /// <summary>This replica leads, as of the last turn.</summary>
+    /// <summary>Whether this replica led the group at the last <see cref="Publish"/>.</summary>
     internal bool IsLeader => _lastStatus.Role == Role.Leader;
 
-    /// <summary>Something of the group waits for the log.</summary>
+    /// <summary>The group has records to stage, an fsync to wait for, or queued proposals.</summary>
     internal bool IsAwaitingLog => Fault is null && (!Backlog.IsEmpty || Backlog.IsAwaited || Queue.Bytes > 0);
 
-    /// <summary>When the group wants a turn at the latest. Monotonic nanoseconds.</summary>
+    /// <summary>The latest time for the group's next turn. Monotonic nanoseconds.</summary>
     internal long Deadline => long.Min(
         long.Min(long.Min(Core.Deadline, Driver.Deadline), Feed?.Deadline ?? long.MaxValue),
         long.Min(
@@ -218,7 +237,7 @@ internal sealed class GroupRuntime : IGroupControl
         Log.ReleaseBuffers();
     }
 
-    /// <summary>Shows other threads what this turn has changed.</summary>
+    /// <summary>Makes this turn's changes visible to other threads.</summary>
     internal void Publish()
     {
         CoreStatus status = Core.Status;

@@ -5,31 +5,31 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Loop;
 
-/// <summary>A group's own part of its shard's schedule.</summary>
+/// <summary>A group's state in its shard's schedule.</summary>
 internal struct ScheduleEntry
 {
-    /// <summary>1 while the group stands among the arrivals, or somebody is about to put it there.</summary>
+    /// <summary>1 while the group is in the list of arrivals, or a thread is about to add it.</summary>
     internal int Arrived;
 
-    /// <summary>The arrival before it.</summary>
+    /// <summary>The next older group in that list.</summary>
     internal GroupRuntime? Earlier;
 
-    /// <summary>Takes part in this turn.</summary>
+    /// <summary>The group is in the active list.</summary>
     internal bool IsActive;
 
-    /// <summary>The turn in which the core was told the time last.</summary>
+    /// <summary>The turn in which its core was last ticked; 0 forces another tick.</summary>
     internal long BegunTurn;
 
-    /// <summary>Rests, as of its last turn.</summary>
+    /// <summary>The group was quiescent after its last turn.</summary>
     internal bool IsResting;
 
-    /// <summary>Was led here and did not rest, as of its last turn.</summary>
+    /// <summary>The group was led here and not quiescent after its last turn.</summary>
     internal bool IsLedAwake;
 
-    /// <summary>It also sent every heartbeat.</summary>
+    /// <summary>It was also sending heartbeats at full rate.</summary>
     internal bool IsLedAtFullRate;
 
-    /// <summary>Waits for the log to complete or to take something.</summary>
+    /// <summary>The group is in the list of those that wait for a log write or for log space.</summary>
     internal bool WaitsForLog;
 
     /// <inheritdoc cref="GroupWork.AwaitedEnd"/>
@@ -39,7 +39,7 @@ internal struct ScheduleEntry
     internal int FirstFrame;
     internal int LastFrame;
 
-    /// <summary>Place in the heap of deadlines, from 1; 0 for none.</summary>
+    /// <summary>The position in the deadline heap, from 1; 0 if the group is not in it.</summary>
     internal int HeapPlace;
 
     /// <summary>When the group needs a turn. Monotonic nanoseconds.</summary>
@@ -49,15 +49,14 @@ internal struct ScheduleEntry
     internal long HeapKey;
 }
 
-/// <summary>Which groups of a shard have something to do: a turn touches no others, however many there are.</summary>
+/// <summary>Tracks which groups of a shard have work, so that a turn never touches the others.</summary>
 /// <remarks>
-/// A group becomes active when a host or a worker signals it, a frame arrives for it, its deadline passes, the log has
-/// moved while it waited for that, or when it has left something undone in the turn before.
-/// <see cref="Signal"/> and <see cref="AnyArrival"/> may be called from any thread, the rest belongs to the shard's.
+/// A group becomes active if another thread signals it, a frame arrives for it, its deadline passes, a log write that
+/// it waits for completes, or its last turn left work undone. Shard's thread only, except <see cref="Signal"/>.
 /// </remarks>
 internal sealed class GroupSchedule
 {
-    /// <summary>Outputs kept for the next turns at least.</summary>
+    /// <summary>The pool of outputs may hold this many, however few groups are awake.</summary>
     private const int OutputsKeptMin = 32;
 
     /// <summary>Groups whose timers one turn serves. Their heartbeats must cause fewer replies than a turn receives,
@@ -72,7 +71,7 @@ internal sealed class GroupSchedule
     private GroupRuntime[] _all = new GroupRuntime[4];
     private int _count;
 
-    /// <summary>Newest arrival; each knows the one before it.</summary>
+    /// <summary>The head of a lock-free stack of the signalled groups.</summary>
     private GroupRuntime? _arrivals;
 
     /// <summary>All groups, in the order in which they were opened.</summary>
@@ -81,24 +80,22 @@ internal sealed class GroupSchedule
     /// <summary>The groups of this turn; grows while frames arrive.</summary>
     internal List<GroupRuntime> Active => _active;
 
-    /// <summary>Groups that rest.</summary>
+    /// <summary>The number of quiescent groups.</summary>
     internal int Resting { get; private set; }
 
-    /// <summary>Groups that do not rest.</summary>
     internal int Awake => _count - Resting;
 
-    /// <summary>Groups that are led here and do not rest.</summary>
+    /// <summary>The number of groups that are led here and not quiescent.</summary>
     internal int LedAwake { get; private set; }
 
-    /// <summary>Those among them that send every heartbeat.</summary>
+    /// <summary>How many of those send heartbeats at full rate.</summary>
     internal int LedAtFullRate { get; private set; }
 
-    /// <summary>When some group wants to be ticked. Monotonic nanoseconds.</summary>
+    /// <summary>The earliest deadline of any group. Monotonic nanoseconds.</summary>
     internal long NextDeadline => _deadlines.Earliest;
 
     internal GroupRuntime? Find(uint number) => _byNumber.GetValueOrDefault(number);
 
-    /// <summary>A group was opened: it is due at once.</summary>
     internal void Add(GroupRuntime group)
     {
         _byNumber.Add(group.Number, group);
@@ -134,9 +131,13 @@ internal sealed class GroupSchedule
         }
     }
 
-    /// <summary>Any thread: something waits for the shard at this group. It is active in the next turn.</summary>
-    /// <remarks>What waits must have been stored before. The barrier is needed although a proposal's place was claimed
-    /// behind one: the last look into the queue of a group that has stopped finds only what is published.</remarks>
+    /// <summary>
+    /// Any thread: makes the group active in the next turn. The caller must have stored its work first.
+    /// </summary>
+    /// <remarks>
+    /// The barrier is needed although claiming queue space was one too: the final drain of a stopped group finds only
+    /// proposals that have been published since.
+    /// </remarks>
     internal void Signal(GroupRuntime group)
     {
         Interlocked.MemoryBarrier();
@@ -160,8 +161,9 @@ internal sealed class GroupSchedule
         }
     }
 
-    /// <summary>True when some group among the arrivals has work; those that wait for the log's end of a write have
-    /// none.</summary>
+    /// <summary>
+    /// Whether a signalled group has work now. Proposals that wait for a write in flight do not count.
+    /// </summary>
     internal bool AnyArrival(EngineLoop loop)
     {
         for (GroupRuntime? group = Volatile.Read(ref _arrivals); group is not null; group = group.Schedule.Earlier)
@@ -175,8 +177,7 @@ internal sealed class GroupSchedule
         return false;
     }
 
-    /// <summary>Takes a group into this turn.</summary>
-    /// <returns>False when it takes part already.</returns>
+    /// <summary>Includes a group in this turn. Returns false if it is included already.</summary>
     internal bool Activate(GroupRuntime group)
     {
         if (group.Schedule.IsActive)
@@ -199,9 +200,7 @@ internal sealed class GroupSchedule
         }
     }
 
-    /// <summary>Gathers who takes part in the turn that begins, beside those left over from the last one.</summary>
-    /// <param name="loop">The shard.</param>
-    /// <param name="hasLogMoved">The log has completed something.</param>
+    /// <summary>Activates the groups that were signalled, are due, or waited for a write that has completed.</summary>
     internal void Gather(EngineLoop loop, bool hasLogMoved)
     {
         TakeArrivals();
@@ -238,7 +237,7 @@ internal sealed class GroupSchedule
         _waiting.RemoveRange(kept, _waiting.Count - kept);
     }
 
-    /// <summary>The end of a turn: whoever has nothing left to do leaves the list.</summary>
+    /// <summary>At the end of a turn: updates deadlines and deactivates the groups that have no work left.</summary>
     internal void Settle(EngineLoop loop, List<GroupRuntime> groups)
     {
         int kept = 0;
@@ -271,7 +270,7 @@ internal sealed class GroupSchedule
         groups.RemoveRange(kept, groups.Count - kept);
     }
 
-    /// <summary>Groups that are awake take part again and again; those at rest need no outputs kept for them.</summary>
+    /// <summary>Pools at most one set of outputs per awake group, since quiescent groups need none.</summary>
     private void Keep(Outputs outputs)
     {
         if (_outputs.Count < int.Max(Awake, OutputsKeptMin))
@@ -280,8 +279,10 @@ internal sealed class GroupSchedule
         }
     }
 
-    /// <summary>While a worker is in the machine, or a snapshot holds it, no read could be answered: the end of that is
-    /// a signal. A deadline that nobody may act on would turn the loop without rest.</summary>
+    /// <summary>
+    /// No read can run while a worker or a snapshot holds the state machine, and the end of that is signalled. Using
+    /// the reads' deadline then would make the loop spin.
+    /// </summary>
     private static long DeadlineOf(GroupRuntime group) =>
         group.Fault is not null ? long.MaxValue
         : group.Applier.IsRunning || group.Snapshots.HoldsApply ? long.Min(group.Deadline, group.Applier.StallDeadline)
@@ -304,7 +305,7 @@ internal sealed class GroupSchedule
         }
     }
 
-    /// <summary>A group that has come to rest gives its memory back, once.</summary>
+    /// <summary>Counts quiescent groups, and releases a group's buffers when it becomes quiescent.</summary>
     private void NoteRest(GroupRuntime group)
     {
         bool rests = group.Fault is null && group.Driver.IsQuiescent;
@@ -335,12 +336,12 @@ internal sealed class GroupSchedule
             newest = group.Schedule.Earlier;
             group.Schedule.Earlier = null;
 
-            // From here on it may arrive anew; a full fence, because its queues are looked at afterwards.
+            // The group can be signalled again from here on. A full fence, because its queues are read next.
             Interlocked.Exchange(ref group.Schedule.Arrived, 0);
             _ = Activate(group);
         }
 
-        // In the order in which they came.
+        // Restore the order of arrival.
         _active.Reverse(first, _active.Count - first);
     }
 }

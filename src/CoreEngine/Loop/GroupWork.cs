@@ -1,14 +1,12 @@
 namespace CoreEngine.Loop;
 
-/// <summary>Decides whether a group has work now, and when its queued proposals are taken.</summary>
+/// <summary>Decides whether a group has work now, and when its proposals are dequeued.</summary>
 internal sealed class GroupWork(EngineLoop loop)
 {
     /// <summary>
-    /// Proposals wait while a write is in flight, unless many have come: started one by one they would cut the load
-    /// into crumbs, for the disk and for the followers. The completion of the write takes them all. Where writes follow
-    /// each other without a pause, for another group perhaps, a group waits for its own alone. They gather beyond the
-    /// write's end where others are expected: see <see cref="BatchDelay"/>. Who asked for the leader's memory alone
-    /// waits for no write.
+    /// Group commit: a small batch waits for the write in flight, because tiny batches are costly for the disk and the
+    /// followers. If other groups keep the log busy, a group waits only for its own write. <see cref="BatchDelay"/> may
+    /// extend the wait. A proposal with memory durability never waits.
     /// </summary>
     internal bool MayTakeProposals(GroupRuntime group)
     {
@@ -18,7 +16,7 @@ internal sealed class GroupWork(EngineLoop loop)
                 || ((loop.Shard.Log.InFlight == 0 || IsOnlyBehindOthers(group)) && !loop.BatchDelay.Holds(group)));
     }
 
-    /// <summary>Takes a group's proposals in, if it is time to.</summary>
+    /// <summary>Passes a group's queued proposals to its driver, if they are due.</summary>
     internal bool TakeProposals(GroupRuntime group)
     {
         if (!MayTakeProposals(group) && group.QueueHeldSince == 0)
@@ -36,11 +34,11 @@ internal sealed class GroupWork(EngineLoop loop)
         return any;
     }
 
-    /// <summary>Hosts have left something at this group that can be taken in now.</summary>
+    /// <summary>Whether callers have queued work that the group can start now.</summary>
     internal bool HasWork(GroupRuntime group) =>
         (group.Reads.Inbox.HasQueued && group.Reads.HasRoom) || MayTakeProposals(group) || group.Driver.HasWork;
 
-    /// <summary>The turn is over and the group is not through: it takes part in the next one.</summary>
+    /// <summary>Whether the group has work left at the end of a turn, and must stay active.</summary>
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null
         && (HasWork(group) || group.QueueHeldSince != 0 || Gathers(group) || group.Reads.IsHeld || group.Applier.HasMore
             || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
@@ -54,7 +52,7 @@ internal sealed class GroupWork(EngineLoop loop)
         : group.Driver.DefersDurable && group.Log.Held.IsEmpty ? ulong.MaxValue
         : group.Backlog.AwaitedEnd;
 
-    /// <summary>The log has moved: the group, which waited for that, can go on.</summary>
+    /// <summary>Whether a group that waits for the log can continue, now that a write has completed.</summary>
     internal bool MayLogServe(GroupRuntime group) =>
         !group.Backlog.IsEmpty || group.Backlog.MayRelease(loop.Shard.Log.DurableEnd) || MayTakeProposals(group)
         || Gathers(group);
@@ -63,6 +61,6 @@ internal sealed class GroupWork(EngineLoop loop)
         (loop.Shard.Log.InFlight > 1 || loop.Schedule.LedAwake >= loop.Shard.Options.CrowdedGroups)
         && group.Backlog.IsEmpty && !group.Backlog.IsAwaited;
 
-    /// <summary>No write's end will let its proposals go: it stays in the turns until they may.</summary>
+    /// <summary>No completed write will release proposals in a batch delay, so their group must stay active.</summary>
     private bool Gathers(GroupRuntime group) => group.Queue.Bytes > 0 && loop.BatchDelay.Holds(group);
 }

@@ -9,15 +9,15 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Loop;
 
-/// <summary>First stage of a turn: frames from peers and proposals from hosts go to their cores, in batches.</summary>
+/// <summary>The first stage of a turn: passes peers' frames and callers' proposals to the cores, in batches.</summary>
 internal static class Ingress
 {
-    /// <summary>Bytes of proposals given to the core at once, and to another leader in one frame.</summary>
+    /// <summary>The most bytes of proposals passed to a core, or forwarded in one frame, at once.</summary>
     internal const int ProposalBatchBytesMax = 256 * 1024;
 
     private const int FramesPerTurnMax = 256;
 
-    /// <summary>Links and frames. Returns true when something came.</summary>
+    /// <summary>Handles link events and frames. Returns true if there were any.</summary>
     internal static bool Receive(EngineLoop loop)
     {
         bool any = false;
@@ -41,9 +41,7 @@ internal static class Ingress
         return any;
     }
 
-    /// <summary>
-    /// Takes a group's proposals in, when it is time to: see <see cref="GroupWork.MayTakeProposals"/>.
-    /// </summary>
+    /// <summary>Submits queued proposals, once <see cref="GroupWork.MayTakeProposals"/> allows it.</summary>
     internal static bool Propose(EngineLoop loop, GroupRuntime group)
     {
         bool any = false;
@@ -56,7 +54,7 @@ internal static class Ingress
                 break;
             }
 
-            // A follower hands on what it cannot write itself.
+            // A follower with a full log can still forward.
             if (loop.Shard.IsLogFull && group.Core.Status.Role == Role.Leader)
             {
                 RefuseAll(group, new Refusal(RefusalCode.LogFull));
@@ -79,7 +77,7 @@ internal static class Ingress
         return any;
     }
 
-    /// <summary>Empties the queue: every proposal in it ends as Refused, for it has left no trace.</summary>
+    /// <summary>Refuses every queued proposal. That is safe because none has reached a log.</summary>
     internal static void RefuseAll(GroupRuntime group, Refusal refusal)
     {
         group.QueueHeldSince = 0;
@@ -101,7 +99,6 @@ internal static class Ingress
         }
     }
 
-    /// <summary>A link came up or went down.</summary>
     internal static void LinkChanged(EngineLoop loop, in LinkEvent change)
     {
         loop.Shard.LinksChangedNs = loop.Shard.Now;
@@ -127,7 +124,7 @@ internal static class Ingress
         loop.Services.LinkChanged(change);
         foreach (GroupRuntime group in loop.Groups)
         {
-            // A group at rest has nothing under way that could be lost.
+            // A quiescent group has nothing in flight that could be lost.
             if (group.Fault is null && !group.Driver.IsQuiescent)
             {
                 loop.Activate(group);
@@ -139,7 +136,7 @@ internal static class Ingress
     /// <returns>False if the frame is held for its group's part of the turn.</returns>
     private static bool Dispatch(EngineLoop loop, in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        // Who finds no witness must hear those whom it refuses tell of themselves.
+        // Without a witness, a rejected peer may vouch for its own incarnation (see IncarnationResolver).
         bool isAnswer = (MessageType)header.Type == MessageType.LifeReply && loop.Peers.AsksRefused;
         if (!isAnswer && loop.Peers.IsSilenced(header.From))
         {
@@ -193,7 +190,9 @@ internal static class Ingress
         group.Driver.Receive(header, body);
     }
 
-    /// <summary>The head of the queue cannot move. It is kept for a while: leaders come, followers catch up.</summary>
+    /// <summary>
+    /// Keeps a blocked queue until a timeout, since a leader may be elected or followers may catch up.
+    /// </summary>
     private static void Hold(EngineLoop loop, GroupRuntime group, Refusal refusal)
     {
         if (group.QueueHeldSince == 0)

@@ -3,14 +3,13 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Loop;
 
-/// <summary>Measures one write and one proposal at a time: honest samples at no cost per entry.</summary>
-/// <remarks>Belongs to the shard's thread. Times are from turn to turn.</remarks>
-/// <param name="flushed">Is given the nanoseconds from a write's start until everything up to it was durable.</param>
-/// <param name="committed">Is given the nanoseconds from a proposal's entry into the log until it was
-/// committed.</param>
+/// <summary>Samples the latency of one write and one proposal at a time, at no cost per entry.</summary>
+/// <remarks>Shard's thread only. Times are in nanoseconds, measured from turn to turn.</remarks>
+/// <param name="flushed">Receives the time from the start of a write until it was durable.</param>
+/// <param name="committed">Receives the time from the append of a proposal until its commit.</param>
 internal sealed class LatencyTaps(Action<long> flushed, Action<long> committed)
 {
-    /// <summary>A proposal that was overwritten is never committed: given up after this.</summary>
+    /// <summary>A sample is dropped after this time, because an overwritten proposal never commits.</summary>
     private const long PatienceNs = 10_000_000_000;
 
     private ulong _flushMark;
@@ -19,7 +18,7 @@ internal sealed class LatencyTaps(Action<long> flushed, Action<long> committed)
     private ulong _index;
     private long _commitSince;
 
-    /// <summary>A write has started that makes everything up to a position durable.</summary>
+    /// <summary>A write has started that makes the log durable up to a position.</summary>
     internal void Submitted(ulong position, long nowNs)
     {
         if (_flushMark == 0)
@@ -29,7 +28,7 @@ internal sealed class LatencyTaps(Action<long> flushed, Action<long> committed)
         }
     }
 
-    /// <summary>The log has looked at its completions.</summary>
+    /// <summary>Called after the log has handled its I/O completions.</summary>
     internal void LogMoved(ulong durableEnd, long nowNs)
     {
         if (_flushMark != 0 && durableEnd >= _flushMark)
@@ -39,7 +38,7 @@ internal sealed class LatencyTaps(Action<long> flushed, Action<long> committed)
         }
     }
 
-    /// <summary>Proposals were taken into the log.</summary>
+    /// <summary>The leader has appended proposals.</summary>
     internal void Accepted(GroupRuntime group, in ProposeResult result, long nowNs)
     {
         bool isFree = _group is null || nowNs - _commitSince >= PatienceNs;
@@ -53,7 +52,7 @@ internal sealed class LatencyTaps(Action<long> flushed, Action<long> committed)
 
     internal void GroupClosed(GroupRuntime group) => _group = _group == group ? null : _group;
 
-    /// <summary>A group's turn ends.</summary>
+    /// <summary>Called at the end of a group's turn.</summary>
     internal void Completed(GroupRuntime group, long nowNs)
     {
         if (_group == group && group.Frontiers.Committed >= _index)

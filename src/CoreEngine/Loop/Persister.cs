@@ -6,7 +6,15 @@ using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Loop;
 
-/// <summary>Stages what cores ask to persist, and tells them what has become durable.</summary>
+/// <summary>Stages the records that cores want persisted, and reports to them which have become durable.</summary>
+/// <remarks>
+/// Does a reply to a caller wait for fsync? By default, yes: at <see cref="Durability.QuorumDurable"/> a proposal
+/// completes only after a quorum has fsynced its entry and this replica has applied it. This replica need not be in
+/// that quorum. At <see cref="Durability.LocalDurable"/> the reply waits for the leader's fsync alone, and at
+/// <see cref="Durability.Memory"/> for none. Proposals with a session or key always wait for the quorum. Here fsync
+/// means any durable log write, such as RWF_DSYNC; the receipt's <see cref="MediumClass"/> says which failures that
+/// survives.
+/// </remarks>
 internal static class Persister
 {
     /// <summary>Moves the turn's items to the backlog.</summary>
@@ -19,8 +27,10 @@ internal static class Persister
         }
     }
 
-    /// <summary>Stages as much of the groups' backlogs as the log takes: in rounds, one piece of entries of each, and
-    /// another group first in every turn. Returns true when something was staged.</summary>
+    /// <summary>
+    /// Stages the groups' backlogs round-robin until the log is out of space, starting with a different group in each
+    /// turn. Returns true if anything was staged.
+    /// </summary>
     internal static bool StageAll(EngineLoop loop, List<GroupRuntime> groups)
     {
         bool any = false;
@@ -73,7 +83,7 @@ internal static class Persister
         return any;
     }
 
-    /// <summary>Tells the core what has become durable, and lets go the messages that waited for it.</summary>
+    /// <summary>Reports completed fsyncs to the core, and sends the messages that waited for them.</summary>
     internal static bool Release(EngineLoop loop, GroupRuntime group)
     {
         if (!group.Backlog.TryRelease(loop.Shard.Log.DurableEnd, out ulong ticket))
@@ -94,7 +104,7 @@ internal static class Persister
     {
         if (item.First <= item.Last)
         {
-            // Half a batch and one term at a time: such a piece always fits into an empty batch and its run list.
+            // At most half a batch, all of one term: that always fits an empty batch and its run list.
             ulong last = group.Suffix.LastAtMost(item.Last, group.Suffix.TermAt(item.First));
             if (!group.Suffix.TryRange(item.First, last, int.MaxValue, loop.StageBytesMax, out SuffixRange range))
             {
@@ -124,7 +134,7 @@ internal static class Persister
         return staged;
     }
 
-    /// <summary>A record that is all header: a place on the group's line.</summary>
+    /// <summary>Stages a record without a body, which marks an index in the group's log.</summary>
     private static bool StageMark(EngineLoop loop, GroupRuntime group, in PersistItem item, RecordType type)
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes];

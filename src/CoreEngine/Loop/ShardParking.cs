@@ -13,13 +13,13 @@ internal sealed class ShardParking(EngineLoop loop)
 
     private int _parked;
 
-    /// <summary>Sleeps until something may have happened: an event of the ring, a frame, a proposal, a timer.</summary>
+    /// <summary>Sleeps until an I/O completion, a frame, a call or a deadline.</summary>
     /// <returns>The number of I/O completions stored in <paramref name="events"/>.</returns>
     internal int Park(Span<IoEvent> events)
     {
         long timeout = long.Max(0, loop.NextDeadline() - loop.Shard.Now);
 
-        // Store the flag, full fence, look again, then sleep: whoever enqueues does the same in the other order.
+        // Set the flag, fence, check for work, then sleep. Producers enqueue, fence, then read the flag.
         Interlocked.Exchange(ref _parked, WhatEndsSleep());
         bool isCalled = !loop.Requests.IsEmpty || loop.Schedule.AnyArrival(loop);
         for (int i = 0; i < loop.Schedule.Active.Count && !isCalled; i++)
@@ -58,7 +58,7 @@ internal sealed class ShardParking(EngineLoop loop)
         }
     }
 
-    /// <summary>Any thread: a read, or a wish for another leader, was queued.</summary>
+    /// <summary>Any thread: a read or a leadership transfer was queued.</summary>
     internal void RequestArrived(GroupRuntime group)
     {
         loop.Schedule.Signal(group);
@@ -72,7 +72,7 @@ internal sealed class ShardParking(EngineLoop loop)
         }
     }
 
-    /// <summary>Any thread: hosts that were resumed together have gone on, and perhaps left something here.</summary>
+    /// <summary>Any thread: a batch of callers has resumed, and may have queued new calls.</summary>
     internal void CallFromHosts(bool haveCalled)
     {
         int parked = Volatile.Read(ref _parked);

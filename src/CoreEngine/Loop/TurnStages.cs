@@ -19,7 +19,7 @@ internal sealed class TurnStages(EngineLoop loop)
     private readonly List<GroupRuntime> _slice = [];
     private readonly List<GroupRuntime> _unfinished = [];
 
-    /// <summary>Writes started so far.</summary>
+    /// <summary>The number of log writes started so far.</summary>
     internal long Submissions { get; private set; }
 
     /// <summary>More groups are awake than fit into the processor's caches.</summary>
@@ -110,7 +110,7 @@ internal sealed class TurnStages(EngineLoop loop)
         return any;
     }
 
-    /// <summary>Frames leave before the write starts: the followers' way is the longer one.</summary>
+    /// <summary>Sends frames before it starts the write, because the followers' round trip takes longer.</summary>
     internal bool Write(List<GroupRuntime> groups) => Send(groups) | Submit(groups);
 
     internal bool Complete(List<GroupRuntime> groups)
@@ -243,7 +243,7 @@ internal sealed class TurnStages(EngineLoop loop)
                 break;
             }
 
-            // At once: the medium works while entries are applied.
+            // Submit now, so that the disk works while entries are applied.
             loop.Shard.Ring.Submit();
             Submissions++;
             loop.Latencies?.Submitted(loop.Shard.Log.StagedEnd, loop.Shard.Now);

@@ -10,7 +10,7 @@ using CoreEngine.Telemetry;
 
 namespace CoreEngine.Context;
 
-/// <summary>What all stages share of one group: its identity, core, log suffix and frontiers.</summary>
+/// <summary>The state of one group that all its stages share: identity, core, log suffix and frontiers.</summary>
 /// <remarks>Shard's thread only, unless a member says otherwise.</remarks>
 internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupControl control)
 {
@@ -26,29 +26,38 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
 
     internal string Name { get; } = setup.Name;
 
+    /// <summary>The group's ID: unique in the engine and equal on all replicas. 0 is the control group.</summary>
     internal uint Number { get; } = setup.Options.Group;
 
     /// <summary>Differs for each opening of the group, because its request counters start again.</summary>
     internal uint BootId { get; } = unchecked(shard.Life + shard.GroupsClosed);
 
+    /// <summary>The application's state machine. Only one thread at a time may apply to it or query it.</summary>
     internal IStateMachine Machine { get; } = setup.Machine;
 
     internal GroupOptions Options { get; } = setup.Options;
 
+    /// <summary>The guarantees that the group was created with. Equal on all replicas, and never changed.</summary>
     internal Contract Contract { get; } = setup.Contract;
 
     /// <summary>What this replica's disk survives. Replicas may differ, so the contract does not depend on it.
     /// </summary>
     internal MediumClass Medium => shard.Medium;
 
+    /// <summary>
+    /// The protocol's state. It does no I/O, and is called only while the group has <see cref="Outputs"/>.
+    /// </summary>
     internal IProtocolCore Core { get; } = setup.Core;
 
+    /// <summary>The extent, terms and configurations of the group's log, with its newest entries in memory.</summary>
     internal LogSuffix Suffix { get; } = setup.Suffix;
 
-    /// <summary>The core moves E, D and C; the applier moves A.</summary>
+    /// <summary>
+    /// The core advances the appended, durable and committed indexes; the applier, the applied index.
+    /// </summary>
     internal Frontiers Frontiers { get; } = setup.Frontiers;
 
-    /// <summary>What the core asked for in this turn. The shard lends it while the group is active.</summary>
+    /// <summary>The core's requests in this turn. The shard lends it only while the group is active.</summary>
     internal Outputs Outputs
     {
         get
@@ -66,16 +75,17 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
 
     internal bool HasOutputs => _outputs is not null;
 
-    /// <summary>Newest proof of the committed boundary; covers every applied entry.</summary>
+    /// <summary>The newest commit certificate. It covers every applied entry.</summary>
     internal CommitCertificate CommitProof { get; set; }
 
-    /// <summary>Any thread. The members in effect, as of the last turn.</summary>
+    /// <summary>Any thread. The latest configuration in the log as of the last turn. It may not be committed.</summary>
     internal Configuration Configuration
     {
         get => Volatile.Read(ref _configuration);
         set => Volatile.Write(ref _configuration, value);
     }
 
+    /// <summary>Any thread. The status as published at the end of the group's last turn.</summary>
     internal GroupView View { get; } = new();
 
     /// <summary>Any thread. The current problems that do not stop the group, each with its cause and remedy.</summary>
@@ -91,11 +101,10 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>Any thread. Null for the control group, whose calls are the engine's own.</summary>
     internal CallMonitor? Monitor => Number == 0 ? null : shard.Monitor;
 
-    /// <summary>Any thread. Why the group stopped.</summary>
+    /// <summary>Any thread. Why the group stopped; null while it runs. Never reset.</summary>
     internal EngineFault? Fault => Volatile.Read(ref _fault);
 
-    /// <summary>Any thread. Since when the shard's own thread is inside the machine; 0 while it is not. Monotonic
-    /// nanoseconds.</summary>
+    /// <summary>Any thread. Since when the shard's thread has been in the state machine, or 0. Monotonic ns.</summary>
     internal long InlineSince
     {
         get => Volatile.Read(ref _inlineSince);
@@ -109,17 +118,16 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>Any thread. The first disagreement with a peer about the initial members, or null.</summary>
     internal string? BootstrapConflict { get; set; }
 
-    /// <summary>The options of the engine.</summary>
     internal EngineOptions EngineOptions => shard.Options;
 
-    /// <summary>Any thread. Set when the engine is being disposed.</summary>
+    /// <summary>Any thread. Set when the group or the engine begins to close, and never reset.</summary>
     internal bool IsClosing
     {
         get => Volatile.Read(ref _closing);
         set => Volatile.Write(ref _closing, value);
     }
 
-    /// <summary>No other replica is heard: the group has stopped, or is this replica's alone.</summary>
+    /// <summary>The group accepts no frames, because it has stopped or is local.</summary>
     internal bool IsDeaf => Fault is not null || Options.IsLocal;
 
     /// <summary>What every replica must mean by this group's ID.</summary>
@@ -128,7 +136,7 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// <summary>The hash of <see cref="Identity"/>, cached for the hot path.</summary>
     internal ulong IdentityHash => field != 0 ? field : field = Identity.Hash;
 
-    /// <summary>The group leaves the turn.</summary>
+    /// <summary>Clears the outputs and gives them back when the group becomes inactive.</summary>
     internal Outputs ReturnOutputs()
     {
         Outputs outputs = Outputs;
@@ -149,7 +157,7 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
 
     internal void ClearProblem(LogEvent kind) => Problems = Problems.Remove(kind);
 
-    /// <summary>The first fault stays.</summary>
+    /// <summary>Publishes the final status and records the fault, unless there is one already.</summary>
     internal void RecordFault(EngineFault fault)
     {
         View.Stop(Frontiers.Values, shard.Now);

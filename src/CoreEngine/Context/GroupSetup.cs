@@ -4,7 +4,7 @@ using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Context;
 
-/// <summary>What a group is made of when it opens.</summary>
+/// <summary>The parts from which a group is assembled when it opens.</summary>
 internal sealed record GroupSetup(
     string Name,
     IStateMachine Machine,

@@ -5,8 +5,8 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Context;
 
-/// <summary>What other threads may see of a group: written by the shard once per turn, read without locks.</summary>
-/// <remarks>A sequence lock: odd while being written; a reader that meets a change reads again.</remarks>
+/// <summary>A group's status for other threads. The shard writes it once per turn, and readers take no lock.</summary>
+/// <remarks>A sequence lock: the version is odd during a write, and a reader retries if it changed.</remarks>
 internal sealed class GroupView
 {
     private long _version;
@@ -23,7 +23,7 @@ internal sealed class GroupView
     /// <summary>The entries that the slowest voter lacks, if this replica leads.</summary>
     internal ulong ReplicationLag => ReadAll().Notes.Core.LagMax;
 
-    /// <summary>The shard's thread: publishes the final view, in which the group leads and promises nothing.</summary>
+    /// <summary>The shard's thread: publishes the final view, without a leader or a lease.</summary>
     internal void Stop(in FrontierValues frontiers, long nowNs)
     {
         CoreStatus status = _status with { Role = Role.Follower, Leader = 0, Mode = Mode.Floor };
@@ -52,7 +52,7 @@ internal sealed class GroupView
     /// <summary>The shard's thread only.</summary>
     internal ref readonly CoreStatus Status => ref _status;
 
-    /// <summary>What was noted last; the shard's thread only.</summary>
+    /// <summary>The shard's thread only.</summary>
     internal ref readonly ProgressSample Notes => ref _notes;
 
     internal (FrontierValues Frontiers, CoreStatus Status) Read()

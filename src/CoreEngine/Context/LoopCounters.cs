@@ -2,9 +2,7 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Context;
 
-/// <summary>
-/// What the shard has counted since it started. Written by the shard's thread, read by anybody, without ceremony.
-/// </summary>
+/// <summary>Totals since the shard started. Its thread writes them, and others read them unsynchronized.</summary>
 internal sealed class LoopCounters
 {
     internal long Turns;

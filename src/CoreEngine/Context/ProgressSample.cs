@@ -3,14 +3,11 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Context;
 
-/// <summary>What the shard notes of a group's progress at the end of a turn. Monotonic nanoseconds; 0 means that the
-/// matter is in order.</summary>
-/// <param name="TurnNs">When.</param>
-/// <param name="LeaderlessSinceNs">Nobody is known to lead.</param>
-/// <param name="ApplyWaitsSinceNs">Committed entries wait and the machine takes none.</param>
-/// <param name="QueueHeldSinceNs">Proposals wait and none is taken in.</param>
-/// <param name="IsLogFull">The medium has no room for another segment.</param>
-/// <param name="Core">What the core says.</param>
+/// <summary>A group's progress at the end of a turn. Times are monotonic nanoseconds; 0 means no stall.</summary>
+/// <param name="LeaderlessSinceNs">Since when no leader has been known.</param>
+/// <param name="ApplyWaitsSinceNs">Since when committed entries have waited with none being applied.</param>
+/// <param name="QueueHeldSinceNs">Since when the proposal queue has been blocked.</param>
+/// <param name="IsLogFull">The disk has no space for another segment.</param>
 internal readonly record struct ProgressSample(
     long TurnNs,
     long LeaderlessSinceNs,
@@ -19,7 +16,7 @@ internal readonly record struct ProgressSample(
     bool IsLogFull,
     CoreProgress Core)
 {
-    /// <summary>The notes of this turn.</summary>
+    /// <summary>The sample that follows this one.</summary>
     internal ProgressSample Next(
         long nowNs, in FrontierValues before, GroupContext group, uint leader, long queueHeldSinceNs)
     {

@@ -11,11 +11,13 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Context;
 
-/// <summary>What all stages of a shard share: options, the time of the turn, the log and the network.</summary>
+/// <summary>The state that all stages of a shard share: options, the turn's time, the log and the network.</summary>
 /// <remarks>Shard's thread only, unless a member says otherwise.</remarks>
 internal sealed class ShardContext
 {
+    /// <summary>Returns monotonic nanoseconds; simulated time in the simulator.</summary>
     private readonly Func<long> _clock;
+
     private readonly Action<EngineFault> _stop;
 
     internal ShardContext(LoopSetup setup, Completions completions, Action<EngineFault> stop)
@@ -38,23 +40,31 @@ internal sealed class ShardContext
         LeaderlessPatienceNs = 2 * Nanoseconds(setup.Options.ElectionMax);
     }
 
-    /// <summary>The groups, in the order in which they were opened.</summary>
+    /// <summary>The open groups, in the order in which they were opened.</summary>
     internal List<GroupContext> Groups { get; } = [];
 
     internal EngineOptions Options { get; }
 
+    /// <summary>Performs the shard's disk I/O, and is what the shard sleeps on. Any thread may wake it.</summary>
     internal IIoRing Ring { get; }
 
+    /// <summary>The links to peers. Frames may be lost, and are sure to leave only after a flush.</summary>
     internal ITransport Transport { get; }
 
+    /// <summary>The write-ahead log that all groups of the shard share.</summary>
     internal SegmentedLog Log { get; }
 
     internal SnapshotStore Snapshots { get; }
 
+    /// <summary>The failures that this replica's durable writes survive.</summary>
     internal MediumClass Medium { get; }
 
+    /// <summary>Runs work that must not block the shard's thread.</summary>
     internal IWorkers Workers { get; }
 
+    /// <summary>
+    /// The callers whose results are ready. They resume by the end of the turn, or on a worker after it.
+    /// </summary>
     internal Completions Completions { get; }
 
     internal LoopCounters Counters { get; } = new();
@@ -62,12 +72,12 @@ internal sealed class ShardContext
     /// <summary>Any thread. Set before the first group opens; null in the simulator.</summary>
     internal CallMonitor? Monitor { get; set; }
 
-    /// <summary>Room for one frame body that is not made of entries.</summary>
+    /// <summary>A buffer for one frame body without entries. Any stage may overwrite it, so never keep it.</summary>
     internal byte[] Scratch { get; }
 
     internal uint Replica => Options.Replica;
 
-    /// <summary>Tells the proposals of this life of the process from those of an earlier one.</summary>
+    /// <summary>Random at each start, so that a replayed entry cannot complete a proposal of this run.</summary>
     internal uint Life { get; }
 
     /// <summary>The number of times that a group has left this shard.</summary>
@@ -75,30 +85,33 @@ internal sealed class ShardContext
 
     internal long ProposalTimeoutNs { get; }
 
+    /// <summary>How long a proposal waits in the queue for a leader: two maximum election timeouts.</summary>
     internal long LeaderlessPatienceNs { get; }
 
     /// <summary>Monotonic nanoseconds, read once per turn.</summary>
     internal long Now { get; private set; }
 
-    /// <summary>Wall clock of this turn, nanoseconds since 1970: for stamps only.</summary>
+    /// <summary>The turn's wall-clock time in nanoseconds since 1970. It may jump, so no timeout uses it.</summary>
     internal long WallNs { get; private set; }
 
     /// <summary>Some link holds frames that <see cref="ITransport.Flush"/> has not pushed out.</summary>
     internal bool FlushNeeded { get; set; }
 
-    /// <summary>Work was started in this turn that no event announces: turn once more before parking.</summary>
+    /// <summary>This turn started work whose end raises no event, so the loop must turn again before parking.</summary>
     internal bool TurnAgain { get; set; }
 
     internal bool IsLogFull => Log.IsFull;
 
-    /// <summary>When a link came up or went down last, or the shard began. Monotonic nanoseconds.</summary>
+    /// <summary>When a link last came up or went down, or else when the shard started. Monotonic nanoseconds.</summary>
     internal long LinksChangedNs { get; set; }
 
     /// <summary>Any thread: the calls into application code that have not returned.</summary>
     internal ApplicationCalls Calls { get; } = new();
 
-    /// <summary>Monotonic nanoseconds, read again: for what must not be believed of a process that stood still since
-    /// the turn began.</summary>
+    /// <summary>
+    /// Reads the monotonic clock again, for checks that must hold even if the process was paused during the turn. Never
+    /// earlier than <see cref="Now"/>.
+    /// </summary>
     internal long FreshNow() => long.Max(Now, _clock());
 
     internal static long Nanoseconds(TimeSpan span) => span.Ticks * 100;
@@ -106,7 +119,7 @@ internal sealed class ShardContext
     /// <summary>Shared by the engine's shards. Null in the simulator.</summary>
     internal Roster? Roster { get; set; }
 
-    /// <summary>Where a replica listens by the host's options, or else by the roster; null if unknown.</summary>
+    /// <summary>A replica's address from the engine's options, or else from the roster; null if unknown.</summary>
     internal EndPoint? AddressOf(uint replica)
     {
         if (replica == Replica)

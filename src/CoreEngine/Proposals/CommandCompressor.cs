@@ -9,21 +9,25 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>Large commands are compressed by the thread that proposes them, and so they stay: in the queue, in
-/// memory, on disk and on the wire. Whoever applies them restores them.</summary>
-/// <remarks>The shard's thread never compresses, and has fewer bytes to copy and to check.</remarks>
+/// <summary>
+/// Compresses large commands on the proposing thread. They stay compressed in the queue, in memory, on disk and on the
+/// wire, until they are applied.
+/// </summary>
+/// <remarks>The shard's thread never compresses, and has fewer bytes to copy and checksum.</remarks>
 internal sealed class CommandCompressor(bool isWanted)
 {
-    /// <summary>Smaller ones share their page with others anyway.</summary>
+    /// <summary>Smaller commands share a disk page with others anyway.</summary>
     internal const int BytesMin = 4096;
 
-    /// <summary>An eighth must be saved, or the command stays as it is.</summary>
+    /// <summary>A command stays uncompressed unless that saves an eighth.</summary>
     private const int SavedShift = 3;
 
-    /// <summary>All members read compressed commands.</summary>
+    /// <summary>All members can read compressed commands.</summary>
     private bool _isAgreed;
 
-    /// <summary>The shard's thread: what is committed names the formats of all that follows, and never falls.</summary>
+    /// <summary>
+    /// The shard's thread: enables compression once a committed feature level, which never falls, allows it.
+    /// </summary>
     internal void Agreed(Configuration configuration)
     {
         if (isWanted && !_isAgreed && configuration.Members.Length > 0
@@ -33,8 +37,7 @@ internal sealed class CommandCompressor(bool isWanted)
         }
     }
 
-    /// <summary>Any thread. Queues a command, as short as it may be.</summary>
-    /// <returns>False when there is no room.</returns>
+    /// <summary>Any thread: queues a command, compressed if that pays. Returns false if the queue is full.</summary>
     internal bool TryEnqueue(
         ProposalQueue queue,
         ulong correlation,
@@ -53,8 +56,8 @@ internal sealed class CommandCompressor(bool isWanted)
         return isQueued;
     }
 
-    /// <summary>Compresses a command into memory of the shared pool, to be returned there.</summary>
-    /// <returns>Null when it is not worth it.</returns>
+    /// <summary>Compresses a command into an array that the caller must return to the shared pool.</summary>
+    /// <returns>Null if too little would be saved.</returns>
     internal static byte[]? TryPack(ReadOnlySpan<byte> command, out int length)
     {
         int most = command.Length - (command.Length >> SavedShift);
@@ -72,26 +75,27 @@ internal sealed class CommandCompressor(bool isWanted)
     }
 }
 
-/// <summary>Commands of one batch as they were proposed. They stay until the next one begins.</summary>
-/// <remarks>Whoever applies, one at a time.</remarks>
+/// <summary>The decompressed commands of one batch, valid until the next batch. One thread at a time.</summary>
 internal sealed class DecompressedCommands
 {
-    /// <summary>A batch is cut so that no more has to be restored at once, but for its last command.</summary>
+    /// <summary>A batch is split so that it decompresses to at most this, unless a single command is larger.</summary>
     internal const int BytesMax = 1024 * 1024;
 
     private byte[] _bytes = [];
     private int _used;
 
-    /// <summary>A batch begins: nobody looks at the last one any more.</summary>
     internal void Clear() => _used = 0;
 
+    /// <summary>
+    /// <exception cref="InvalidDataException">The command is malformed or fails its checksum.</exception>
+    /// </summary>
     /// <exception cref="InvalidDataException">It is not what was proposed.</exception>
     internal ReadOnlySpan<byte> Restore(ReadOnlySpan<byte> payload)
     {
         PackedHead head = HeadOf(payload);
         if (_bytes.Length - _used < head.Length)
         {
-            // What was handed out before keeps the old memory.
+            // Spans returned earlier keep the old array alive.
             _bytes = new byte[int.Clamp(2 * _bytes.Length, head.Length, BytesMax + Limits.EntryBytesMax)];
             _used = 0;
         }

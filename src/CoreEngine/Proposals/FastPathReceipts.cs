@@ -5,17 +5,19 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>Hands out the answers to plain proposals, which stand in their cells.</summary>
-/// <remarks>The cells of a run are written front to back and nothing else of them is touched: see
-/// <see cref="ProposalCell"/>. The tickets among them cost one barrier together.</remarks>
+/// <summary>Completes fast-path proposals, whose receipts are stored in their <see cref="ProposalCell"/>.</summary>
+/// <remarks>A run's cells are written in order, and all its tickets share one memory barrier.</remarks>
 internal static class FastPathReceipts
 {
-    /// <summary>So many cells are asked for before they are written: hosts that are resumed by several threads propose
-    /// again in an order of their own, and then no two neighbours' cells lie side by side.</summary>
+    /// <summary>
+    /// The prefetch distance. Callers that resume on several threads propose in any order, so the cells of neighbouring
+    /// entries are not adjacent.
+    /// </summary>
     private const int CellsAhead = 8;
 
-    /// <summary>Asks for the cell that is written a while after the one at a place; for the first of a run also for
-    /// those between.</summary>
+    /// <summary>
+    /// Prefetches the cell that is <see cref="CellsAhead"/> ahead; at the start of a run, all up to it.
+    /// </summary>
     internal static void Expect(GroupProposals group, ReadOnlySpan<PendingEntry> run, int place)
     {
         for (int i = place == 0 ? 0 : place + CellsAhead; i < int.Min(place + CellsAhead + 1, run.Length); i++)
@@ -24,8 +26,9 @@ internal static class FastPathReceipts
         }
     }
 
-    /// <summary>Before the first of a run is answered that are no plain ones: asks for what the next ones are answered
-    /// by, one thing after the other, for each tells where the next one lies.</summary>
+    /// <summary>
+    /// Prefetches for upcoming proposals off the fast path, in stages, since each object locates the next.
+    /// </summary>
     internal static void ExpectNoted(GroupProposals group, ReadOnlySpan<PendingEntry> run)
     {
         if (run.Length > CellsAhead)
@@ -36,7 +39,7 @@ internal static class FastPathReceipts
         }
     }
 
-    /// <summary>The cell of a proposal that is answered now.</summary>
+    /// <summary>Marks a proposal as decided, and returns its cell for the caller to fill in.</summary>
     internal static ref ProposalCell Take(GroupProposals group, ulong correlation)
     {
         ref ProposalCell cell = ref group.Slots.CellOf(correlation);
@@ -47,8 +50,8 @@ internal static class FastPathReceipts
         return ref cell;
     }
 
-    /// <summary>The answer stands in the cell: who waits for it is resumed at the end of the turn.</summary>
-    /// <returns>True for a ticket: <see cref="CallAwaited"/> looks whether somebody waits for it.</returns>
+    /// <summary>Delivers the receipt in a cell. A waiting caller resumes at the end of the turn.</summary>
+    /// <returns>True for a ticket, which needs <see cref="CallAwaited"/> afterwards.</returns>
     internal static bool Give(GroupProposals group, ref ProposalCell cell, ulong correlation)
     {
         if (cell.IsSampled)
@@ -64,8 +67,8 @@ internal static class FastPathReceipts
 
         ProposalSource source = group.Slots.PlaceOf(correlation);
 
-        // For the thread that resumes the host: what another core has asked for is nearer than what nobody has touched
-        // since the last time. Without it 16,384 callers got a tenth less.
+        // Prefetch for the thread that resumes the caller: another core's cache is nearer than main memory. Without
+        // this, throughput with 16,384 callers was a tenth lower.
         Prefetch.Object(source, ProposalSource.Bytes);
         if (!cell.IsCancellable || source.TrySettle())
         {
@@ -75,7 +78,7 @@ internal static class FastPathReceipts
         return false;
     }
 
-    /// <summary>Resumes the hosts that wait for one of these tickets.</summary>
+    /// <summary>Resumes the callers that await any of these tickets.</summary>
     internal static void CallAwaited(GroupProposals group, ReadOnlySpan<PendingEntry> answered)
     {
         Interlocked.MemoryBarrier();

@@ -33,17 +33,18 @@ internal sealed class GroupProposals
 
     internal PendingEntries Pending { get; }
 
-    /// <summary>See <see cref="ProposingGroups"/>, which alone sets it.</summary>
+    /// <summary>The group is listed in <see cref="ProposingGroups"/>, which alone sets this.</summary>
     internal bool IsProposing { get; set; }
 
-    /// <summary>Proposals that were handed to another leader and are not decided.</summary>
+    /// <summary>The number of undecided proposals that were forwarded to the leader.</summary>
     internal int Forwarded { get; set; }
 
-    /// <summary>Proposals in this replica's own log that are undecided and no plain ones.</summary>
+    /// <summary>The number of undecided proposals in this replica's log that are not on the fast path.</summary>
     internal int NotedInLog { get; set; }
 
-    /// <summary>A proposal leaves the queue. Null when nobody waits for it any more: a repeat of one that was decided
-    /// meanwhile.</summary>
+    /// <summary>
+    /// Returns a dequeued proposal's source; null for a retry of one that has been decided meanwhile.
+    /// </summary>
     internal ProposalSource? Departs(in Proposal proposal)
     {
         ProposalSource? source = Slots.Find(proposal.Origin.Correlation);
@@ -61,7 +62,7 @@ internal sealed class GroupProposals
         return source;
     }
 
-    /// <summary>Ends a proposal: the host is resumed at the end of the turn.</summary>
+    /// <summary>Completes a proposal if it is still undecided. Its caller resumes at the end of the turn.</summary>
     internal void Decide(ulong correlation, in Receipt receipt, ReadOnlySpan<byte> reply)
     {
         if (Slots.Find(correlation) is { } source)
@@ -70,7 +71,7 @@ internal sealed class GroupProposals
         }
     }
 
-    /// <summary>Ends a proposal whose place is known to be its own still.</summary>
+    /// <summary>Completes a proposal whose slot is known not to have been reused.</summary>
     internal void Decide(ProposalSource source, in Receipt receipt, ReadOnlySpan<byte> reply)
     {
         if (source.Stage is ProposalStage.Free or ProposalStage.Decided)

@@ -7,37 +7,33 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>A proposal of this replica that stands in its own log as leader.</summary>
-/// <param name="Index">Where.</param>
-/// <param name="Term">The entry's.</param>
-/// <param name="Correlation">Names the proposal.</param>
-/// <param name="Deadline">When it is given up: for plain proposals, of which nobody else has a note. Monotonic
-/// nanoseconds; 0 for all others.</param>
+/// <summary>A local proposal that this replica appended to its log as the leader.</summary>
+/// <param name="Deadline">
+/// A fast-path proposal's timeout in monotonic nanoseconds, or -1 once it has completed early. 0 for other proposals,
+/// whose timeouts are tracked elsewhere.
+/// </param>
 internal readonly record struct PendingEntry(ulong Index, ulong Term, ulong Correlation, long Deadline = 0)
 {
     private const long OverMark = -1;
 
-    /// <summary>Decided or not.</summary>
+    /// <summary>The proposal is on the fast path, whether decided or not.</summary>
     internal bool IsPlain => Deadline != 0;
 
-    /// <summary>A plain one that is not decided.</summary>
+    /// <summary>An undecided fast-path proposal.</summary>
     internal bool IsOpen => Deadline > 0;
 
-    /// <summary>A plain one that was given up, or answered before its entry was committed: nobody waits.</summary>
+    /// <summary>A fast-path proposal that timed out or was acknowledged before its commit. No caller waits.</summary>
     internal bool IsOver => Deadline < 0;
 
-    /// <summary>The same, decided.</summary>
     internal PendingEntry ToOver() => this with { Deadline = OverMark };
 }
 
-/// <summary>Which proposals wait for which index, in the order of the log.</summary>
+/// <summary>The proposals that wait for their entries to be applied, in log order.</summary>
 /// <remarks>
-/// A deposed leader's tail may be overwritten while its proposals wait. When it leads again and appends at those
-/// indexes, the waiting ones step aside into a list: their entries may yet be committed by somebody else, or another
-/// term may take their index, and only an applied entry decides which. Bounded by the number of proposals: one that
-/// ended as Unknown gives up its place here when the place is needed.
-/// Plain proposals are known here alone until they are decided: under load it costs more to look at each of them than
-/// all the rest.
+/// A deposed leader's tail may be overwritten while its proposals wait. If it leads again and reuses their indexes,
+/// they move to a side list: another replica may yet commit them, and only the applied entry decides. The size is
+/// bounded by the proposal slots, because timed-out entries are dropped when space is needed. Fast-path proposals are
+/// tracked only here: under load, touching each one's source would cost more than all the rest.
 /// </remarks>
 internal sealed class PendingEntries
 {
@@ -48,20 +44,19 @@ internal sealed class PendingEntries
     private readonly ProposalSlots _slots;
     private readonly UndecidedProposals _undecided;
 
-    /// <summary>Some proposal waits for this replica's medium alone.</summary>
+    /// <summary>Whether some proposal waits only for this replica's fsync.</summary>
     internal bool HasLocal => _local < _tail;
 
     /// <summary>The index that was added last.</summary>
     private ulong _lastIndex;
 
-    /// <summary>Before this place of the ring nothing has a deadline.</summary>
+    /// <summary>No entry before this ring position can still time out.</summary>
     private long _timed;
 
-    /// <summary>Before this place nobody waits for this replica's medium alone.</summary>
+    /// <summary>No entry before this ring position waits only for this replica's fsync.</summary>
     private long _local = long.MaxValue;
 
-    /// <param name="slots">The group's.</param>
-    /// <param name="undecided">The shard's: counts those that have a deadline here.</param>
+    /// <param name="undecided">The shard's list, which counts the undecided fast-path proposals too.</param>
     internal PendingEntries(ProposalSlots slots, UndecidedProposals undecided)
     {
         Invariant.Holds(BitOperations.IsPow2(slots.Capacity));
@@ -71,10 +66,10 @@ internal sealed class PendingEntries
 
     internal int Count => (int)(_tail - _head) + _aside.Count;
 
-    /// <summary>Plain proposals that are not decided.</summary>
+    /// <summary>The number of undecided fast-path proposals.</summary>
     internal int Undecided { get; private set; }
 
-    /// <summary>The oldest one is answered soon, or one is added.</summary>
+    /// <summary>Prefetches the oldest entry.</summary>
     internal void Expect()
     {
         if (_ring.Length > 0)
@@ -83,10 +78,9 @@ internal sealed class PendingEntries
         }
     }
 
-    /// <summary>Adds the newest one.</summary>
     internal void Add(in PendingEntry entry) => Add(entry.Index, entry.Term, entry.Correlation, entry.Deadline);
 
-    /// <summary>The same; nothing stands together before it stands in its place.</summary>
+    /// <summary>Takes the fields separately, so that the entry is built directly in the ring.</summary>
     internal void Add(ulong index, ulong term, ulong correlation, long deadline)
     {
         Note(deadline != 0 ? 1 : 0);
@@ -101,11 +95,13 @@ internal sealed class PendingEntries
         AddSlowly(new PendingEntry(index, term, correlation, deadline));
     }
 
-    /// <summary>What was added last waits for this replica's medium alone.</summary>
+    /// <summary>Marks the entry added last as waiting only for this replica's fsync.</summary>
     internal void ExpectLocal() => _local = long.Min(_local, _tail - 1);
 
-    /// <summary>The next ones of which some wait for this replica's medium alone, up to an index that it has, as far as
-    /// they lie in one piece; to be passed by <see cref="PassLocal"/>.</summary>
+    /// <summary>
+    /// The next contiguous entries up to the durable index, some of which wait only for the local fsync. Call
+    /// <see cref="PassLocal"/> afterwards.
+    /// </summary>
     internal Span<PendingEntry> PeekLocal(ulong durable)
     {
         _local = long.Max(_local, _head);
@@ -120,14 +116,14 @@ internal sealed class PendingEntries
         return piece[..CountUpTo(piece, durable)];
     }
 
-    /// <summary>The first ones of <see cref="PeekLocal"/> were looked at, and some answered.</summary>
+    /// <summary>Skips entries from <see cref="PeekLocal"/>, of which some have been completed.</summary>
     internal void PassLocal(int count, int answered)
     {
         _local += count;
         Note(-answered);
     }
 
-    /// <summary>The ring is full or new, or a place of the log is taken anew.</summary>
+    /// <summary>Handles a full or unallocated ring, and a log index that is being reused.</summary>
     private void AddSlowly(in PendingEntry entry)
     {
         if (_tail - _head == _slots.Capacity || _aside.Count >= _slots.Capacity)
@@ -153,8 +149,10 @@ internal sealed class PendingEntries
         _timed = long.Min(_timed, _tail - 1);
     }
 
-    /// <summary>Those at the head whose index is at or below <paramref name="applied"/>, as far as they lie in one
-    /// piece and nothing stands aside; to be given back by <see cref="Drop"/>.</summary>
+    /// <summary>
+    /// The oldest contiguous entries up to <paramref name="applied"/>; none while the side list is in use. Remove them
+    /// with <see cref="Drop"/>.
+    /// </summary>
     internal ReadOnlySpan<PendingEntry> Peek(ulong applied)
     {
         if (_aside.Count > 0 || _tail == _head)
@@ -167,17 +165,15 @@ internal sealed class PendingEntries
         return piece[..CountUpTo(piece, applied)];
     }
 
-    /// <summary>The first ones of <see cref="Peek"/>, all of them plain, are decided.</summary>
-    /// <param name="count">How many.</param>
-    /// <param name="over">Those among them that were over before.</param>
+    /// <summary>Removes the first entries from <see cref="Peek"/>, all of them decided and on the fast path.</summary>
+    /// <param name="over">How many of them had completed earlier.</param>
     internal void Drop(int count, int over = 0)
     {
         _head += count;
         Note(over - count);
     }
 
-    /// <summary>Gives up one whose deadline has passed. Its entry stays: it may yet be applied, and then finds nobody.
-    /// </summary>
+    /// <summary>Times out one proposal. Its entry stays listed, because it may still be applied.</summary>
     internal bool TryGiveUp(long now, out ulong correlation)
     {
         for (_timed = long.Max(_timed, _head); _timed < _tail; _timed++)
@@ -208,10 +204,7 @@ internal sealed class PendingEntries
         return false;
     }
 
-    /// <summary>
-    /// Takes the next one whose index is at or below <paramref name="applied"/>, in rising order, those set aside
-    /// first.
-    /// </summary>
+    /// <summary>Removes the next entry up to <paramref name="applied"/> in index order, the side list first.</summary>
     internal bool TryTake(ulong applied, out PendingEntry entry)
     {
         if (_aside.Count > 0 && TryTakeAside(applied, out entry))
@@ -231,7 +224,7 @@ internal sealed class PendingEntries
         return true;
     }
 
-    /// <summary>Gives its memory back when nobody waits.</summary>
+    /// <summary>Releases the buffers if no entry is left.</summary>
     internal void Rest()
     {
         if (Count == 0)
@@ -284,8 +277,8 @@ internal sealed class PendingEntries
     private PendingEntry Last => _ring[(int)((_tail - 1) & (_ring.Length - 1))];
 
     /// <summary>
-    /// A proposal that timed out has given its slot to another, while its entry is still not applied; one that was
-    /// proposed again waits for its newest copy, whose place in the log answers as well as the earlier ones' would.
+    /// Drops the entries that no caller needs: those of timed-out proposals, whose slots may have been reused, and all
+    /// but the newest copy of a retried proposal, which yields the same result.
     /// </summary>
     private void DropEnded()
     {

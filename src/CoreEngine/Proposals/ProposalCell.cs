@@ -6,33 +6,35 @@ using CoreEngine.Model.Certificates;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>What a pending proposal's host and its shard tell each other: 128 bytes.</summary>
+/// <summary>The 128 bytes of a proposal slot that the caller and the shard both use.</summary>
 /// <remarks>
-/// With many proposals under way, waiting for memory that another core has written is most of what one costs. So all
-/// of it stands here, and the cells of places that are given out one after the other lie one behind the other: the
-/// processor fetches the next ones while the last ones are in work.
+/// Under load, cache misses on memory written by another core dominate a proposal's cost. So the shared state is all
+/// here, and consecutive slots have adjacent cells, which the processor prefetches. The caller writes a cell before it
+/// queues the proposal; the shard then owns it until it publishes the receipt.
 /// </remarks>
 internal struct ProposalCell
 {
-    /// <summary>Replies up to this length lie in the cell.</summary>
+    /// <summary>Replies up to this length are stored in the cell.</summary>
     internal const int ShortReplyBytes = 16;
 
-    /// <summary>A ticket's receipt is made, and nobody has it.</summary>
+    /// <summary>The ticket's receipt is ready and unclaimed.</summary>
     internal const long ReadyMark = 1L << 32;
 
-    /// <summary>It is on its way to the host that awaits it.</summary>
+    /// <summary>The receipt is claimed for the caller that awaits it.</summary>
     internal const long AwaitedMark = 2L << 32;
 
-    /// <summary>It was taken; or there never was a ticket.</summary>
+    /// <summary>The receipt was taken, or the proposal has no ticket.</summary>
     internal const long TakenMark = 3L << 32;
 
-    /// <summary>The generation, with one of the marks from the moment on from which it holds.</summary>
+    /// <summary>
+    /// The generation in the low 32 bits. The high bits are 0 while a ticket is pending, then a mark.
+    /// </summary>
     internal long Ticket;
 
-    /// <summary>Which use of the place; never 0 while it is in use.</summary>
+    /// <summary>Increases with each use of the slot, and skips 0 when it wraps around.</summary>
     internal uint Generation;
 
-    /// <summary>The generation whose ticket a host waits for; 0: none.</summary>
+    /// <summary>The generation whose ticket a caller awaits; 0 if none.</summary>
     internal uint Awaits;
 
     private byte _stage;
@@ -40,64 +42,66 @@ internal struct ProposalCell
     /// <summary>The receipt is polled by ticket, not awaited.</summary>
     internal bool IsTicket;
 
-    /// <summary>The host may give up waiting.</summary>
+    /// <summary>The caller may cancel its wait, so completion must race with cancellation.</summary>
     internal bool IsCancellable;
 
-    /// <summary>The receipt stands in the <see cref="ProposalSource"/>: only that of a plain commit is made of what
-    /// stands here.</summary>
+    /// <summary>The receipt is in the <see cref="ProposalSource"/>. If false, it is built from this cell.</summary>
     internal bool HasReceipt;
 
-    /// <summary>By what it is to be held when it is answered, then by what it was.</summary>
+    /// <summary>The requested durability until the proposal is decided, then the achieved one.</summary>
     internal Durability Level;
 
-    /// <summary>What that medium survives.</summary>
+    /// <summary>The failures that the stored entry survives. Valid once decided on the fast path.</summary>
     internal MediumClass Medium;
 
-    /// <summary>The host may go on on the shard's thread.</summary>
+    /// <summary>The caller may be resumed on the shard's thread.</summary>
     internal bool IsInline;
 
     /// <summary>The proposal was selected for a span or a latency measurement.</summary>
     internal bool IsSampled;
 
-    /// <summary>Bytes of the machine's reply.</summary>
+    /// <summary>The length of the state machine's reply in bytes, wherever it is stored.</summary>
     internal int ReplyLength;
 
-    /// <summary>Whose place it is, see <see cref="ProposalSlots.Id"/>; of the last one when free.</summary>
+    /// <summary>
+    /// The <see cref="ProposalSlots.Id"/> of the group that uses the slot, or used it last; 0 if none.
+    /// </summary>
     internal int Owner;
 
-    /// <summary>Where the entry stands.</summary>
+    /// <summary>The entry's log index. Like the term and the proof, valid once decided on the fast path.</summary>
     internal ulong Index;
 
-    /// <summary>The entry's own term.</summary>
+    /// <summary>The entry's term, which may be older than the proof's.</summary>
     internal ulong Term;
 
-    /// <summary>The reply, when it is short.</summary>
+    /// <summary>The reply, if it has at most <see cref="ShortReplyBytes"/> bytes.</summary>
     internal ShortReply Reply;
 
-    /// <summary>The entry's hybrid clock.</summary>
+    /// <summary>The entry's HLC timestamp. Set only at quorum durability.</summary>
     internal ulong Stamp;
 
-    /// <summary>Covers the entry; of one that was answered below a quorum it names group and configuration, and proves
-    /// nothing.</summary>
+    /// <summary>Covers the entry. Below quorum durability it only names the group and the configuration.</summary>
     internal CommitCertificate Proof;
 
-    /// <summary>The loop's own note; other threads leave it alone from the moment in which the proposal is queued until
-    /// it is decided. Written behind <see cref="Generation"/>.</summary>
+    /// <summary>
+    /// Only the shard changes it from the enqueue until the decision. Written after <see cref="Generation"/>.
+    /// </summary>
     internal ProposalStage Stage
     {
         readonly get => (ProposalStage)Volatile.Read(in _stage);
         set => Volatile.Write(ref _stage, (byte)value);
     }
 
-    /// <summary>The loop's side: this use of the place is not decided yet.</summary>
-    /// <remarks>A host that was answered may propose again from this place while the loop looks at it. Its generation
-    /// is written before the stage and read behind it: an open stage is that of the generation which is read then, or
-    /// of one before it.</remarks>
+    /// <summary>The shard's side: whether this generation is still undecided.</summary>
+    /// <remarks>
+    /// A resumed caller may be reusing the slot concurrently. It writes the generation before the stage, and this reads
+    /// them in the opposite order, so a new use's stage is never paired with an old generation.
+    /// </remarks>
     internal readonly bool IsOpen(uint generation) =>
         Stage is not (ProposalStage.Free or ProposalStage.Decided) && Generation == generation;
 
-    /// <summary>The host's side, which has claimed it: receipt and reply of a plain command.</summary>
-    /// <returns>False when something of them stands in the <see cref="ProposalSource"/>.</returns>
+    /// <summary>The caller's side, after claiming: reads a fast-path receipt and its reply.</summary>
+    /// <returns>False if either is stored in the <see cref="ProposalSource"/>.</returns>
     internal readonly bool TryRead(Span<byte> reply, out Receipt receipt)
     {
         receipt = default;
@@ -112,13 +116,12 @@ internal struct ProposalCell
         return true;
     }
 
-    /// <summary>The receipt of a plain command.</summary>
+    /// <summary>Builds the receipt of a fast-path proposal.</summary>
     internal readonly Receipt ToReceipt() => Level == Durability.QuorumDurable
         ? new(Proof, Index, Term, Stamp, Medium, ReplyLength)
         : Receipts.Acknowledged(Level, Medium, new LineCoordinate(Proof.Group, Proof.ConfigEpoch, Term, Index));
 
-    /// <summary>The host's side: a new use of the place begins.</summary>
-    /// <returns>Its generation.</returns>
+    /// <summary>The caller's side: starts a new use of the slot, and returns its generation.</summary>
     internal uint Open(bool isTicket)
     {
         uint generation = Generation == uint.MaxValue ? 1 : Generation + 1;
@@ -134,10 +137,10 @@ internal struct ProposalCell
         return generation;
     }
 
-    /// <summary>The loop's side: who polls the ticket finds the answer from now on.</summary>
+    /// <summary>The shard's side: makes the receipt visible to a caller that polls the ticket.</summary>
     internal void Publish() => Volatile.Write(ref Ticket, ReadyMark | Generation);
 
-    /// <summary>Any thread: whoever moves the mark first has the receipt.</summary>
+    /// <summary>Any thread: claims a ready receipt. Exactly one claimant succeeds.</summary>
     internal bool TryClaim(uint generation, long mark)
     {
         long ready = ReadyMark | generation;

@@ -5,10 +5,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>Cells one behind the other, each on two cache lines of its own.</summary>
-/// <remarks>Unsafe: an array that does not move, and of which a part at the front is left out, so that the first cell
-/// begins with a line. Indexes are checked; the memory lives as long as this object, which whoever reaches a cell
-/// holds.</remarks>
+/// <summary>An array of cells, each aligned to its own two cache lines.</summary>
+/// <remarks>
+/// Unsafe: points into a pinned array, at its first aligned byte. Indexes are checked, and the array lives as long as
+/// this object, which every user of a cell holds.
+/// </remarks>
 internal sealed unsafe class ProposalCells
 {
     private const int Alignment = 128;

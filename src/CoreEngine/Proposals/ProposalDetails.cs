@@ -2,27 +2,27 @@ using System;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>What only few proposals need: those of sessions and under keys, those that are handed to another leader,
-/// and all that end otherwise than committed.</summary>
-/// <remarks>Apart from the <see cref="ProposalSource"/>, so that the many others have less memory to go through.
-/// </remarks>
+/// <summary>The state of a proposal off the fast path: one that has a session or key, is forwarded, or fails.</summary>
+/// <remarks>Separate from <see cref="ProposalSource"/>, so that the fast path touches less memory.</remarks>
 internal sealed class ProposalDetails
 {
-    /// <summary>About what one takes.</summary>
+    /// <summary>The approximate size of an instance, for prefetching.</summary>
     internal const int Bytes = 256;
 
     private const int KeptReplyBytesMax = 4096;
 
-    /// <summary>Undecided: the one that is given up before it.</summary>
+    /// <summary>
+    /// The previous proposal in its <see cref="UndecidedProposals"/> list; null if first or unlisted.
+    /// </summary>
     internal ProposalSource? Earlier { get; set; }
 
-    /// <summary>Undecided: the one that is given up after it.</summary>
+    /// <summary>The next proposal in that list; null if last or unlisted.</summary>
     internal ProposalSource? Later { get; set; }
 
-    /// <summary>When the loop gives up on it. Monotonic nanoseconds.</summary>
+    /// <summary>When the proposal times out, or is queued again if it is retrying. Monotonic nanoseconds.</summary>
     internal long Deadline { get; set; }
 
-    /// <summary>Number of the frame in which it was handed to another leader last.</summary>
+    /// <summary>The sequence number of the frame that last forwarded it.</summary>
     internal ulong ForwardedIn { get; set; }
 
     /// <summary>The term in which that frame was sent.</summary>
@@ -31,25 +31,27 @@ internal sealed class ProposalDetails
     /// <summary>Since when this attempt appears to be lost; 0 if it does not. Monotonic nanoseconds.</summary>
     internal long SuspectedSince { get; set; }
 
-    /// <summary>It was handed on and has come back: it keeps the deadline that it had.</summary>
+    /// <summary>The leader sent it back, so it keeps its deadline when it leaves the queue again.</summary>
     internal bool IsReturned { get; set; }
 
-    /// <summary>Where it was appended last; one that is proposed again may stand in the log more than once.</summary>
+    /// <summary>The index of its newest entry. A retried proposal may be in the log more than once.</summary>
     internal ulong LastIndex { get; set; }
 
     /// <summary>The term of that entry.</summary>
     internal ulong LastTerm { get; set; }
 
-    /// <summary>What it takes to propose it again; null for one that is proposed once.</summary>
+    /// <summary>Null unless the proposal may be retried.</summary>
     internal RetryState? Retry { get; set; }
 
-    /// <summary>To be used again.</summary>
+    /// <summary>A cached instance for the slot's later uses.</summary>
     internal RetryState? KeptRetry { get; set; }
 
-    /// <summary>Of all that is no plain commit.</summary>
+    /// <summary>Valid if <see cref="ProposalCell.HasReceipt"/> is set, or the source has been detached.</summary>
     internal Receipt Receipt { get; set; }
 
-    /// <summary>A reply that has no room in the <see cref="ProposalCell"/>.</summary>
+    /// <summary>
+    /// A reply that does not fit the <see cref="ProposalCell"/>. The array may be longer than the reply.
+    /// </summary>
     internal byte[] LongReply { get; private set; } = [];
 
     internal void KeepReply(ReadOnlySpan<byte> reply)

@@ -9,11 +9,13 @@ using CoreEngine.Threading;
 namespace CoreEngine.Proposals;
 
 /// <summary>
-/// A group's proposals on their way from host threads to the shard: rings that follow one another, each larger
-/// than the one before, so that a group which proposes little holds little memory, and one that rests holds none.
+/// Carries a group's proposals from the callers' threads to the shard, in a chain of growing rings. A group that
+/// proposes little holds little memory, and a quiescent one holds none.
 /// </summary>
-/// <remarks>To put in, and <see cref="Bytes"/>, may be called from any thread, the rest belongs to the shard's. In
-/// steady state there is one ring, and nothing locks.</remarks>
+/// <remarks>
+/// Any thread may enqueue and read <see cref="Bytes"/>; the rest is for the shard's thread. In steady state there is
+/// one ring, and nothing locks.
+/// </remarks>
 internal sealed class ProposalQueue(int capacity, RingMemory memory)
 {
     private const int FirstBytes = ProposalRing.BytesMin;
@@ -24,18 +26,16 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
 
     private readonly Lock _gate = new();
 
-    /// <summary>Where proposals are put; null while the queue rests.</summary>
+    /// <summary>The ring that callers write to; null while the queue holds no memory.</summary>
     private ProposalRing? _writing;
 
-    /// <summary>Where they are taken from: the same, or one of those before it.</summary>
+    /// <summary>The ring that the shard reads: the same one or a predecessor.</summary>
     private ProposalRing? _reading;
 
     /// <summary>Largest command that fits.</summary>
     internal int PayloadBytesMax => ProposalRing.PayloadBytesMax(capacity);
 
-    /// <summary>
-    /// Bytes claimed and not yet consumed. A hint for other threads, exact for the reader when nobody writes.
-    /// </summary>
+    /// <summary>Bytes claimed and not yet consumed. Exact only for the reader, while no thread writes.</summary>
     internal long Bytes
     {
         get
@@ -50,7 +50,6 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
         }
     }
 
-    /// <summary>Bytes of memory held.</summary>
     internal long HeldBytes
     {
         get
@@ -65,14 +64,14 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
         }
     }
 
-    /// <summary>The reader's thread: it looks at the queue soon.</summary>
+    /// <summary>The reader's thread: prefetches the ring.</summary>
     internal void Expect() => Prefetch.Object(_reading, RingObjectBytes);
 
-    /// <summary>Any thread. False when there is no room.</summary>
+    /// <summary>Any thread. Returns false if the queue is full.</summary>
     internal bool TryEnqueue(ulong correlation, ReadOnlySpan<byte> payload) =>
         TryEnqueue(correlation, default, payload);
 
-    /// <summary>Any thread. False when there is no room.</summary>
+    /// <summary>Any thread. Returns false if the queue is full.</summary>
     internal bool TryEnqueue(
         ulong correlation,
         in EntryIdentity identity,
@@ -106,10 +105,8 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
         }
     }
 
-    /// <summary>
-    /// The reader's thread: the proposals at the head, as far as they are published and lie in one piece.
-    /// </summary>
-    /// <param name="bytesMax">Stops before exceeding this, but gives at least one proposal.</param>
+    /// <summary>The reader's thread: the contiguous published proposals at the head.</summary>
+    /// <param name="bytesMax">A limit that only the first proposal may exceed.</param>
     internal Span<byte> Peek(int bytesMax)
     {
         for (ProposalRing? ring = _reading; ring is not null; ring = ring.Next)
@@ -127,10 +124,10 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
         return default;
     }
 
-    /// <summary>The reader's thread: gives back the first bytes of what <see cref="Peek"/> returned.</summary>
+    /// <summary>The reader's thread: frees the first bytes of what <see cref="Peek"/> returned.</summary>
     internal void Consume(int bytes) => _reading!.Consume(bytes);
 
-    /// <summary>The reader's thread: an empty queue gives its memory back, until the next proposal comes.</summary>
+    /// <summary>The reader's thread: releases an empty queue's memory until the next proposal.</summary>
     internal void Rest()
     {
         lock (_gate)
@@ -147,7 +144,7 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
         }
     }
 
-    /// <summary>Puts another ring behind one that is closed or too small, unless somebody has done so.</summary>
+    /// <summary>Adds a successor to a ring that is closed or too small, unless another thread already has.</summary>
     private void Follow(ProposalRing? ring, int payloadBytes)
     {
         lock (_gate)

@@ -10,7 +10,7 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>What else the queue is told of a proposal.</summary>
+/// <summary>Flags of a queued proposal.</summary>
 [Flags]
 internal enum QueueMarks : byte
 {
@@ -19,36 +19,28 @@ internal enum QueueMarks : byte
     /// <summary>The command is compressed.</summary>
     Packed = 1,
 
-    /// <summary>The shard has a note of its own of it, and looks there when it leaves the queue.</summary>
+    /// <summary>The shard already tracks the proposal, so it must not take the fast path.</summary>
     Noted = 2,
 }
 
-/// <summary>What became of an attempt to put a proposal into a ring.</summary>
+/// <summary>The result of an enqueue.</summary>
 internal enum RingResult : byte
 {
     Queued,
 
-    /// <summary>No room now.</summary>
     Full,
 
-    /// <summary>The ring takes nothing any more: another one stands in its place.</summary>
+    /// <summary>The ring accepts nothing more; use the queue's current ring.</summary>
     Closed,
 }
 
-/// <summary>
-/// Host threads put commands in, the shard's thread takes them out in batches: a bounded ring of bytes, many writers,
-/// one reader. Once closed it is drained and never opened again.
-/// </summary>
+/// <summary>A bounded multi-producer, single-consumer ring of proposals. Once closed it never reopens.</summary>
 /// <remarks>
-/// A proposal lies in one piece, in <see cref="ProposalReader"/>'s layout, so that the reader hands a span of the
-/// ring straight to the core.
-/// A writer claims its place by moving the tail, fills it, and publishes it by the word at
-/// <see cref="ProposalReader.StateOffset"/>;
-/// what was read is
-/// cleared before the head moves, so an unpublished place always reads zero. (The claim-then-publish scheme is that
-/// of Aeron's
-/// many-to-one ring buffer.) Unsafe: words are addressed within the ring's own array, at offsets masked to its length
-/// and aligned to 8.
+/// Each proposal is contiguous and in <see cref="ProposalReader"/>'s layout, so the shard passes a span of the ring
+/// straight to the core. As in Aeron's many-to-one ring buffer, a writer claims space by moving the tail, fills it, and
+/// publishes it with the word at <see cref="ProposalReader.StateOffset"/>. The reader clears bytes before it moves the
+/// head, so unpublished space reads as zero.
+/// Unsafe: words are addressed within the ring's array, at masked and aligned offsets.
 /// </remarks>
 internal sealed class ProposalRing
 {
@@ -56,7 +48,7 @@ internal sealed class ProposalRing
 
     private const int Padding = -1;
 
-    /// <summary>The tail's sign: closed.</summary>
+    /// <summary>The tail's sign bit marks the ring as closed.</summary>
     private const long Closed = long.MinValue;
 
     private readonly byte[] _ring;
@@ -64,8 +56,7 @@ internal sealed class ProposalRing
     private PaddedLong _tail;
     private PaddedLong _head;
 
-    /// <param name="ring">All zero, its length a power of two; the ring's alone until it is closed and drained, and
-    /// all zero again then.</param>
+    /// <param name="ring">Zeroed, with a power-of-two length. It is zeroed again once the ring is drained.</param>
     internal ProposalRing(byte[] ring)
     {
         Invariant.Holds(BitOperations.IsPow2(ring.Length));
@@ -74,25 +65,21 @@ internal sealed class ProposalRing
         _mask = ring.Length - 1;
     }
 
-    /// <summary>The memory.</summary>
     internal byte[] Memory => _ring;
 
-    /// <summary>The ring that took this one's place; set before this one is closed.</summary>
+    /// <summary>The successor ring. Set before this one is closed.</summary>
     internal ProposalRing? Next { get; set; }
 
-    /// <summary>Largest command that fits into a ring of so many bytes: half, so that padding can never make it
-    /// impossible.</summary>
+    /// <summary>The largest command for a ring size: half of it, so that padding cannot keep the command out.</summary>
     internal static int PayloadBytesMax(int ringBytes) => (ringBytes / 2) - ProposalReader.HeaderBytes;
 
-    /// <summary>
-    /// Bytes claimed and not yet consumed. A hint for other threads, exact for the reader when nobody writes.
-    /// </summary>
+    /// <summary>Bytes claimed and not yet consumed. Exact only for the reader, while no thread writes.</summary>
     internal long Bytes => (Volatile.Read(ref _tail.Value) & ~Closed) - Volatile.Read(ref _head.Value);
 
-    /// <summary>Closed, and everything that was put in was taken out: no writer is in it any more.</summary>
+    /// <summary>The ring is closed and fully consumed, so no writer is still using it.</summary>
     internal bool IsDrained => Volatile.Read(ref _tail.Value) == (_head.Value | Closed);
 
-    /// <summary>Any thread: nothing more is taken; what was claimed before is still filled in.</summary>
+    /// <summary>Any thread: refuses new claims. Writers still fill in the space that they have claimed.</summary>
     internal void Close() => Interlocked.Or(ref _tail.Value, Closed);
 
     /// <summary>The reader's thread: closes the ring if it is empty.</summary>
@@ -153,10 +140,8 @@ internal sealed class ProposalRing
         return RingResult.Queued;
     }
 
-    /// <summary>
-    /// The reader's thread: the proposals at the head, as far as they are published and lie in one piece.
-    /// </summary>
-    /// <param name="bytesMax">Stops before exceeding this, but gives at least one proposal.</param>
+    /// <summary>The reader's thread: the contiguous published proposals at the head.</summary>
+    /// <param name="bytesMax">A limit that only the first proposal may exceed.</param>
     internal Span<byte> Peek(int bytesMax)
     {
         long head = _head.Value;
@@ -184,7 +169,7 @@ internal sealed class ProposalRing
         return _ring.AsSpan(start, PublishedFrom(start, limit, bytesMax));
     }
 
-    /// <summary>The reader's thread: gives back the first bytes of what <see cref="Peek"/> returned.</summary>
+    /// <summary>The reader's thread: frees the first bytes of what <see cref="Peek"/> returned.</summary>
     internal void Consume(int bytes)
     {
         long head = _head.Value;

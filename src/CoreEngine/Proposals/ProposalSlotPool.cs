@@ -5,15 +5,11 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>
-/// The places for pending proposals of all groups of a shard: bounded, made on first use, then used again without
-/// allocation.
-/// </summary>
+/// <summary>The proposal slots of all groups of a shard: bounded, created on demand and reused. Thread-safe.</summary>
 /// <remarks>
-/// Free places are bits, and the lowest one is given out: few proposals share few places that stay in the caches, and
-/// many lie one behind the other, so that the processor fetches the next ones while the last ones are in work. (A stack
-/// hands them out in the order in which they came back; once that was mixed, every proposal waited for memory, and the
-/// same load cost up to twice the processor time.) Any thread.
+/// Free slots form a bitmap, and the lowest is rented. So a light load stays in the cache, and a heavy one uses
+/// adjacent slots, which the processor prefetches. With a stack, the order became random, every proposal missed the
+/// cache, and the same load took up to twice the processor time.
 /// </remarks>
 internal sealed class ProposalSlotPool(uint firstGeneration = 0)
 {
@@ -25,17 +21,17 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
     private const int ChunkLength = 1024;
     private const int ChunkWords = ChunkLength / WordPlaces;
 
-    /// <summary>Places of one shard: as many as thirty-two groups may have at their most.</summary>
+    /// <summary>A shard has enough slots for 32 groups at their limit.</summary>
     private const int ChunksMax = 32 * Limits.ProposalsMax / ChunkLength;
 
     private readonly ProposalSource?[]?[] _chunks = new ProposalSource?[ChunksMax][];
     private readonly ProposalCells?[] _cells = new ProposalCells?[ChunksMax];
 
-    /// <summary>By chunk: a bit for each place, set while it is free.</summary>
+    /// <summary>Per chunk, one bit for each slot, set while it is free.</summary>
     private readonly ulong[]?[] _free = new ulong[ChunksMax][];
     private readonly Lock _making = new();
 
-    /// <summary>The word where the lowest free place probably is: below it there are few, if any.</summary>
+    /// <summary>A hint: the bitmap word that probably has the lowest free slot.</summary>
     private PaddedLong _lowest;
     private int _words;
     private int _owners;
@@ -45,7 +41,7 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
     /// <summary>1 if a proposal has completed without a waiter since the last urgent sweep.</summary>
     private PaddedLong _uncollected;
 
-    /// <summary>The place with this number; null when there is none.</summary>
+    /// <summary>A slot's source; null if the slot does not exist.</summary>
     internal ProposalSource? At(int slot)
     {
         if (slot is < 0 or >= ChunksMax * ChunkLength)
@@ -57,16 +53,15 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
         return chunk is null ? null : Volatile.Read(ref chunk[slot % ChunkLength]);
     }
 
-    /// <summary>What stands in a place that is in use.</summary>
     internal ref ProposalCell CellOf(int slot) => ref _cells[slot / ChunkLength]![slot % ChunkLength];
 
-    /// <summary>Whether there is such a place.</summary>
+    /// <summary>Whether the slot exists.</summary>
     internal bool Has(int slot) => unchecked((uint)slot) < (uint)(Volatile.Read(ref _words) * WordPlaces);
 
-    /// <summary>A number for somebody to whom places belong; never 0.</summary>
+    /// <summary>Returns a new owner ID, which is never 0.</summary>
     internal int NewOwner() => Interlocked.Increment(ref _owners);
 
-    /// <summary>The number of a place; negative when all are in use.</summary>
+    /// <summary>Returns a free slot; negative if all are in use.</summary>
     internal int Rent()
     {
         int lowest = (int)Volatile.Read(ref _lowest.Value);
@@ -169,7 +164,7 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
 
     private ref ulong Free(int word) => ref _free[word / ChunkWords]![word % ChunkWords];
 
-    /// <summary>The lowest free place of some words; negative when there is none.</summary>
+    /// <summary>Rents the lowest free slot in a range of bitmap words; negative if there is none.</summary>
     private int Rent(int first, int end)
     {
         for (int word = first; word < end; word++)
@@ -196,7 +191,7 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
         return -1;
     }
 
-    /// <summary>Makes as many places as a word has bits, side by side, and gives out the first.</summary>
+    /// <summary>Creates the slots of one more bitmap word, and rents the first.</summary>
     private int Make()
     {
         lock (_making)

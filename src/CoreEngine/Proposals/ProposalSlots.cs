@@ -6,37 +6,34 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>One group's share of its shard's places for pending proposals: counted and bounded.</summary>
-/// <remarks>Any thread, but for <see cref="Find"/> and what names a correlation, which is the shard's.</remarks>
+/// <summary>One group's bounded share of its shard's proposal slots.</summary>
+/// <remarks>Thread-safe, except that members that take a correlation are for the shard's thread.</remarks>
 internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool places, int capacity) : ISlotOwner
 {
     private PaddedLong _inUse;
 
-    /// <summary>Tickets that hosts wait for. Created by the first wait, to keep idle groups small.</summary>
+    /// <summary>The number of tickets being awaited. Created by the first wait, to keep idle groups small.</summary>
     private StrongBox<PaddedLong>? _awaited;
 
     /// <summary>Null until a caller has had to wait for space.</summary>
     internal CapacityWaiters? Waiters;
 
-    /// <summary>Whose places these are.</summary>
     internal GroupProposals Group => group;
 
-    /// <summary>Tells the groups of a shard apart, in the cells of their places.</summary>
+    /// <summary>Identifies this group in <see cref="ProposalCell.Owner"/>.</summary>
     internal int Id { get; } = places.NewOwner();
 
-    /// <summary>Most places at a time.</summary>
     internal int Capacity => capacity;
 
-    /// <summary>Places in use now: pending, or decided and neither taken nor reclaimed. One that
-    /// another thread keeps for its next proposal counts too.</summary>
+    /// <summary>The slots that are pending, hold an uncollected receipt, or are cached by another thread.</summary>
     internal int InUse => (int)Volatile.Read(ref _inUse.Value) - (ThreadSlotCache.IsOf(this) ? 1 : 0);
 
-    /// <summary>Some host waits for a ticket.</summary>
+    /// <summary>Whether a caller awaits some ticket.</summary>
     internal bool HasAwaited => Volatile.Read(ref _awaited) is { } count && Volatile.Read(ref count.Value.Value) != 0;
 
     private ref long Awaited => ref LazyInitializer.EnsureInitialized(ref _awaited, static () => new()).Value.Value;
 
-    /// <summary>The place with this number, if it is this group's now.</summary>
+    /// <summary>A slot's source, if this group owns the slot.</summary>
     internal ProposalSource? At(int slot) => Has(slot) ? places.At(slot) : null;
 
     /// <summary>The pending proposal with this correlation; null once it is decided.</summary>
@@ -46,32 +43,30 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
         return Has(slot) && places.CellOf(slot).IsOpen((uint)(correlation >> 32)) ? places.At(slot) : null;
     }
 
-    /// <summary>The cell of a proposal that this replica's own queue has brought; its generation may be another one's
-    /// by now.</summary>
+    /// <summary>The cell of a proposal from this replica's own queue. The slot may have been reused since.</summary>
     internal ref ProposalCell CellOf(ulong correlation) => ref places.CellOf(unchecked((int)correlation));
 
-    /// <summary>The place of such a proposal.</summary>
+    /// <summary>The source of such a proposal.</summary>
     internal ProposalSource PlaceOf(ulong correlation) => places.At(unchecked((int)correlation))!;
 
-    /// <summary>A host begins to wait for a ticket. A full barrier.</summary>
+    /// <summary>A caller starts to await a ticket. A full barrier.</summary>
     internal void AwaitBegins() => Interlocked.Increment(ref Awaited);
 
-    /// <summary>Whoever has the receipt calls it once.</summary>
+    /// <summary>Called once per wait, by the thread that claims the receipt.</summary>
     internal void AwaitEnded() => Interlocked.Decrement(ref Awaited);
 
-    /// <summary>A place for a proposal that is awaited; null when all are in use.</summary>
+    /// <summary>Rents a slot for an awaited proposal; null if all are in use.</summary>
     internal ProposalSource? Rent() => RentSlot() is var slot and >= 0 ? places.At(slot) : null;
 
-    /// <summary>A place for a ticket, of which only the cell is touched.</summary>
-    /// <returns>The ticket; with generation 0 when all places are in use.</returns>
+    /// <summary>Rents a slot for a ticket. Its generation is 0 if all slots are in use.</summary>
     internal ProposalTicket RentTicket()
     {
         int slot = RentSlot();
         return slot < 0 ? default : new ProposalTicket(slot, places.CellOf(slot).Open(isTicket: true));
     }
 
-    /// <summary>The host's side: takes a ticket's receipt, once.</summary>
-    /// <returns>False while there is none, and for a ticket that was taken or is waited for.</returns>
+    /// <summary>The caller's side: takes a ticket's receipt, at most once.</summary>
+    /// <returns>False if the receipt is not ready, was already taken, or is being awaited.</returns>
     internal bool TryTake(in ProposalTicket ticket, Span<byte> reply, out Receipt receipt)
     {
         receipt = default;
@@ -98,7 +93,7 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
         return true;
     }
 
-    /// <summary>The place is free.</summary>
+    /// <summary>Frees a slot, into this thread's cache if possible.</summary>
     internal void Return(int slot)
     {
         Invariant.Holds(places.CellOf(slot).Owner == Id);
@@ -108,7 +103,7 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
         }
     }
 
-    /// <summary>A place that a thread has kept is free for all.</summary>
+    /// <summary>Returns a slot to the shared pool.</summary>
     public void Release(int slot)
     {
         places.Return(slot);

@@ -9,96 +9,99 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>One pending proposal: the host awaits it, the loop completes it, then it is used again.</summary>
+/// <summary>The reusable awaitable of a proposal slot: the caller awaits it and the shard completes it.</summary>
 /// <remarks>
-/// What both sides read is in the slot's <see cref="ProposalCell"/>. Normally the caller frees the slot by collecting
-/// the receipt. If it cancels or does not collect, this object is detached: it keeps the outcome for a late await, and
-/// a new one takes over the slot. <c>_settled</c> arbitrates between the loop and cancellation, <c>_claim</c> between
-/// the caller and a sweep, and the cell's ticket between those who take a ticket.
+/// The state that both sides use is in the slot's <see cref="ProposalCell"/>. Normally the caller frees the slot by
+/// collecting the receipt. If it cancels or does not collect, this object is detached: it keeps the outcome for a late
+/// await, and a new one takes over the slot. <c>_settled</c> arbitrates between the shard and cancellation,
+/// <c>_claim</c> between the caller and a sweep, and the cell's ticket between those who take a ticket.
 /// </remarks>
-/// <param name="slot">Number of the place.</param>
-/// <param name="cells">Holds the place's cell.</param>
-/// <param name="cellPlace">Where.</param>
+/// <param name="cellPlace">The index of the slot's cell in <paramref name="cells"/>.</param>
 internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlace)
     : IValueTaskSource<Receipt>, IResumable
 {
-    /// <summary>Bytes of one, all of which a host touches when it is resumed.</summary>
+    /// <summary>The size of an instance, all of which is touched when its caller resumes.</summary>
     internal const int Bytes = Prefetch.SourceBytes;
 
     private const int ByLoop = 1;
     private const int ByCancellation = 2;
 
-    /// <summary>Only who waits and who is told: the receipt stands once, beside it.</summary>
+    /// <summary>Only signals completion. The receipt is not copied into it.</summary>
     private ManualResetValueTaskSourceCore<bool> _core;
+
+    /// <summary>The caller's buffer, which receives the reply when the receipt is collected.</summary>
     private Memory<byte> _callerReply;
+
+    /// <summary>In use only while <see cref="ProposalCell.IsCancellable"/> is set.</summary>
     private CancellationTokenRegistration _registration;
 
-    /// <summary>What only few proposals need; kept with the place once it was made.</summary>
+    /// <summary>Created on first use, then kept for the slot's later uses.</summary>
     private ProposalDetails? _note;
 
-    /// <summary>What the continuation goes on with: mostly the host's async method.</summary>
+    /// <summary>The continuation's state, usually the caller's async method; null until it awaits.</summary>
     private object? _waiter;
+
+    /// <summary>0 until the shard or a cancellation wins the race to complete a cancellable proposal.</summary>
     private int _settled;
 
-    /// <summary>A struct field would be padded, and the object would outgrow <see cref="Bytes"/>.</summary>
+    /// <summary>
+    /// The state of a <see cref="ReceiptClaim"/>. A struct field would be padded beyond <see cref="Bytes"/>.
+    /// </summary>
     private int _claim;
 
     private ReceiptClaim Claim => new(ref _claim);
 
+    /// <summary>The slot's index in the shard's pool.</summary>
     internal int Slot { get; } = slot;
 
-    /// <summary>What host and loop tell each other.</summary>
     internal ref ProposalCell Cell => ref cells[cellPlace];
 
-    /// <summary>The group whose proposal it is; of the last one when free.</summary>
+    /// <summary>The group that uses the slot, or used it last. Never null while the slot is rented.</summary>
     internal ProposalSlots? Owner { get; set; }
 
-    /// <summary>The loop's notes of one that it cannot just answer in the order of the log, and its answer when that
-    /// is no plain commit.</summary>
+    /// <summary>The tracking state and receipt of a proposal that is not on the fast path.</summary>
     internal ProposalDetails Note => _note ??= new ProposalDetails();
 
-    /// <summary>Which use of the place; rises by one at each rent, and is never 0.</summary>
     internal uint Generation => Cell.Generation;
 
-    /// <summary>The loop's own note; other threads leave it alone once the proposal is queued.</summary>
+    /// <inheritdoc cref="ProposalCell.Stage"/>
     internal ProposalStage Stage
     {
         get => Cell.Stage;
         set => Cell.Stage = value;
     }
 
-    /// <summary>What it takes to propose it again; the loop's, once the proposal is queued. Null for one that is
-    /// proposed once.</summary>
+    /// <summary>Null unless the proposal may be retried. Owned by the shard once the proposal is queued.</summary>
     internal RetryState? Retry => _note?.Retry;
 
-    /// <summary>The number by which queue, log and peers know this use of the place.</summary>
+    /// <summary>Identifies this use of the slot in the queue, in the log and to peers.</summary>
     internal ulong Correlation => ((ulong)Cell.Generation << 32) | (uint)Slot;
 
-    /// <summary>The host no longer waits.</summary>
+    /// <summary>The caller has cancelled its wait.</summary>
     internal bool IsAbandoned => Volatile.Read(ref _settled) == ByCancellation;
 
-    /// <summary>The host's side: a new use of the place begins.</summary>
+    /// <summary>The caller's side: starts a new use of the slot.</summary>
     internal void Rent(Memory<byte> callerReply, bool isTicket)
     {
         _callerReply = callerReply;
         _ = Cell.Open(isTicket);
     }
 
-    /// <summary>The host's side, before the proposal is queued: it may be proposed more than once.</summary>
+    /// <summary>The caller's side, before the enqueue: keeps a copy of the command for retries.</summary>
     internal void KeepForRetry(Session? owner, in EntryIdentity identity, ReadOnlySpan<byte> command)
     {
         Note.Retry = Note.KeptRetry ??= new RetryState();
         Note.Retry.Keep(owner, identity, command);
     }
 
-    /// <summary>The host's side: what <c>ProposeAsync</c> returns, once.</summary>
+    /// <summary>The caller's side: the task to await, once.</summary>
     internal ValueTask<Receipt> Answer => new(this, _core.Version);
 
     /// <inheritdoc cref="Answer"/>
     [MethodImpl(MethodImplOptions.NoInlining)]
     internal void GetAnswer(out ValueTask<Receipt> answer) => answer = Answer;
 
-    /// <summary>The host's side, before the proposal is queued: it will wait for the answer.</summary>
+    /// <summary>The caller's side, before the enqueue: registers for cancellation.</summary>
     internal void Await(CancellationToken cancellationToken)
     {
         if (!cancellationToken.CanBeCanceled)
@@ -111,7 +114,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
             static (source, token) => ((ProposalSource)source!).Cancel(token), this);
     }
 
-    /// <summary>The host's side, before the proposal was queued: the queue was full after all.</summary>
+    /// <summary>The caller's side: frees the slot of a proposal that could not be queued.</summary>
     internal void Withdraw()
     {
         EndRegistration();
@@ -119,8 +122,8 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     }
 
     /// <summary>
-    /// The loop's side: decides. False when a cancellation came first, or for a ticket that nobody waits for: then
-    /// nobody needs to be resumed.
+    /// The shard's side: stores the outcome. Returns false if no caller needs to be resumed, because it has cancelled
+    /// or is not awaiting its ticket.
     /// </summary>
     internal bool Decide(in Receipt receipt, ReadOnlySpan<byte> reply)
     {
@@ -143,7 +146,9 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         return IsAwaited(generation);
     }
 
-    /// <summary>The loop's side, once the answer is made: false when a cancellation came first.</summary>
+    /// <summary>
+    /// The shard's side, after storing the outcome. If a cancellation won, frees the slot and returns false.
+    /// </summary>
     internal bool TrySettle()
     {
         if (Interlocked.CompareExchange(ref _settled, ByLoop, 0) == 0)
@@ -155,8 +160,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         return false;
     }
 
-    /// <summary>The loop's side, behind a barrier after a ticket's answer was published: true when its host waits, and
-    /// is to be resumed.</summary>
+    /// <summary>After a ticket's receipt is published and a barrier: claims it for a waiting caller, if any.</summary>
     internal bool IsAwaited(uint generation)
     {
         ref ProposalCell cell = ref Cell;
@@ -169,7 +173,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         return true;
     }
 
-    /// <summary>The loop's side, before it decides: a reply of any length.</summary>
+    /// <summary>The shard's side, before the decision: stores a reply of any length.</summary>
     internal void KeepReply(ReadOnlySpan<byte> reply)
     {
         ref ProposalCell cell = ref Cell;
@@ -183,10 +187,9 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         Note.KeepReply(reply);
     }
 
-    /// <summary>The loop's side: it is decided soon, and no plain one.</summary>
+    /// <summary>The shard's side: prefetches the details.</summary>
     internal void ExpectNote() => Prefetch.Object(_note, ProposalDetails.Bytes);
 
-    /// <summary>A worker's side.</summary>
     public void Expect()
     {
         Prefetch.Place(ref Cell);
@@ -194,7 +197,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         Prefetch.Target(_callerReply);
     }
 
-    /// <summary>A worker's side: resumes the host, after <see cref="Decide"/> said so.</summary>
+    /// <summary>Resumes the caller, usually on a worker, once the shard has decided the proposal.</summary>
     public void Resume()
     {
         ProposalSlots? unawaited = _waiter is null ? Owner : null;
@@ -234,11 +237,14 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         Claim.EndDetach();
     }
 
-    /// <summary>The host's side: from now on it waits for a ticket's receipt, and will have it with <see
-    /// cref="Answer"/>.</summary>
-    /// <remarks>The host says that it waits, then looks for the answer; the loop gives the answer, then looks who
-    /// waits: one of them sees the other.</remarks>
-    /// <returns>False when the receipt is made, or was taken, or is waited for.</returns>
+    /// <summary>
+    /// The caller's side: starts to await a ticket, whose receipt <see cref="Answer"/> then delivers.
+    /// </summary>
+    /// <remarks>
+    /// The caller announces its wait and then checks for the receipt, while the shard publishes the receipt and then
+    /// checks for a waiter. So at least one sees the other.
+    /// </remarks>
+    /// <returns>False if the receipt is already ready, taken or awaited.</returns>
     internal bool TryAwait(uint generation, Memory<byte> callerReply)
     {
         ref ProposalCell cell = ref Cell;
@@ -267,7 +273,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
             return true;
         }
 
-        // Somebody else has taken it at the same moment.
+        // Another thread took the receipt concurrently.
         Owner!.AwaitEnded();
         return false;
     }
@@ -285,7 +291,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
             AwaitMisuse.ThrowPending();
         }
 
-        // Throws if cancelled. The loop frees the slot in that case.
+        // Throws if cancelled. The shard frees the slot in that case.
         _ = _core.GetResult(token);
         if (!Claim.TryTake(out bool isDetached))
         {
@@ -327,7 +333,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         _core.OnCompleted(continuation, state, token, flags);
     }
 
-    /// <summary>The host's side, which has claimed it: hands out receipt and reply, wherever they stand.</summary>
+    /// <summary>After claiming: copies out the receipt and the reply, wherever they are stored.</summary>
     internal void Take(Span<byte> reply, out Receipt receipt)
     {
         ref ProposalCell cell = ref Cell;
@@ -356,7 +362,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     {
         if (Interlocked.CompareExchange(ref _settled, ByCancellation, 0) == 0)
         {
-            // The host must not go on inside the call that cancels.
+            // The caller's continuation must not run inside the call that cancels.
             _core.RunContinuationsAsynchronously = true;
             _core.SetException(new OperationCanceledException(
                 "the wait was cancelled; the proposal was not withdrawn and may still commit", token));
@@ -388,23 +394,23 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     }
 }
 
-/// <summary>Where a proposal is, as the loop sees it.</summary>
+/// <summary>A proposal's progress, as the shard sees it.</summary>
 internal enum ProposalStage : byte
 {
     Free = 0,
 
-    /// <summary>In the queue; it has left no trace elsewhere.</summary>
+    /// <summary>In the queue. A fast-path proposal keeps this stage in the log too, until it is decided.</summary>
     Queued,
 
-    /// <summary>In the leader's log, here.</summary>
+    /// <summary>Appended to this replica's log while it led.</summary>
     InLog,
 
-    /// <summary>On its way to, or in the log of, another leader.</summary>
+    /// <summary>Sent to the leader, which may have appended it.</summary>
     Forwarded,
 
-    /// <summary>Of a session, and not decided: waits to be queued again.</summary>
+    /// <summary>An undecided session proposal that waits to be queued again.</summary>
     Retrying,
 
-    /// <summary>The receipt is made.</summary>
+    /// <summary>The receipt is ready.</summary>
     Decided,
 }

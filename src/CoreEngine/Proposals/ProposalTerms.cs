@@ -2,13 +2,14 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>How a proposal is made, beside its command.</summary>
-/// <param name="Identity">Session, key or control; default for a plain command.</param>
-/// <param name="IsRetried">Proposed again until the log has decided it.</param>
-/// <param name="Owner">The session that is told the end.</param>
-/// <param name="Level">When it is acknowledged; null at the group's own level. Whatever has an identity waits for its
-/// commit.</param>
-/// <param name="Resumption">Where its host goes on.</param>
+/// <summary>The options of one proposal.</summary>
+/// <param name="Identity">The session, key or session control; default for none.</param>
+/// <param name="IsRetried">The proposal is retried until the log decides it.</param>
+/// <param name="Owner">The session that is notified of the outcome.</param>
+/// <param name="Level">
+/// Null for the group's durability. A proposal with an identity always waits for its commit.
+/// </param>
+/// <param name="Resumption">The thread on which the caller resumes.</param>
 internal readonly record struct ProposalTerms(
     EntryIdentity Identity,
     bool IsRetried = false,

@@ -14,26 +14,25 @@ internal sealed class ProposalTracker(ShardContext shard)
     /// <summary>Some proposal can time out or is waiting for a retry.</summary>
     internal bool HasTimeouts => Undecided.Count + Undecided.InLog + Retrying.Count > 0;
 
-    /// <summary>Proposals that left their queue and are not decided, in all groups, but for the plain ones in the log.
-    /// </summary>
+    /// <summary>The dequeued, undecided proposals of all groups, except those on the fast path.</summary>
     internal UndecidedProposals Undecided { get; } = new();
 
     /// <summary>Proposals of all kinds that are in this replica's log and wait for a quorum.</summary>
     internal long InLog => Undecided.InLog + Undecided.NotedInLog;
 
-    /// <summary>The groups whose plain proposals stand in the log.</summary>
+    /// <summary>The groups that may have fast-path proposals in the log.</summary>
     internal ProposingGroups Proposing { get; } = new();
 
-    /// <summary>Proposals of sessions that wait to be queued again.</summary>
+    /// <summary>Session proposals that wait to be queued again.</summary>
     internal UndecidedProposals Retrying { get; } = new();
 
-    /// <summary>Any thread: the places for proposals, of all groups.</summary>
+    /// <summary>Any thread: the proposal slots of all groups.</summary>
     internal ProposalSlotPool Places { get; } = new(shard.Options.CounterStart);
 
     /// <summary>Any thread: the memory of the groups' queues.</summary>
     internal RingMemory RingMemory { get; } = new();
 
-    /// <summary>A proposal left its queue: from now on its fate is open, for so long.</summary>
+    /// <summary>Tracks a proposal that has left its queue, and starts its timeout.</summary>
     internal void Leave(ProposalSource source, ProposalStage stage)
     {
         Invariant.Holds(stage is ProposalStage.InLog or ProposalStage.Forwarded);
@@ -45,15 +44,14 @@ internal sealed class ProposalTracker(ShardContext shard)
         Undecided.Add(source);
     }
 
-    /// <summary>Of those that are no plain ones: see <see cref="PendingEntries.Undecided"/>.</summary>
+    /// <summary>Counts proposals in the log off the fast path. See <see cref="PendingEntries.Undecided"/>.</summary>
     internal void NoteAwaitsQuorum(ProposalSource source, int change)
     {
         source.Owner!.Group.NotedInLog += change;
         Undecided.NotedInLog += change;
     }
 
-    /// <summary>Ends as Unknown, in all groups, what has waited for too long; queues again what belongs to a
-    /// session.</summary>
+    /// <summary>Completes timed-out proposals as Unknown, and retries those of sessions.</summary>
     internal void Expire()
     {
         Proposing.Expire(shard.Now);
@@ -71,7 +69,7 @@ internal sealed class ProposalTracker(ShardContext shard)
         Places.ReclaimAged(shard.Now);
     }
 
-    /// <summary>Everything of a group that left its queue and is not decided ends as Unknown, now.</summary>
+    /// <summary>Completes all of a group's dequeued, undecided proposals as Unknown.</summary>
     internal void EndAll(GroupProposals group)
     {
         ProposingGroups.End(group, long.MaxValue);

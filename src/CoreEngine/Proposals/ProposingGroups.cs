@@ -2,13 +2,11 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>The groups whose plain proposals may stand undecided in the log: few of many, mostly.</summary>
-/// <remarks>Shard's thread only.</remarks>
+/// <summary>The groups, usually few, that may have undecided fast-path proposals. Shard's thread only.</summary>
 internal sealed class ProposingGroups
 {
     private readonly List<GroupProposals> _groups = [];
 
-    /// <summary>A group has taken proposals into its log.</summary>
     internal void Add(GroupProposals group)
     {
         if (!group.IsProposing)
@@ -18,7 +16,7 @@ internal sealed class ProposingGroups
         }
     }
 
-    /// <summary>Ends as Unknown what has waited for too long.</summary>
+    /// <summary>Completes timed-out proposals as Unknown.</summary>
     internal void Expire(long nowNs)
     {
         for (int i = _groups.Count - 1; i >= 0; i--)
@@ -34,7 +32,7 @@ internal sealed class ProposingGroups
         }
     }
 
-    /// <summary>Ends as Unknown what a group would give up until then.</summary>
+    /// <summary>Completes as Unknown the group's fast-path proposals that time out by a deadline.</summary>
     internal static void End(GroupProposals group, long deadline)
     {
         while (group.Pending.TryGiveUp(deadline, out ulong correlation))
@@ -43,7 +41,7 @@ internal sealed class ProposingGroups
         }
     }
 
-    /// <summary>The groups that have such a proposal.</summary>
+    /// <summary>The groups that do have an undecided fast-path proposal.</summary>
     internal IEnumerable<GroupProposals> Waiting()
     {
         foreach (GroupProposals group in _groups)

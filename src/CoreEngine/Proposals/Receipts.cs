@@ -6,7 +6,6 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>Makes receipts.</summary>
 internal static class Receipts
 {
     internal static Receipt Refused(Refusal refusal) =>
@@ -14,14 +13,13 @@ internal static class Receipts
 
     internal static Receipt Unknown() => new() { Outcome = Outcome.Unknown };
 
-    /// <summary>The leader holds it; nobody else need to.</summary>
+    /// <summary>The receipt for an entry that perhaps only the leader holds.</summary>
     internal static Receipt Acknowledged(GroupContext group, Durability level, ulong index, ulong term)
     {
         var place = new LineCoordinate(group.Number, group.CommitProof.ConfigEpoch, term, index);
         return Acknowledged(level, MediumOf(group, level), place);
     }
 
-    /// <summary>The same.</summary>
     internal static Receipt Acknowledged(Durability level, MediumClass medium, in LineCoordinate place)
     {
         Invariant.Holds(level < Durability.QuorumDurable);
@@ -34,11 +32,11 @@ internal static class Receipts
         };
     }
 
-    /// <summary>What survives that holds an entry at this level.</summary>
+    /// <summary>The failures that an entry stored at this durability survives.</summary>
     internal static MediumClass MediumOf(GroupContext group, Durability level) =>
         level == Durability.Memory ? MediumClass.Process : group.Medium;
 
-    /// <summary>What the session table decided, as the host hears it.</summary>
+    /// <summary>Turns the session table's decision into a receipt.</summary>
     internal static Receipt Of(GroupContext group, in SessionResult answer, int keyScale)
     {
         SessionDecision decision = answer.Decision;
@@ -68,7 +66,7 @@ internal static class Receipts
         });
     }
 
-    /// <summary>The proof at hand covers an index, and all before it.</summary>
+    /// <summary>Asserts that the group's commit certificate covers an index.</summary>
     internal static void Verify(GroupContext group, ulong index)
     {
         Invariant.Holds(group.CommitProof.IsValid);

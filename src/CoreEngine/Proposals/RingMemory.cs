@@ -6,8 +6,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>The memory of a shard's proposal queues: lent to the groups that have proposals, kept in between.</summary>
-/// <remarks>Any thread. What is lent and given back is all zero.</remarks>
+/// <summary>Pools the arrays of a shard's proposal queues.</summary>
+/// <remarks>Thread-safe. Arrays are all zero when rented, and must be when returned.</remarks>
 internal sealed class RingMemory
 {
     private const long KeptBytesMax = 64L * 1024 * 1024;

@@ -4,17 +4,14 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>Proposes what belongs to a session again, under the same sequence, until the log has decided it.</summary>
+/// <summary>Retries a session's proposal under the same sequence number until the log decides it.</summary>
 /// <remarks>
-/// Only the log's own answer ends a proposal that has left the queue: an earlier copy may still be under way, and the
-/// table sees to it that not more than one takes effect. The group's fault, its end, and a host that no longer waits
-/// end it too.
+/// An earlier copy may still be in flight; the session table lets at most one take effect. Retries also end if the
+/// group stops or the caller cancels.
 /// </remarks>
 internal static class SessionRetry
 {
-    /// <summary>
-    /// True when the proposal is tried again instead of being decided.
-    /// </summary>
+    /// <summary>Returns true if the proposal will be retried instead of completed.</summary>
     internal static bool TakesOver(GroupProposals group, ProposalSource source, ref Receipt receipt)
     {
         RetryState note = source.Retry!;
@@ -22,7 +19,7 @@ internal static class SessionRetry
         bool isFirst = note.Attempts <= 1;
         if (receipt.Outcome == Outcome.Refused && !isFirst && IsForgetful(receipt.Refusal.Code))
         {
-            // The log no longer knows what became of an earlier copy.
+            // The session table no longer knows the outcome of an earlier copy.
             receipt = receipt with { Outcome = Outcome.Unknown };
         }
         else if (!IsDecided(receipt, isFirst) && MayRetry(group, source))
@@ -44,7 +41,7 @@ internal static class SessionRetry
         return false;
     }
 
-    /// <summary>The time has come to queue it again.</summary>
+    /// <summary>Queues a proposal again when its retry is due.</summary>
     internal static void TryAgain(ProposalSource source)
     {
         Invariant.Holds(source.Stage == ProposalStage.Retrying);
@@ -73,8 +70,10 @@ internal static class SessionRetry
     private static bool MayRetry(GroupProposals group, ProposalSource source) =>
         group.Context.Fault is null && !group.Context.IsClosing && !source.IsAbandoned;
 
-    /// <summary>Refused at the first try is refused for good: nothing of it is under way. One that another leader has
-    /// overwritten goes on all the same: its client wants it done.</summary>
+    /// <summary>
+    /// A refusal of the first attempt is final, since no copy is in flight. The exception is an entry that another
+    /// leader overwrote, which the client still wants applied.
+    /// </summary>
     private static bool IsDecided(in Receipt receipt, bool isFirst) =>
         receipt.Outcome == Outcome.Committed
         || (receipt.Outcome == Outcome.Refused
@@ -87,7 +86,7 @@ internal static class SessionRetry
         code is RefusalCode.SessionExpired or RefusalCode.SequenceTooOld;
 }
 
-/// <summary>What a proposal keeps to be proposed again. Reused with its place.</summary>
+/// <summary>The data needed to retry a proposal. Reused with its slot.</summary>
 internal sealed class RetryState
 {
     private const int KeptBytesMax = 4096;
@@ -97,21 +96,20 @@ internal sealed class RetryState
 
     internal EntryIdentity Identity { get; private set; }
 
-    /// <summary>Who is told the end; null for controls.</summary>
+    /// <summary>The session to notify of the outcome; null for session controls.</summary>
     internal Session? Owner { get; private set; }
 
-    /// <summary>How often it has left the queue.</summary>
+    /// <summary>The number of times that the proposal has left the queue, less those that it was sent back.</summary>
     internal int Attempts { get; set; }
 
     /// <summary>An earlier attempt timed out and may still commit.</summary>
     internal bool MayCommit { get; set; }
 
-    /// <summary>The sequence within the session.</summary>
     internal ulong Sequence => Identity.Sequence;
 
     internal ReadOnlySpan<byte> Command => _command.AsSpan(0, _length);
 
-    /// <summary>The proposal has ended: a long command is not kept.</summary>
+    /// <summary>Drops the session, and a large command, once the proposal has completed.</summary>
     internal void Release()
     {
         Owner = null;

@@ -2,27 +2,23 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Proposals;
 
-/// <summary>
-/// A shard's proposals that left their queue and are not decided, the one that is given up first in front: a list
-/// through the proposals themselves.
-/// </summary>
-/// <remarks>
-/// Shard's thread only. They come in the order of their deadlines, mostly: each is put in from behind.
-/// </remarks>
+/// <summary>An intrusive list of a shard's dequeued, undecided proposals, ordered by deadline.</summary>
+/// <remarks>Shard's thread only. Insertion searches from the end, since deadlines mostly arrive in order.</remarks>
 internal sealed class UndecidedProposals
 {
     private ProposalSource? _last;
 
-    /// <summary>The one whose deadline is the earliest; null when there is none.</summary>
+    /// <summary>The proposal with the earliest deadline; null if the list is empty.</summary>
     internal ProposalSource? First { get; private set; }
 
     internal int Count { get; private set; }
 
-    /// <summary>Beside them: plain proposals of all groups that stand in the log, see <see cref="PendingEntries"/>.
+    /// <summary>
+    /// Counts the fast-path proposals of all groups, which are in <see cref="PendingEntries"/> instead.
     /// </summary>
     internal int InLog { get; set; }
 
-    /// <summary>Those in this list that stand in this replica's own log.</summary>
+    /// <summary>Counts the proposals in this list that are in this replica's own log.</summary>
     internal int NotedInLog { get; set; }
 
     internal void Add(ProposalSource source)

@@ -1,7 +1,9 @@
 namespace CoreEngine.Threading;
 
-/// <summary>Waits a moment for something that is mostly over soon. Where that was in vain it is not tried again for a
-/// while: once, then twice as often, up to <see cref="PauseMax"/> times.</summary>
+/// <summary>
+/// A short, bounded wait with exponential backoff. After each wait that times out, twice as many opportunities are
+/// skipped, up to <see cref="PauseMax"/>.
+/// </summary>
 internal struct AdaptiveWait
 {
     internal const int PauseMax = 256;
@@ -9,15 +11,13 @@ internal struct AdaptiveWait
     private int _pause;
     private int _paused;
 
-    /// <summary>When the wait ends at the latest; 0: nobody waits. Monotonic nanoseconds.</summary>
+    /// <summary>The latest end of the current wait; 0 if there is none. Monotonic nanoseconds.</summary>
     internal long Until { get; private set; }
 
     internal readonly bool Lasts(long now) => now < Until;
 
-    /// <summary>Once a turn: ends a wait, and may begin one.</summary>
-    /// <param name="now">Monotonic nanoseconds.</param>
-    /// <param name="most">Nanoseconds for which it is worth to wait for what has begun since the last turn; 0: nothing
-    /// has. What begins while something is waited for does not prolong that.</param>
+    /// <summary>Called once per turn: ends the current wait if it is over, and may start one.</summary>
+    /// <param name="most">The longest new wait in nanoseconds; 0 for none. It never extends a running wait.</param>
     /// <param name="isOver">Nothing is left to wait for.</param>
     internal void Turned(long now, long most, bool isOver)
     {

@@ -4,43 +4,39 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Threading;
 
-/// <summary>A host that waits, and whose answer is made.</summary>
+/// <summary>A waiting caller whose result is ready.</summary>
 internal interface IResumable
 {
-    /// <summary>It is resumed soon: asks for the memory that its continuation begins with.</summary>
+    /// <summary>Prefetches the memory that the continuation touches first.</summary>
     void Expect();
 
-    /// <summary>Any thread, once: runs the host's continuation.</summary>
+    /// <summary>Any thread, once: runs the caller's continuation.</summary>
     void Resume();
 }
 
-/// <summary>Hands decided proposals to workers in chunks: one work item resumes up to 256 hosts.</summary>
+/// <summary>Resumes callers on workers, up to 256 per work item.</summary>
 /// <remarks>
-/// A host may block inside its continuation, even on a proposal of the same chunk. So a chunk that is not through after
-/// <see cref="RescueAfterNs"/> is given to a further worker, which goes on where the blocked one stands.
-/// Hosts that are resumed together mostly propose again together: the first would wake the shard for itself alone, and
-/// all others wait for its write. So the shard is called once, by the last host or behind it, or looks by itself when
-/// the chunk may be stuck; and while it is awake it waits for them too: see <c>BatchDelay</c>. The place that
-/// a host lets go is kept for what it proposes next: see <see cref="ThreadSlotCache"/>.
-/// Few that are content with the shard's thread are resumed there, when its turn is over: see
-/// <see cref="Resumption.Inline"/>.
-/// Owned by the shard's thread; <see cref="Chunk.Execute"/> and <see cref="TryGather"/> run anywhere.
+/// A continuation may block, even on a proposal in the same chunk. So a chunk that is unfinished after
+/// <see cref="RescueAfterNs"/> gets another worker, which continues with the next caller.
+/// Callers that resume together usually propose again together. If the first woke the shard, the rest would wait for
+/// its write. So their wake-ups are coalesced into one at the end of the chunk, and the shard polls in case the chunk
+/// is stuck. See also <c>BatchDelay</c> and <see cref="ThreadSlotCache"/>.
+/// A few callers that all chose <see cref="Resumption.Inline"/> resume on the shard's thread after its turn. Shard's
+/// thread only, except <see cref="Chunk.Execute"/> and members that say otherwise.
 /// </remarks>
-/// <param name="workers">Resume the hosts.</param>
-/// <param name="call">Any thread: hosts were resumed; true when they have left something. Wakes the shard, if it
-/// waits for that.</param>
+/// <param name="call">Any thread: wakes the shard, if it waits for resumed callers. True if they queued calls.</param>
 internal sealed class Completions(IWorkers workers, Action<bool> call)
 {
     private const int ChunkLength = 256;
     private const long RescueAfterNs = 2_000_000;
 
-    /// <summary>More are resumed by a worker, while the shard goes on.</summary>
+    /// <summary>More inline callers than this go to a worker, so that the shard can continue.</summary>
     internal const int InlineMax = 64;
 
-    /// <summary>Workers write to a chunk while it runs: looking at it costs them and the shard.</summary>
+    /// <summary>Workers write to a running chunk, so polling it often would cause cache misses on both sides.</summary>
     private const long LookEveryNs = RescueAfterNs / 4;
 
-    /// <summary>What this thread is resuming hosts of.</summary>
+    /// <summary>The chunk whose callers this thread is resuming.</summary>
     [ThreadStatic]
     private static Chunk? _resuming;
 
@@ -51,30 +47,32 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     private long _lookAt;
     private long _inlineSince;
 
-    /// <summary>Any thread. Since when the shard's own thread is inside a host; 0 while it is not. Monotonic
-    /// nanoseconds.</summary>
+    /// <summary>Any thread. Since when the shard's thread has been in a continuation, or 0. Monotonic ns.</summary>
     internal long InlineSince => Volatile.Read(ref _inlineSince);
 
-    /// <summary>True while some host may need rescue: the loop then wakes in time for <see cref="Rescue"/>. A host that
-    /// blocks behind all others holds up nobody, and the shard may sleep.</summary>
+    /// <summary>
+    /// Some caller has not started to resume, so the loop must wake in time for <see cref="Rescue"/>. If only a chunk's
+    /// last caller blocks, it delays no other, and the shard may sleep.
+    /// </summary>
     internal bool IsWaiting { get; private set; }
 
     internal static long RescuePeriodNs => RescueAfterNs;
 
-    /// <summary>Any thread: no answered host waits for a worker, but perhaps behind one that blocks. Workers take the
-    /// oldest chunk first, so the newest one tells of all.</summary>
+    /// <summary>
+    /// Any thread. Whether workers have taken all completed callers, except perhaps behind a blocked one. Chunks start
+    /// in order, so only the newest is checked.
+    /// </summary>
     internal bool AreAllTaken => Volatile.Read(ref _filling) is null && (Volatile.Read(ref _running)?.IsTaken ?? true);
 
-    /// <summary>Any thread: a host wants to call the shard. True when that is done for it, with others.</summary>
+    /// <summary>Any thread. Returns true if a caller need not wake the shard, because its chunk will.</summary>
     internal bool TryGather()
     {
         Chunk? chunk = _resuming;
         return chunk is not null && chunk.Owner == this && chunk.TryGather();
     }
 
-    /// <summary>Adds a source that was decided and whose host waits.</summary>
-    /// <param name="source">Resumes it.</param>
-    /// <param name="isInline">The shard's thread will do.</param>
+    /// <summary>Adds a waiting caller whose result is ready.</summary>
+    /// <param name="isInline">It may be resumed on the shard's thread.</param>
     internal void Add(IResumable source, bool isInline = false)
     {
         _filling ??= Take();
@@ -85,7 +83,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         }
     }
 
-    /// <summary>Within a turn: those that were added so far are resumed, but for those that wait for its end.</summary>
+    /// <summary>Within a turn: sends the callers added so far to workers, unless they will resume inline.</summary>
     internal void Dispatch()
     {
         if (_filling is { IsInline: false })
@@ -94,8 +92,8 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         }
     }
 
-    /// <summary>A turn is over, and nobody depends on what the shard's thread does next.</summary>
-    /// <returns>True when hosts went on here: they may have left something.</returns>
+    /// <summary>Resumes the remaining callers at the end of a turn.</summary>
+    /// <returns>True if any resumed on this thread, and so may have queued new calls.</returns>
     internal bool EndTurn(long now)
     {
         bool isInline = _filling is { IsInline: true };
@@ -121,7 +119,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         return isInline;
     }
 
-    /// <summary>All that were added are resumed by workers.</summary>
+    /// <summary>Sends all added callers to workers, and checks for stuck chunks.</summary>
     internal void Flush(long now)
     {
         SendAll();
@@ -133,9 +131,8 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     }
 
     /// <summary>
-    /// The shard ends and nobody will come to the rescue any more: every host that still waits gets a worker of its
-    /// own, so that none hangs
-    /// behind one that blocks.
+    /// At shutdown, after which no rescue comes: gives each waiting caller its own worker, so that none hangs behind
+    /// one that blocks.
     /// </summary>
     internal void HelpAll()
     {
@@ -220,7 +217,6 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         return chunk;
     }
 
-    /// <summary>Up to 256 hosts to resume.</summary>
     private sealed class Chunk(Completions owner) : IThreadPoolWorkItem
     {
         private readonly Host[] _sources = new Host[ChunkLength];
@@ -230,7 +226,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         private long _helpAt;
         private bool _isForWorkers;
 
-        /// <summary>Some host has left something for the shard.</summary>
+        /// <summary>Some resumed caller has queued a call and left the wake-up to this chunk.</summary>
         private bool _hasCalls;
 
         internal Completions Owner => owner;
@@ -239,11 +235,10 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
 
         internal bool IsFull => _count == ChunkLength;
 
-        /// <summary>All of them may be resumed on the shard's thread, and they are few.</summary>
+        /// <summary>The callers are few, and all may resume on the shard's thread.</summary>
         internal bool IsInline => !_isForWorkers && _count <= InlineMax;
 
-        /// <summary>Every host was resumed and no worker holds the chunk any more: a worker goes when all are taken and
-        /// those that it took are resumed.</summary>
+        /// <summary>No worker holds the chunk any more, which implies that every caller has been resumed.</summary>
         internal bool IsFinished => Volatile.Read(ref _itemsQueued) == 0;
 
         internal void Add(IResumable source, bool isInline)
@@ -262,12 +257,14 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
             _isForWorkers = false;
         }
 
-        /// <summary>Every host is resumed, or about to be.</summary>
+        /// <summary>Every caller has been taken by a thread that resumes it.</summary>
         internal bool IsTaken => Volatile.Read(ref _cursor) >= _count;
 
-        /// <summary>A resumed host has put something before the shard.</summary>
-        /// <returns>False for the last one, which calls for all: it may block, and nobody comes after it. Until then
-        /// the shard looks by itself, and does so once more after the last one was taken.</returns>
+        /// <summary>Defers the wake-up for a call that a resumed caller has queued.</summary>
+        /// <returns>
+        /// False for the last caller, which must wake the shard itself because it may block next. Until then the shard
+        /// polls, and does so once more after the last caller was taken.
+        /// </returns>
         internal bool TryGather()
         {
             if (IsTaken)
@@ -286,7 +283,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
             workers.Run(this);
         }
 
-        /// <returns>True while some host is not resumed.</returns>
+        /// <returns>True while some caller has not been taken.</returns>
         internal bool HelpIfStuck(IWorkers workers, long now, long patience)
         {
             if (Volatile.Read(ref _cursor) >= _count)
@@ -321,7 +318,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         {
             ResumeAll();
 
-            // Behind the barrier of the cursor: the shard notes that it sleeps, and then looks whether all were taken.
+            // The cursor's increment is the barrier. The shard sets its parked flag, then checks the cursor.
             if (_hasCalls || owner.AreAllTaken)
             {
                 owner._call(_hasCalls);
@@ -350,14 +347,13 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
             ThreadSlotCache.Close();
         }
 
-        /// <summary>In a structure of its own: to put a reference into an array of references costs a look at both
-        /// types.</summary>
+        /// <summary>A struct wrapper avoids the covariance check on each store into an array of references.</summary>
         private struct Host
         {
             internal IResumable Source;
         }
 
-        /// <summary>Asks for what the next ones need: first the answer, then the method that waits for it.</summary>
+        /// <summary>Prefetches for later callers in two stages: the source, then the method that awaits it.</summary>
         private void Expect(int place)
         {
             if (place + Prefetch.Ahead < _count)

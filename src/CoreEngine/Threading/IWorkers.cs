@@ -2,11 +2,9 @@ using System.Threading;
 
 namespace CoreEngine.Threading;
 
-/// <summary>
-/// Where work runs that is not the shard's: continuations of hosts, machines that are not inline-safe.
-/// </summary>
+/// <summary>Runs work off the shard's thread: callers' continuations and state machines that are not inline.</summary>
 /// <remarks>
-/// Threads in production; in the world of the simulator the work runs in its one thread, in a seeded order.
+/// Production uses the thread pool. The simulator runs the work on its one thread, in a seeded order.
 /// </remarks>
 internal interface IWorkers
 {

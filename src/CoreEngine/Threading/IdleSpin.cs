@@ -2,20 +2,23 @@ using System.Threading;
 
 namespace CoreEngine.Threading;
 
-/// <summary>Whether a shard's thread that has nothing to do looks again at once or sleeps: it looks again while its
-/// pauses are short, so that work does not pay for waking it, and never for longer than it is allowed.</summary>
-/// <remarks>A pause that outlasts the allowance ends the looking until another one was short: an idle shard uses no
-/// processor. One thread.</remarks>
-/// <param name="spinNs">Longest pause that is spent awake; 0: none is.</param>
+/// <summary>
+/// Decides whether an idle shard spins or sleeps. It spins while its pauses are short, to save wake-ups.
+/// </summary>
+/// <remarks>
+/// One long pause stops the spinning until a pause is short again, so an idle shard uses no processor time. Not
+/// thread-safe.
+/// </remarks>
+/// <param name="spinNs">The longest spin; 0 disables spinning.</param>
 internal sealed class IdleSpin(long spinNs)
 {
-    /// <summary>Between two looks, in units of <see cref="Thread.SpinWait"/>: some tens of nanoseconds.</summary>
+    /// <summary>The <see cref="Thread.SpinWait"/> iterations between two polls: some tens of nanoseconds.</summary>
     private const int Rounds = 8;
 
     private long _idleSinceNs;
     private bool _isShort;
 
-    /// <summary>A turn has done something.</summary>
+    /// <summary>Called after a turn that did work.</summary>
     internal void Worked(long nowNs)
     {
         if (_idleSinceNs != 0)
@@ -25,8 +28,7 @@ internal sealed class IdleSpin(long spinNs)
         }
     }
 
-    /// <summary>A turn has found nothing to do.</summary>
-    /// <returns>True: the next one comes at once. False: the thread sleeps.</returns>
+    /// <summary>Called after an idle turn. Returns true to turn again at once, or false to sleep.</summary>
     internal bool GoesOn(long nowNs)
     {
         if (spinNs == 0)

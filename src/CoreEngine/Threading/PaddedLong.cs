@@ -2,8 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace CoreEngine.Threading;
 
-/// <summary>A number on cache lines of its own: who writes it does not disturb those who read what stands beside it.
-/// </summary>
+/// <summary>A long on its own cache lines, to prevent false sharing.</summary>
 [StructLayout(LayoutKind.Explicit, Size = 256)]
 internal struct PaddedLong
 {

@@ -4,16 +4,19 @@ using System.Runtime.Intrinsics.X86;
 
 namespace CoreEngine.Threading;
 
-/// <summary>Asks the processor for memory that is looked at soon, and that another core has written: with many
-/// proposals under way, waiting for it is most of what one costs.</summary>
-/// <remarks>Unsafe: takes an object's address, which is never read or written through. A collection may have moved the
-/// object meanwhile: then the wrong memory comes, and nothing else happens.</remarks>
+/// <summary>
+/// Cache prefetch hints. Under load, misses on memory written by another core dominate a proposal's cost.
+/// </summary>
+/// <remarks>
+/// Unsafe: takes an object's address but never dereferences it. If the collector has moved the object, the wrong memory
+/// is prefetched, which is harmless.
+/// </remarks>
 internal static unsafe class Prefetch
 {
-    /// <summary>So many steps ahead: what comes then has arrived when its turn is there.</summary>
+    /// <summary>The prefetch distance in items, enough for the memory to arrive before it is used.</summary>
     internal const int Ahead = 4;
 
-    /// <summary>About what an async method takes that has one receipt at hand.</summary>
+    /// <summary>The approximate size of an async method's state with one receipt.</summary>
     internal const int MethodBytes = 256;
 
     /// <summary>The size of the object behind a proposal's ValueTask.</summary>
@@ -21,7 +24,7 @@ internal static unsafe class Prefetch
 
     private const int LineBytes = 64;
 
-    /// <summary>The first bytes of an object.</summary>
+    /// <summary>Prefetches the first bytes of an object.</summary>
     internal static void Object(object? target, int bytes)
     {
         if (target is null || !Sse.IsSupported)
@@ -38,7 +41,7 @@ internal static unsafe class Prefetch
         }
     }
 
-    /// <summary>The objects that were allocated from one to another, if they still lie together.</summary>
+    /// <summary>Prefetches the objects allocated from one object to another, if they are still adjacent.</summary>
     /// <remarks>The collector keeps objects in the order of their allocation when it compacts them.</remarks>
     internal static void Between(object first, object last)
     {
@@ -57,7 +60,7 @@ internal static unsafe class Prefetch
     [MethodImpl(MethodImplOptions.NoInlining)]
     internal static void Keep(ulong value) => _ = value;
 
-    /// <summary>What lies at a place.</summary>
+    /// <summary>Prefetches a value.</summary>
     internal static void Place<T>(ref T place)
         where T : unmanaged
     {
@@ -75,9 +78,10 @@ internal static unsafe class Prefetch
         }
     }
 
-    /// <summary>Where a host's buffer begins.</summary>
-    /// <remarks>The first word of a <see cref="Memory{T}"/> is the object that it stands for. Should that change, some
-    /// other memory comes.</remarks>
+    /// <summary>Prefetches the start of a caller's buffer.</summary>
+    /// <remarks>
+    /// Assumes that the first word of a <see cref="Memory{T}"/> is its object. Otherwise the hint is wasted.
+    /// </remarks>
     internal static void Target(in Memory<byte> buffer)
     {
         if (Sse.IsSupported && !buffer.IsEmpty)

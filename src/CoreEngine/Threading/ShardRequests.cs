@@ -6,22 +6,21 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Threading;
 
-/// <summary>What other threads ask the shard's thread to do at the start of a turn. A cold path.</summary>
-/// <remarks>Thread-safe, but for <see cref="Run"/> and <see cref="Close"/>, which are the shard's.</remarks>
-/// <param name="ring">Wakes the shard. Closed after this.</param>
+/// <summary>Actions that other threads post to run on the shard's thread at the start of a turn. A cold path.</summary>
+/// <remarks>Thread-safe, except that <see cref="Run"/> and <see cref="Close"/> are for the shard's thread.</remarks>
+/// <param name="ring">Wakes the shard. It must be closed after this object.</param>
 internal sealed class ShardRequests(IIoRing ring)
 {
     private readonly ConcurrentQueue<(Action Request, Action? Lost)> _waiting = new();
 
-    /// <summary>Nobody wakes a ring that is closed: its descriptor may be another file by then.</summary>
+    /// <summary>Prevents waking a closed ring, whose file descriptor may have been reused.</summary>
     private readonly Lock _gate = new();
 
     private bool _isClosed;
 
     internal bool IsEmpty => _waiting.IsEmpty;
 
-    /// <param name="request">Runs in the next turn.</param>
-    /// <param name="lost">Runs instead, on some thread, when the shard turns no more.</param>
+    /// <param name="lost">Runs instead of the request, on any thread, if the shard has stopped.</param>
     internal void Add(Action request, Action? lost)
     {
         lock (_gate)
@@ -46,7 +45,7 @@ internal sealed class ShardRequests(IIoRing ring)
         return done.Task.WaitAsync(cancellationToken);
     }
 
-    /// <returns>True when there were any.</returns>
+    /// <returns>True if any request ran.</returns>
     internal bool Run()
     {
         bool any = false;
@@ -59,7 +58,7 @@ internal sealed class ShardRequests(IIoRing ring)
         return any;
     }
 
-    /// <summary>There will be no more turn: whoever waits for one is told.</summary>
+    /// <summary>After the last turn: runs the fallback of every waiting request.</summary>
     internal void Close()
     {
         lock (_gate)

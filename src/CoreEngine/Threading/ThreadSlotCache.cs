@@ -2,9 +2,10 @@ using System;
 
 namespace CoreEngine.Threading;
 
-/// <summary>The place that a thread has let go and keeps for what it proposes next: threads that resume hosts at the
-/// same time would otherwise wait for each other at the list of free places.</summary>
-/// <remarks>Only while a thread resumes hosts: see <see cref="Completions"/>. It counts as in use.</remarks>
+/// <summary>Keeps the slot that a thread freed last for its next proposal, to avoid contention on the pool.</summary>
+/// <remarks>
+/// Active only while the thread resumes callers (<see cref="Completions"/>). The slot counts as in use.
+/// </remarks>
 internal sealed class ThreadSlotCache
 {
     [ThreadStatic]
@@ -14,14 +15,14 @@ internal sealed class ThreadSlotCache
     private int _slot;
     private bool _isOpen;
 
-    /// <summary>This thread begins to resume hosts, and may keep a place.</summary>
+    /// <summary>Enables this thread's cache.</summary>
     internal static void Open()
     {
         _mine ??= new ThreadSlotCache();
         _mine._isOpen = true;
     }
 
-    /// <summary>This thread is through with its hosts.</summary>
+    /// <summary>Disables this thread's cache and releases its slot.</summary>
     internal static void Close()
     {
         ThreadSlotCache mine = _mine!;
@@ -31,7 +32,7 @@ internal sealed class ThreadSlotCache
         owner?.Release(mine._slot);
     }
 
-    /// <summary>True when the place stays with this thread.</summary>
+    /// <summary>Returns true if the slot was cached.</summary>
     internal static bool TryKeep(ISlotOwner owner, int slot)
     {
         if (_mine is not { _isOpen: true, _owner: null } mine)
@@ -44,10 +45,10 @@ internal sealed class ThreadSlotCache
         return true;
     }
 
-    /// <summary>This thread keeps a place of the group.</summary>
+    /// <summary>Whether this thread has cached one of the owner's slots.</summary>
     internal static bool IsOf(ISlotOwner owner) => _mine?._owner == owner;
 
-    /// <summary>The place of the group that was kept; negative when there is none.</summary>
+    /// <summary>Takes the owner's cached slot; negative if there is none.</summary>
     internal static int Take(ISlotOwner owner)
     {
         if (_mine is not { } mine || mine._owner != owner)

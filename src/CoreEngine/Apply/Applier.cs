@@ -12,14 +12,10 @@ using CoreEngine.Typed;
 
 namespace CoreEngine.Apply;
 
-/// <summary>
-/// Feeds committed entries to the machine in batches, runs queries between batches, and decides the proposals that
-/// waited.
-/// </summary>
+/// <summary>Applies committed entries in batches, runs queries between them, and completes their proposals.</summary>
 /// <remarks>
-/// An inline-safe machine runs on the shard's thread, in place. Any other runs on a worker, on a copy of the batch:
-/// one job at a
-/// time, so the machine never sees two threads.
+/// An inline-safe state machine runs on the shard's thread and reads the entries in place. Any other runs on a worker
+/// with a copy of the batch, one job at a time, so it never sees two threads.
 /// </remarks>
 internal sealed class Applier(
     ShardContext shard,
@@ -43,13 +39,13 @@ internal sealed class Applier(
     private ulong _first;
     private int _count;
 
-    /// <summary>As many, when they are nothing but plain commands; else 0.</summary>
+    /// <summary>The batch's entry count if all its entries are commands without session or key; otherwise 0.</summary>
     private int _plain;
     private bool _repliesWanted;
     private int _state;
     private Exception? _error;
 
-    /// <summary>The shard whose machine this thread is inside of, when it is a worker.</summary>
+    /// <summary>On a worker, the shard whose state machine this thread is running.</summary>
     [ThreadStatic]
     private static ShardContext? _inside;
 
@@ -70,7 +66,7 @@ internal sealed class Applier(
     /// <summary>Set once, if the state machine is typed.</summary>
     internal IReleaseStage? Releases { get; set; }
 
-    /// <summary>Client sessions: between the log and the machine.</summary>
+    /// <summary>Deduplicates commands before the state machine sees them.</summary>
     internal SessionStage Sessions { get; } = new();
 
     /// <summary>Null unless the state machine has its own storage.</summary>
@@ -93,7 +89,7 @@ internal sealed class Applier(
     internal long StallDeadline { get; private set; } = long.MaxValue;
 
     /// <summary>
-    /// Does what can be done now. Returns true when something was, or when more is left for the next turn.
+    /// Applies and queries as far as possible now. Returns true if it did work or has more for the next turn.
     /// </summary>
     internal bool Step()
     {
@@ -118,10 +114,10 @@ internal sealed class Applier(
         return IsInline && IsIdle && _offloading?.NeedsWorker != true ? StepInline() : StepOnWorker();
     }
 
-    /// <summary>A worker is in the machine.</summary>
+    /// <summary>A worker is running the state machine.</summary>
     internal bool IsRunning => Volatile.Read(ref _state) == Running;
 
-    /// <summary>Committed entries wait, and no worker is in the machine.</summary>
+    /// <summary>There is more to apply, and neither a worker nor a snapshot holds the state machine.</summary>
     internal bool HasMore => (group.Pause is null ? Next <= Last || Store is { HasWork: true } : !IsStalled)
         && Volatile.Read(ref _state) != Running && !Snapshots.HoldsApply;
 
@@ -132,8 +128,10 @@ internal sealed class Applier(
 
     private ulong Next => group.Frontiers.Applied + 1;
 
-    /// <summary>What cannot be read is not passed over: the machine waits for the copy. A snapshot that is due waits
-    /// for A to be durable: apply must not run away from D.</summary>
+    /// <summary>
+    /// The highest index that may be applied. Applying stops before a corrupt entry until it is repaired, and at the
+    /// durable index while a snapshot is due, since a snapshot needs its entries to be durable.
+    /// </summary>
     private ulong Last => ulong.Min(
         ulong.Min(group.Frontiers.Committed, group.Suffix.Holes.ReadableBehind(group.Frontiers.Applied)),
         Snapshots.IsDue ? group.Frontiers.Durable : History?.Limit ?? ulong.MaxValue);
@@ -152,7 +150,7 @@ internal sealed class Applier(
         _queries?.Abandon(new Refusal(code), sparesRunning: false);
     }
 
-    /// <summary>The shard's thread: nobody is inside the machine, nor inside the session table.</summary>
+    /// <summary>The shard's thread: no job is using the state machine or the session table.</summary>
     internal bool IsIdle => Volatile.Read(ref _state) == Idle;
 
     /// <summary>Any thread, at shutdown: makes the batch throw at its next entry.</summary>
@@ -161,7 +159,7 @@ internal sealed class Applier(
     internal Refusal BusyRefusal() =>
         group.Pause?.Refusal ?? new(RefusalCode.StateMachineBusy, (ulong)(shard.Now - _freeAtNs!.Value) / 1_000_000);
 
-    /// <summary>The worker's part.</summary>
+    /// <summary>Runs one job on a worker.</summary>
     public void Execute()
     {
         _inside = shard;
@@ -386,9 +384,7 @@ internal sealed class Applier(
         return true;
     }
 
-    /// <summary>
-    /// The next committed entries in one piece: from memory, or from the window read back from the log.
-    /// </summary>
+    /// <summary>The next contiguous committed entries, from memory or from the window read back from disk.</summary>
     private ReadOnlySpan<byte> NextPiece()
     {
         _count = 0;

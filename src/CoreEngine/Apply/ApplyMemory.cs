@@ -4,19 +4,16 @@ using CoreEngine.Proposals;
 
 namespace CoreEngine.Apply;
 
-/// <summary>What a machine needs while it takes a batch in: lent for one batch at a time.</summary>
+/// <summary>The buffers for applying one batch, lent to a group for that batch only.</summary>
 internal sealed class ApplyMemory
 {
-    /// <summary>The replies of the batch.</summary>
     internal ReplyBuffer Replies { get; } = new();
 
-    /// <summary>What the batch holds compressed.</summary>
     internal DecompressedCommands Restored { get; } = new();
 
-    /// <summary>The batch itself, when a worker takes it in.</summary>
+    /// <summary>A copy of the batch, if a worker applies it.</summary>
     internal byte[] Copy { get; private set; } = [];
 
-    /// <summary>Copies a batch.</summary>
     internal void Take(ReadOnlySpan<byte> records)
     {
         if (Copy.Length < records.Length)
@@ -28,7 +25,7 @@ internal sealed class ApplyMemory
     }
 }
 
-/// <summary>The apply memory of a shard: as much as was ever needed at a time, whatever the number of groups.</summary>
+/// <summary>A shard's apply buffers. Their number follows the concurrent batches, not the number of groups.</summary>
 /// <remarks>Shard's thread only.</remarks>
 internal sealed class ApplyMemoryPool
 {

@@ -8,7 +8,7 @@ using CoreEngine.Reads;
 
 namespace CoreEngine.Apply;
 
-/// <summary>Tells those who proposed the entries at hand what became of them.</summary>
+/// <summary>Completes the local proposals whose entries have been applied.</summary>
 internal sealed class ProposalCompleter(GroupContext group, GroupProposals proposals, SessionStage sessions)
 {
     private ReplyBuffer? _replies;
@@ -22,7 +22,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             group.Control.ProposalsCompleted();
         }
 
-        // Goes on with the entries, which are answered in their order: what was passed is not looked at again.
+        // Proposals complete in log order, so this cursor only moves forward.
         ReadOnlySpan<byte> rest = records;
         bool isOneTerm = RecordHeader.TermOf(records) == group.Suffix.TermAt(last);
         while (true)
@@ -51,8 +51,8 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
     }
 
     /// <summary>
-    /// Proposals whose entries stood at or before the snapshot's index: the entries were never shown here, so nobody
-    /// can tell which of them are in it.
+    /// Completes proposals up to a restored snapshot's index as Unknown. Their entries were never applied here, so the
+    /// snapshot may or may not include them.
     /// </summary>
     internal void EndUnknown(ulong index)
     {
@@ -62,10 +62,8 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         }
     }
 
-    /// <summary>Answers plain proposals one after the other, in the order of the log, up to one of another kind.
-    /// </summary>
-    /// <param name="waiting">The next ones, whose entries are at hand.</param>
-    /// <param name="records">From the first one's entry on, or before; then from the last one's on.</param>
+    /// <summary>Completes fast-path proposals in log order, up to the first that needs the slow path.</summary>
+    /// <param name="records">Starts at or before the first proposal's entry, and is advanced to the last one's.</param>
     private void AnswerPlain(ReadOnlySpan<PendingEntry> waiting, ref ReadOnlySpan<byte> records)
     {
         Receipts.Verify(group, waiting[^1].Index);
@@ -152,8 +150,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         proposals.Decide(source, Receipts.Refused(refusal), default);
     }
 
-    /// <summary>Most entries are still in memory, where they are found by their index; else in the piece at
-    /// hand.</summary>
+    /// <summary>Looks the entry up by index if it is still cached, as most are. Otherwise scans the batch.</summary>
     private ulong StampOf(ReadOnlySpan<byte> records, ulong index)
     {
         if (index >= group.Suffix.FirstCached)

@@ -4,7 +4,7 @@ using CoreEngine.Model;
 namespace CoreEngine.Apply;
 
 /// <summary>
-/// Holds the replies of one applied batch until their callers have them: bytes back to back, found by index in order.
+/// Holds one applied batch's replies back to back, by log index, until they are copied to their callers.
 /// </summary>
 /// <remarks>Grows to a batch's high-water mark and stays there. One thread at a time.</remarks>
 internal sealed class ReplyBuffer
@@ -46,7 +46,7 @@ internal sealed class ReplyBuffer
         Put(index, TooLarge, 0);
     }
 
-    /// <summary>Room for the next reply, to be filled in.</summary>
+    /// <summary>Returns space for a reply, which the caller fills in.</summary>
     internal Span<byte> Reserve(ulong index, int length)
     {
         if (_used + length > _bytes.Length)
@@ -59,9 +59,7 @@ internal sealed class ReplyBuffer
         return _bytes.AsSpan(_used - length, length);
     }
 
-    /// <summary>
-    /// The reply of an entry, empty when it has none. Quick when asked for in rising order, right in any.
-    /// </summary>
+    /// <summary>An entry's reply; empty if it has none. Fastest if called in index order.</summary>
     internal ReadOnlySpan<byte> Take(ulong index) => Seek(index) && _entries[_next].Length > 0
         ? _bytes.AsSpan(_entries[_next].Offset, _entries[_next].Length)
         : default;

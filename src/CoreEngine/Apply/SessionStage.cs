@@ -8,13 +8,13 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Apply;
 
 /// <summary>
-/// Stands between the log and the machine: the machine sees each sequence and each key once, and what comes again is
-/// answered from the table.
+/// Deduplicates commands: the state machine sees each session sequence and idempotency key once, and repeats get their
+/// reply from the session table.
 /// </summary>
 /// <remarks>
-/// A batch without sessions costs a look at each entry's flags. With them it is cut into runs: all of a run is judged,
-/// the machine takes it in, its fresh entries are answered; a control that follows unanswered entries begins a run.
-/// Used by whoever applies, shard or worker, one at a time.
+/// A batch without sessions costs at most a check of each entry's flags. Otherwise it is split into runs. A run is
+/// classified, then applied, and then the replies of its fresh entries are stored. A session control that follows fresh
+/// entries starts a new run. Used by the applying thread, one at a time.
 /// </remarks>
 internal sealed class SessionStage
 {
@@ -26,7 +26,7 @@ internal sealed class SessionStage
     private int _count;
     private int _runStart;
 
-    /// <summary>Which of them was asked for last.</summary>
+    /// <summary>The position of the result that was looked up last.</summary>
     private int _found = -1;
 
     /// <summary>Whether each entry's origin is a member that signed it and may be malicious.</summary>
@@ -43,7 +43,7 @@ internal sealed class SessionStage
     /// </summary>
     internal ulong RepliesKeptAfter { get; set; }
 
-    /// <summary>The replicated table. Another one may be put in its place only while nobody applies.</summary>
+    /// <summary>The replicated session table. It may be replaced only while nothing is being applied.</summary>
     internal SessionTable Table
     {
         get => _table ??= new SessionTable();
@@ -65,7 +65,7 @@ internal sealed class SessionStage
     /// <summary>Null while the group has never had a session or key.</summary>
     internal IdempotencyKeys? Keys => _table?.Keys;
 
-    /// <summary>Sessions that are open. A group without any keeps no table.</summary>
+    /// <summary>The number of open sessions.</summary>
     internal int Open => _table?.Count ?? 0;
 
     /// <summary>The table's digest, equal on all replicas at equal index.</summary>
@@ -76,10 +76,10 @@ internal sealed class SessionStage
 
     private static SessionTable Empty { get; } = new();
 
-    /// <summary>Gives a batch to the machine, without what it has seen before.</summary>
-    /// <param name="replies">Cleared; takes the machine's replies.</param>
-    /// <param name="wanted">Somebody at this replica waits for replies.</param>
-    /// <param name="plain">So many entries, when nothing but plain commands is among them; else 0.</param>
+    /// <summary>Applies a batch, hiding its duplicates from the state machine.</summary>
+    /// <param name="replies">An empty buffer for the state machine's replies.</param>
+    /// <param name="wanted">A caller on this replica waits for replies.</param>
+    /// <param name="plain">The entry count if all entries are commands without session or key; otherwise 0.</param>
     internal void Apply(
         IStateMachine machine,
         ReadOnlySpan<byte> records,
@@ -126,7 +126,7 @@ internal sealed class SessionStage
 
     internal void EndRun(ReplyBuffer replies) => Answer(_runStart, replies);
 
-    /// <summary>The machine must not see the entry: it is a control, or was taken in before.</summary>
+    /// <summary>Whether the state machine must not see an entry, such as a session control or a duplicate.</summary>
     internal bool Hides(EntryFlags flags, ulong index)
     {
         EntryFlags kind = flags & EntryFlags.Key;
@@ -148,10 +148,10 @@ internal sealed class SessionStage
         }
     }
 
-    /// <summary>The last batch held something of sessions or under keys.</summary>
+    /// <summary>The last batch had an entry with a session or key.</summary>
     internal bool HasAnswers => _count > 0;
 
-    /// <summary>What became of an entry of the last batch. False for one without session or key.</summary>
+    /// <summary>The decision on an entry of the last batch. False if it has no session or key.</summary>
     internal bool TryFind(ulong index, out SessionResult answer)
     {
         int place = Find(index);
@@ -162,9 +162,10 @@ internal sealed class SessionStage
     /// <summary>The reply that the table gave for an entry of the last batch.</summary>
     internal ReadOnlySpan<byte> ReplyOf(ulong index) => _kept is null ? default : _kept.Take(index);
 
-    /// <summary>Judges entries up to the next control that must wait for the machine, or as many as may be restored at
-    /// once.</summary>
-    /// <returns>Bytes judged.</returns>
+    /// <summary>
+    /// Classifies one run: up to a control that must wait for replies, or to the decompression limit.
+    /// </summary>
+    /// <returns>The run's length in bytes.</returns>
     private int Judge(ReadOnlySpan<byte> records, out int entries, out bool isAnswered)
     {
         entries = 0;
@@ -225,7 +226,9 @@ internal sealed class SessionStage
         return decision.Verdict;
     }
 
-    /// <summary>First the fresh ones, then the repeats: one may repeat an entry of the same run.</summary>
+    /// <summary>
+    /// Stores the fresh replies before it looks up repeats, which may repeat an entry of the same run.
+    /// </summary>
     private void Answer(int from, ReplyBuffer replies)
     {
         for (int i = from; i < _count; i++)
@@ -275,7 +278,7 @@ internal sealed class SessionStage
 
     private int Find(ulong index)
     {
-        // Asked for in the order of the log, mostly.
+        // Lookups mostly come in log order.
         int next = _found + 1;
         if (next < _count && _answers[next].Entry.Index == index)
         {

@@ -10,19 +10,18 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
     private readonly PeerSlots _places = new();
     private LogWindow?[] _peerWindows = [];
 
-    /// <summary>What waits to be staged to the log.</summary>
+    /// <summary>The records that wait to be staged or to become durable.</summary>
     internal PersistBacklog Backlog { get; } = new();
 
-    /// <summary>Replies that wait for their ticket to be durable.</summary>
+    /// <summary>The messages that wait for an fsync.</summary>
     internal HeldMessages Held { get; } = new();
 
-    /// <summary>Entries read back from the log for the machine, when they left memory.</summary>
+    /// <summary>Entries read back from disk for the state machine, after they were evicted from memory.</summary>
     internal LogWindow ApplyWindow { get; } = new(shard, group, peer: 0);
 
-    /// <summary>Entries read back from the log for followers that lag, by peer.</summary>
+    /// <summary>Entries read back from disk for lagging followers, by peer slot.</summary>
     internal ReadOnlySpan<LogWindow?> PeerWindows => _peerWindows;
 
-    /// <summary>Some window is being read.</summary>
     internal bool IsLoading
     {
         get
@@ -37,10 +36,10 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
         }
     }
 
-    /// <summary>The loop's count of writes when this group staged last.</summary>
+    /// <summary>The shard's count of log writes when this group last staged a record.</summary>
     internal long SubmissionsSeen { get; set; }
 
-    /// <summary>Where we keep what is a replica's; stays, whoever comes and goes.</summary>
+    /// <summary>A replica's peer slot, which is stable across membership changes.</summary>
     internal int PlaceOf(uint replica)
     {
         int place = _places.PlaceOf(replica, group.Configuration, out bool isReused);
@@ -52,7 +51,7 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
         return place;
     }
 
-    /// <summary>The window for a peer that lags; made on first use.</summary>
+    /// <summary>A lagging peer's window, created on first use.</summary>
     internal LogWindow WindowOf(uint peer)
     {
         int place = PlaceOf(peer);
@@ -64,7 +63,7 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
         return _peerWindows[place] ??= new LogWindow(shard, group, peer);
     }
 
-    /// <summary>Starts what the core asked for in this turn.</summary>
+    /// <summary>Starts the log reads that the core requested in this turn.</summary>
     internal void StartAsked()
     {
         foreach (ref readonly LoadRequest load in group.Outputs.Loads)
@@ -73,8 +72,7 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
         }
     }
 
-    /// <summary>Goes on with the group's loads, and tells the core which have ended.</summary>
-    /// <returns>True when one has.</returns>
+    /// <summary>Continues the log reads and reports finished ones to the core. Returns true if any finished.</summary>
     internal bool FinishLoaded()
     {
         bool any = ApplyWindow.TryFinish();

@@ -7,12 +7,9 @@ using CoreEngine.Model;
 namespace CoreEngine.Storage;
 
 /// <summary>
-/// Entries read back from the log in one piece: for a follower that lags behind memory, or for a machine that does.
+/// A range of entries read back from disk, for a follower or state machine that lags behind the cache.
 /// </summary>
-/// <remarks>
-/// One load at a time; the bytes stay until the next <see cref="Start(ulong, ulong, int)"/>. Shard's thread only.
-/// The buffer is made on first use, and kept.
-/// </remarks>
+/// <remarks>One load at a time. The bytes are valid until the next load starts. Shard's thread only.</remarks>
 internal sealed class LogWindow(ShardContext shard, GroupContext group, uint peer)
 {
     private const int ApplyBytesMax = 256 * 1024;
@@ -24,19 +21,18 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
     private ulong _wanted;
     private bool _isLoading;
 
-    /// <summary>The follower that the entries are for; 0 for the machine.</summary>
+    /// <summary>The follower that the entries are for; 0 for the state machine.</summary>
     internal uint Peer => peer;
 
-    /// <summary>First entry held.</summary>
+    /// <summary>The index of the first entry held.</summary>
     internal ulong First { get; private set; } = 1;
 
-    /// <summary>Last entry held; below <see cref="First"/> when none is.</summary>
+    /// <summary>The index of the last entry held; below <see cref="First"/> if there is none.</summary>
     internal ulong Last { get; private set; }
 
-    /// <summary>A load is under way.</summary>
     internal bool IsLoading => _isLoading;
 
-    /// <summary>Starts to load for the machine; does nothing while a load is under way.</summary>
+    /// <summary>Starts a load for the state machine, unless one is in flight.</summary>
     internal void Start(ulong first, ulong last) => Start(first, last, ApplyBytesMax);
 
     /// <summary>Starts to load entries, as many as fit into <paramref name="bytesMax"/>, at least one.</summary>
@@ -55,7 +51,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
         _limit = int.Min(bytesMax, Limits.AppendBytesMax);
         _isLoading = true;
 
-        // Opening the cursor, or entries that it holds already, raise no event.
+        // No I/O event announces an opened cursor, or entries that it has already buffered.
         shard.TurnAgain = true;
         bool isElsewhere = _cursor is not null
             && (_cursor.NextIndex != first || _cursor.State is CursorState.Faulted or CursorState.Idle);
@@ -65,9 +61,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
         }
     }
 
-    /// <summary>
-    /// Goes on with the load. True when it has just ended: <see cref="First"/> to <see cref="Last"/> are held.
-    /// </summary>
+    /// <summary>Continues the load. Returns true if it has just finished.</summary>
     internal bool TryFinish()
     {
         if (!_isLoading || (_cursor is null && !TryOpen()))
@@ -108,7 +102,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
         return _bytes.AsSpan(start, OffsetOf(start, (ulong)count) - start);
     }
 
-    /// <summary>What is held from <paramref name="from"/> to <paramref name="last"/> at most.</summary>
+    /// <summary>The held entries from <paramref name="from"/> up to at most <paramref name="last"/>.</summary>
     internal bool TryRange(ulong from, ulong last, out ReadOnlySpan<byte> records, out int count)
     {
         records = default;
@@ -123,7 +117,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
         return true;
     }
 
-    /// <summary>Gives its memory back unless a load is under way.</summary>
+    /// <summary>Releases the buffer and the cursor, unless a load is in flight.</summary>
     internal void Rest()
     {
         if (!_isLoading)
@@ -170,7 +164,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
             NoteUnreadable(_cursor.Fault!);
         }
 
-        // At the end of what was asked for: memory serves the rest, and the cursor's buffers and file can go.
+        // After the requested range the cache serves the rest, so the cursor's buffers and file are released.
         if (Last >= _wanted || _cursor.State != CursorState.Ready)
         {
             _cursor.Dispose();
@@ -178,7 +172,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
         }
     }
 
-    /// <summary>Peers have what cannot be read here; where there are none, nobody goes on without it.</summary>
+    /// <summary>Asks the core to fetch a corrupt entry from peers. If it cannot, stops the group.</summary>
     private void NoteUnreadable(CursorFault fault)
     {
         if (group.Core.Unreadable(Last + 1, _wanted, group.Outputs))

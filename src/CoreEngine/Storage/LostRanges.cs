@@ -6,15 +6,18 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Storage;
 
-/// <summary>Places of a log whose records are lost, and of which nothing tells what they were.</summary>
-/// <remarks>What a leader has confirmed about a log holds for the places that were lost then: rot that comes later, in
-/// an older place even, is not settled by it. Shard's thread only.</remarks>
+/// <summary>The corrupt byte ranges of a log whose records cannot be identified.</summary>
+/// <remarks>
+/// A leader's confirmation of a log covers only the ranges that were lost at the time. It does not cover later
+/// corruption, even of older records. Shard's thread only.
+/// </remarks>
 internal sealed class LostRanges
 {
     private const int PlaceBytes = 16;
 
-    /// <summary>Where more are lost, none is listed: the doubt comes back with each opening until their segments are
-    /// given up.</summary>
+    /// <summary>
+    /// Beyond this many ranges none is listed, so the state loss recurs at each start until their segments are deleted.
+    /// </summary>
     private const int PlacesMax = 64;
 
     internal const int BodyBytesMax = PlacesMax * PlaceBytes;
@@ -24,10 +27,9 @@ internal sealed class LostRanges
     /// <summary>Bytes that <see cref="Write"/> needs.</summary>
     internal int BodyBytes => _places.Count > PlacesMax ? 0 : _places.Count * PlaceBytes;
 
-    /// <summary>Records stood there that no neighbour names.</summary>
     internal void Add(LogDamage damage) => _places.Add((damage.Lsn, damage.EndLsn));
 
-    /// <summary>Writes them: <c>u64 lsn | u64 endLsn</c> each, little endian.</summary>
+    /// <summary>Writes each range as <c>u64 lsn | u64 endLsn</c>, little endian.</summary>
     internal void Write(Span<byte> body)
     {
         Invariant.Holds(body.Length == BodyBytes);
@@ -38,7 +40,7 @@ internal sealed class LostRanges
         }
     }
 
-    /// <summary>True when a body that was written earlier lists all of these.</summary>
+    /// <summary>Whether a body that was written earlier lists all current ranges.</summary>
     internal bool AreAllIn(ReadOnlySpan<byte> body)
     {
         bool all = true;

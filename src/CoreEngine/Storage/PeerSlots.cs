@@ -4,17 +4,16 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Storage;
 
-/// <summary>Where a group keeps what is a replica's: a place that stays, whoever comes and goes.</summary>
+/// <summary>Gives each replica an index into per-peer arrays that is stable across membership changes.</summary>
 internal sealed class PeerSlots
 {
     private const int PlacesMax = 4 * Limits.ReplicasMax;
 
     private uint[] _peers = [];
 
-    /// <summary>The replica's place; made when it has none.</summary>
-    /// <param name="current">Whose members keep theirs.</param>
-    /// <param name="isReused">It was another one's, which is no member any more: what is kept there is to be
-    /// forgotten.</param>
+    /// <summary>Returns the replica's slot, and assigns one if needed.</summary>
+    /// <param name="current">The members, whose slots are never reassigned.</param>
+    /// <param name="isReused">The slot belonged to a former member, whose data must be cleared.</param>
     internal int PlaceOf(uint replica, Configuration current, out bool isReused)
     {
         int place = Array.IndexOf(_peers, replica);

@@ -6,17 +6,16 @@ using CoreEngine.Threading;
 namespace CoreEngine.Storage;
 
 /// <summary>
-/// What a core asked to persist and the log could not take yet, in order; and which staged position makes which
-/// ticket durable.
+/// The items that a core wants persisted and that are not staged yet, in order, and the log position at which each
+/// staged ticket becomes durable.
 /// </summary>
 /// <remarks>
-/// Bounded: neighbours merge, and a truncation drops what it makes void before it was staged. They merge up to a
-/// batch's size and no further: an item is durable as a whole, and one that grew as fast as it is staged never would
-/// be.
+/// The backlog is bounded because adjacent items merge, and a truncation drops unstaged entries. Merging stops at a
+/// batch's size: an item becomes durable as a whole, so one that grew as fast as it was staged never would.
 /// </remarks>
 internal sealed class PersistBacklog
 {
-    /// <summary>Bytes of entries that become durable under one ticket, when more than one turn brought them.</summary>
+    /// <summary>The most bytes of entries from several turns that merge under one ticket.</summary>
     internal const int MergeBytesMax = 256 * 1024;
 
     private const int FencesMax = 1024;
@@ -26,20 +25,19 @@ internal sealed class PersistBacklog
     private int _first;
     private int _count;
 
-    /// <summary>Bytes of entries that the last item began with or took in since.</summary>
+    /// <summary>The bytes of entries in the last item, including those merged into it.</summary>
     private long _lastBytes;
     private long _fenceHead;
     private long _fenceTail;
 
     internal bool IsEmpty => _count == 0;
 
-    /// <summary>Something was staged and is not known to be durable.</summary>
+    /// <summary>Some staged item still waits for its fsync.</summary>
     internal bool IsAwaited => _fenceTail > _fenceHead;
 
     /// <summary>The item to stage next.</summary>
     internal ref PersistItem Next => ref _items[_first];
 
-    /// <summary>The backlog is used soon.</summary>
     internal void Expect()
     {
         const int FirstBytes = 96;
@@ -47,9 +45,7 @@ internal sealed class PersistBacklog
         Prefetch.Object(_fences, FirstBytes);
     }
 
-    /// <summary>Adds an item behind the others.</summary>
-    /// <param name="item">What is to be written.</param>
-    /// <param name="bytes">Of its entries; 0 for other kinds.</param>
+    /// <param name="bytes">The size of the item's entries; 0 for other kinds.</param>
     internal void Add(in PersistItem item, long bytes)
     {
         if (item.Kind == PersistKind.Truncate)
@@ -77,7 +73,7 @@ internal sealed class PersistBacklog
         _items[_first + _count++] = item;
     }
 
-    /// <summary>The next item was staged wholly.</summary>
+    /// <summary>Removes the next item once it is fully staged.</summary>
     internal void Pop()
     {
         Invariant.Holds(_count > 0);
@@ -128,7 +124,7 @@ internal sealed class PersistBacklog
         return ticket != 0;
     }
 
-    /// <summary>Gives its memory back when nothing waits.</summary>
+    /// <summary>Releases the buffers if nothing is pending.</summary>
     internal void Rest()
     {
         if (IsEmpty && !IsAwaited)
@@ -138,9 +134,7 @@ internal sealed class PersistBacklog
         }
     }
 
-    /// <summary>
-    /// Entries that follow on the last ones become one item under the newer ticket, which covers both.
-    /// </summary>
+    /// <summary>Merges consecutive entries into one item under the newer ticket, which covers both.</summary>
     private bool TryMerge(in PersistItem item, long bytes)
     {
         if (_count == 0 || item.Kind != PersistKind.Entries || _lastBytes + bytes > MergeBytesMax)
@@ -158,9 +152,8 @@ internal sealed class PersistBacklog
         return true;
     }
 
-    // Entries that were never staged need not be written at all once they are void; their tickets are covered by
-    // later ones. A truncation before this one must not name an entry that is never written: recovery would find it
-    // standing behind the end of the log.
+    // Truncated entries that were never staged need not be written; later tickets cover theirs. An earlier truncation
+    // must not name such an entry either, or recovery would find it beyond the end of the log.
     private void DropAbove(ulong last)
     {
         for (int i = _first; i < _first + _count; i++)
@@ -184,7 +177,7 @@ internal sealed class PersistBacklog
         _fences = grown;
     }
 
-    /// <summary>A snapshot replaces the log: what was not staged of it never is.</summary>
+    /// <summary>Drops all unstaged entries and truncations, because a snapshot replaces the log.</summary>
     private void DropAll()
     {
         for (int i = _first; i < _first + _count; i++)
@@ -212,8 +205,8 @@ internal sealed class PersistBacklog
 }
 
 /// <summary>
-/// Messages that must not leave before their ticket is durable: votes. Bounded; the newest is dropped when full, as a
-/// network may.
+/// Messages, such as votes, that must not be sent before their ticket's fsync. If it is full, the newest is dropped, as
+/// the network might do.
 /// </summary>
 internal sealed class HeldMessages
 {
@@ -241,7 +234,7 @@ internal sealed class HeldMessages
         }
     }
 
-    /// <summary>Gives its memory back when nothing is held.</summary>
+    /// <summary>Releases the buffers if no message is held.</summary>
     internal void Rest()
     {
         if (_count == 0)

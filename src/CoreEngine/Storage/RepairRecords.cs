@@ -4,11 +4,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Storage;
 
-/// <summary>The small records with which repair notes how far it has come.</summary>
+/// <summary>The bodiless records that store a repair's progress.</summary>
 internal static class RepairRecords
 {
-    /// <summary>Stages one.</summary>
-    /// <returns>False when the log has no room now.</returns>
+    /// <returns>False if the log has no space now.</returns>
     internal static bool TryAppend(SegmentedLog log, uint group, ushort flags, ulong index, ulong term)
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes];
@@ -16,7 +15,7 @@ internal static class RepairRecords
         return log.TryAppend(record);
     }
 
-    /// <summary>The log goes on behind an index, whatever stands there now.</summary>
+    /// <summary>Records that the log continues after an index, whatever was written beyond it before.</summary>
     internal static bool TryAppendCut(SegmentedLog log, uint group, ulong index) =>
         TryAppend(log, group, RepairFlags.Cut, index, ulong.MaxValue);
 }

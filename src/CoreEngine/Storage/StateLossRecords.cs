@@ -6,17 +6,16 @@ using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Storage;
 
-/// <summary>What recovery doubts, until the log says it.</summary>
+/// <summary>Writes to the log which groups may have lost state, as found by recovery.</summary>
 /// <remarks>
-/// A doubt comes of a place that cannot be read, and would go with the segment in which that stands. So it is noted
-/// before any segment is given up, for the groups too that no host has opened yet, and carried forward until a leader
-/// has confirmed what there is. Shard's thread only.
+/// The evidence is a corrupt range, which would disappear with its segment. So it is recorded before any segment is
+/// deleted, even for groups that are not open, and carried forward until a leader has confirmed the group's log.
+/// Shard's thread only.
 /// </remarks>
 internal sealed class StateLossRecords
 {
     private readonly Queue<(uint Group, StateLoss Doubt)> _unwritten = new();
 
-    /// <summary>Takes note of what is doubted of a group, if anything is.</summary>
     internal void Add(uint group, StateLoss doubt)
     {
         if (doubt != StateLoss.None)
@@ -25,9 +24,10 @@ internal sealed class StateLossRecords
         }
     }
 
-    /// <summary>Stages what is not in the log yet.</summary>
-    /// <returns>False when the log has no room now: nothing may be given up, and no group opened, before the
-    /// rest.</returns>
+    /// <summary>Stages the pending records.</summary>
+    /// <returns>
+    /// False if the log has no space now. Until it has, no segment may be deleted and no group opened.
+    /// </returns>
     internal bool TryStage(SegmentedLog log)
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes];

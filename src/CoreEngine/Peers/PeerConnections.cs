@@ -6,13 +6,15 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Peers;
 
-/// <summary>Whom the transport is to reach: the members of the shard's groups, and those that the host has named where
-/// a group does not know its members yet.</summary>
+/// <summary>
+/// Decides which peers the transport connects to: the members of the shard's groups, and the configured peers while a
+/// group does not know its members.
+/// </summary>
 /// <remarks>
-/// A replica is given up when no group remembers a configuration with it: the one that left it out is committed then,
-/// in every group. A link that stands goes on until it ends, that the one who left may hear of it. Of two that are to
-/// be linked the lower one dials; where it does not, for it was away and does not know how things stand, or holds the
-/// other one for gone, the higher one calls after a while. Shard's thread only; looks rarely.
+/// A replica is dropped once no group keeps a configuration that contains it, so its removal is committed everywhere.
+/// An existing connection stays up, so that the replica can learn of its removal. The lower ID dials. If it does not,
+/// because it is out of date or believes the other to be removed, the higher ID dials after a while. Shard's thread
+/// only.
 /// </remarks>
 internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers, IPeerObserver observer)
 {
@@ -54,12 +56,12 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         _inherited = configuration;
     }
 
-    /// <summary>A group takes part from now on.</summary>
+    /// <summary>Connects to the members of a newly opened group.</summary>
     internal void Opened(Configuration configuration)
     {
         foreach (ConfigurationMember member in configuration.Members)
         {
-            // A host that was told of a move since the members agreed on an address knows better.
+            // A configured address wins, because the peer may have moved since its address was stored.
             Reach(member, shard.AddressOf(member.Replica) ?? AddressIn(member));
         }
 
@@ -69,7 +71,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         }
     }
 
-    /// <summary>A group counts by other members.</summary>
+    /// <summary>Follows a group's membership change.</summary>
     internal void Changed(Configuration before, Configuration configuration)
     {
         foreach (ConfigurationMember member in configuration.Members)
@@ -88,10 +90,10 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         }
     }
 
-    /// <summary>A link has ended: if nobody counts on the other side, it is forgotten.</summary>
+    /// <summary>Schedules a disconnected replica to be dropped, unless a group still needs it.</summary>
     internal void LinkEnded(uint replica) => Leave(Configuration.None, replica);
 
-    /// <summary>From time to time: gives up who has left, and calls who is missing.</summary>
+    /// <summary>Periodically drops removed replicas and dials missing ones.</summary>
     internal void Turn()
     {
         FollowRoster();
@@ -182,9 +184,8 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
         }
     }
 
-    /// <summary>Some group remembers the replica in a configuration, or may yet hear that it is a member.</summary>
-    /// <param name="replica">Its number.</param>
-    /// <param name="isMember">The newest configuration of a group names it: it stays.</param>
+    /// <summary>Whether some group has the replica in a configuration, or may yet learn that it is a member.</summary>
+    /// <param name="isMember">It is a current member, so it is not being removed.</param>
     private bool IsNamed(uint replica, out bool isMember)
     {
         isMember = _inherited?.Find(replica) is not null || (_keepsConfigured && shard.AddressOf(replica) is not null);

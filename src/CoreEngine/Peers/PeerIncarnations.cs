@@ -8,18 +8,20 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Peers;
 
-/// <summary>
-/// Which incarnation of each replica this one has met: a replica that comes back under another has forgotten its
-/// promises.
-/// </summary>
+/// <summary>Remembers each peer's incarnation, the random ID of its data directory, and rejects any other.</summary>
 /// <remarks>
-/// A wiped or newly formatted directory under an old number could vote twice in a term, or help to elect a leader
-/// that lacks what it
-/// once acknowledged. Noted in the log before anything that the peer acknowledges can be, since the log is
-/// written in order.
-/// <see cref="Admits"/> may be called from any thread, the rest belongs to the shard's.
-/// Record: <c>u32 replica | u32 zero | u64 incarnation</c>, little endian, group 0. Index and term say the same, so
-/// that the batch's list of runs keeps it too.
+/// A wiped replica, one that returns with an empty, reformatted directory under its old ID, has a new incarnation. It
+/// has forgotten its votes and entries, so it could vote twice in a term or help to elect a leader that lacks committed
+/// entries. Therefore:
+/// 1. Peers that knew the old incarnation refuse its connections, or drop its frames. It counts for no quorum.
+/// 2. It stays out until a membership change names the new incarnation (<c>coreengine admin replace</c>). Peers accept
+/// it when that configuration reaches their log (<c>MemberIncarnations</c>), and the leader catches it up.
+/// 3. A peer that missed the change asks the others whether it was committed (<c>IncarnationResolver</c>).
+/// HotStuff shards identify members by key, and skip this check.
+/// An incarnation is logged on first contact. The log is written in order, so the record is durable before anything
+/// that depends on that peer. Record, in group 0: <c>u32 replica | u32 zero | u64 incarnation</c>, little endian. The
+/// header's index and term repeat both, so that the batch's run list preserves them. Shard's thread only, except
+/// <see cref="Admits"/>.
 /// </remarks>
 internal sealed class PeerIncarnations
 {
@@ -35,22 +37,25 @@ internal sealed class PeerIncarnations
     private volatile bool _asksRefused;
     private volatile bool _acceptsAll;
 
-    /// <summary>Somebody came under another incarnation than the one that is remembered, and it still is.</summary>
+    /// <summary>Some replica came with an unexpected incarnation that has not been accepted since.</summary>
     internal bool HasRefused => _hasRefused;
 
-    /// <summary>Nobody who is heard can tell of the lives that are refused. They are linked then, and stay silenced:
-    /// they may say whether a group has agreed on them, and nothing else.</summary>
+    /// <summary>
+    /// No accepted peer can vouch for the rejected incarnations. They may then connect, but stay silenced except for
+    /// saying whether a group has added them.
+    /// </summary>
     internal bool AsksRefused
     {
         get => _asksRefused;
         set => _asksRefused = value;
     }
 
-    /// <summary>A replica comes. False when it is not to be linked.</summary>
+    /// <summary>Any thread: whether a replica may connect.</summary>
     internal bool Admits(uint replica, ulong incarnation) => Counts(replica, incarnation) || _asksRefused;
 
-    /// <summary>A replica comes. False when it is remembered under another incarnation: it is refused, and that is
-    /// noted.</summary>
+    /// <summary>
+    /// Records a connection attempt. Returns false if the replica is known under another incarnation.
+    /// </summary>
     internal bool Counts(uint replica, ulong incarnation)
     {
         _seen[replica] = incarnation;
@@ -64,15 +69,15 @@ internal sealed class PeerIncarnations
         return admits;
     }
 
-    /// <summary>Not remembered under another incarnation.</summary>
+    /// <summary>True unless the replica is known under another incarnation.</summary>
     internal bool Knows(uint replica, ulong incarnation) =>
         _acceptsAll || !_met.TryGetValue(replica, out ulong known) || known == incarnation;
 
-    /// <summary>This life of the replica came last, and was refused.</summary>
+    /// <summary>Whether this is the replica's most recently rejected incarnation.</summary>
     internal bool IsRefused(uint replica, ulong incarnation) =>
         _refused.TryGetValue(replica, out ulong life) && life == incarnation;
 
-    /// <summary>Lives that came and were refused, one for each replica, by number.</summary>
+    /// <summary>Copies each replica's rejected incarnation, in order of ID.</summary>
     internal void CopyRefused(List<(uint Replica, ulong Incarnation)> target)
     {
         target.Clear();
@@ -84,7 +89,7 @@ internal sealed class PeerIncarnations
         target.Sort();
     }
 
-    /// <summary>Replicas that are linked and heard, by number.</summary>
+    /// <summary>Copies the IDs of the connected, accepted replicas, in order.</summary>
     internal void CopyHeard(List<uint> target)
     {
         target.Clear();
@@ -99,11 +104,13 @@ internal sealed class PeerIncarnations
         target.Sort();
     }
 
-    /// <summary>The incarnation under which a replica came last, heard or not; 0 when it never did. Who adds it by its
-    /// number alone means this one.</summary>
+    /// <summary>
+    /// The incarnation with which a replica last came, accepted or not; 0 if it never did. Adding a member by ID alone
+    /// means this incarnation.
+    /// </summary>
     internal ulong LastSeen(uint replica) => _seen.GetValueOrDefault(replica);
 
-    /// <summary>A life was removed: who adds the number again does not mean it, unless it is there.</summary>
+    /// <summary>Keeps a removed incarnation from being the default for a new member, unless it is connected.</summary>
     internal void Forget(uint replica, ulong incarnation)
     {
         if (!_linked.ContainsKey(replica))
@@ -112,8 +119,7 @@ internal sealed class PeerIncarnations
         }
     }
 
-    /// <summary>The members have taken a replica in under this incarnation: from now on it is the one to
-    /// hear.</summary>
+    /// <summary>Makes this the replica's accepted incarnation, because a configuration contains it.</summary>
     internal void Readmit(uint replica, ulong incarnation)
     {
         if (_met.TryGetValue(replica, out ulong known) && known == incarnation)
@@ -129,13 +135,13 @@ internal sealed class PeerIncarnations
         _ = isOther ? _silenced.Add(replica) : _silenced.Remove(replica);
         if (isOther)
         {
-            // Another group, or a later configuration, may count on the life that is here.
+            // Another group, or a later configuration, may still name the connected incarnation.
             _refused[replica] = linked;
             _hasRefused = true;
         }
     }
 
-    /// <summary>Recovery found a note.</summary>
+    /// <summary>Replays a peer record. Returns false if it is too short.</summary>
     internal bool TryRecall(in RecordHeader header, ReadOnlySpan<byte> record)
     {
         if (header.BodyLength < BodyBytes)
@@ -149,7 +155,7 @@ internal sealed class PeerIncarnations
         return true;
     }
 
-    /// <summary>A note cannot be read; its name tells the same.</summary>
+    /// <summary>Replays a corrupt peer record from its summary in the run list.</summary>
     internal void Recall(ulong replica, ulong incarnation)
     {
         if (replica is > 0 and <= uint.MaxValue)
@@ -158,7 +164,7 @@ internal sealed class PeerIncarnations
         }
     }
 
-    /// <summary>A link came up or went down. False when it came up and the peer must not be heard.</summary>
+    /// <summary>Records a link event. Returns false if the peer connected and must be silenced.</summary>
     internal bool Meet(in LinkEvent change)
     {
         if (!change.Connected)
@@ -178,19 +184,21 @@ internal sealed class PeerIncarnations
         return admitted;
     }
 
-    /// <summary>The life of it that is linked now; 0 for none.</summary>
+    /// <summary>The replica's connected incarnation; 0 if it is not connected.</summary>
     internal ulong LinkedLife(uint replica) => _linked.GetValueOrDefault(replica);
 
-    /// <summary>The life that is remembered of it; 0 for none.</summary>
+    /// <summary>The replica's accepted incarnation; 0 if there is none.</summary>
     internal ulong MetLife(uint replica) => _met.GetValueOrDefault(replica);
 
-    /// <summary>Some life of it is linked now.</summary>
+    /// <summary>Whether the replica is connected, with any incarnation.</summary>
     internal bool IsLinked(uint replica) => _linked.ContainsKey(replica);
 
-    /// <summary>True when frames of this replica must be dropped: two lives of it were met at once.</summary>
+    /// <summary>
+    /// Whether the replica's frames must be dropped, because it connected with a rejected incarnation.
+    /// </summary>
     internal bool IsSilenced(uint replica) => _silenced.Count > 0 && _silenced.Contains(replica);
 
-    /// <summary>Stages what is not in the log yet, as far as the log has room.</summary>
+    /// <summary>Stages the pending peer records, as far as the log has space.</summary>
     internal void Stage(SegmentedLog log)
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes + BodyBytes];

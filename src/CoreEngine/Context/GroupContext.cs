@@ -44,17 +44,13 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     /// </summary>
     internal MediumClass Medium => shard.Medium;
 
-    /// <summary>
-    /// The protocol's state. It does no I/O, and is called only while the group has <see cref="Outputs"/>.
-    /// </summary>
+    /// <summary>The consensus logic. It does no I/O, and puts its requests in <see cref="Outputs"/>.</summary>
     internal IProtocolCore Core { get; } = setup.Core;
 
     /// <summary>The extent, terms and configurations of the group's log, with its newest entries in memory.</summary>
     internal LogSuffix Suffix { get; } = setup.Suffix;
 
-    /// <summary>
-    /// The core advances the appended, durable and committed indexes; the applier, the applied index.
-    /// </summary>
+    /// <summary>The core advances the appended, durable and committed indexes; the applier, the applied.</summary>
     internal Frontiers Frontiers { get; } = setup.Frontiers;
 
     /// <summary>The core's requests in this turn. The shard lends it only while the group is active.</summary>

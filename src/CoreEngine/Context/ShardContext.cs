@@ -62,9 +62,7 @@ internal sealed class ShardContext
     /// <summary>Runs work that must not block the shard's thread.</summary>
     internal IWorkers Workers { get; }
 
-    /// <summary>
-    /// The callers whose results are ready. They resume by the end of the turn, or on a worker after it.
-    /// </summary>
+    /// <summary>The callers whose results are ready. All are dispatched by the end of the turn.</summary>
     internal Completions Completions { get; }
 
     internal LoopCounters Counters { get; } = new();

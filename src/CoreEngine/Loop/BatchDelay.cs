@@ -24,9 +24,7 @@ internal sealed class BatchDelay(EngineLoop loop)
     /// <summary>Callers resume within this time unless one blocks. Worth waiting even if writes take no time.</summary>
     private const long HostsNs = 100_000;
 
-    /// <summary>
-    /// With more active groups, some caller is always about to propose, and waiting only lengthens turns.
-    /// </summary>
+    /// <summary>With more groups, some caller is always about to propose, and waiting lengthens turns.</summary>
     private const int GroupsMax = 16;
 
     private readonly long _hostNs = ShardContext.Nanoseconds(loop.Shard.Options.GatherFor);
@@ -38,9 +36,7 @@ internal sealed class BatchDelay(EngineLoop loop)
     private long _takenAt;
     private AdaptiveWait _round;
 
-    /// <summary>
-    /// The shard may sleep through small proposals, because a timer or an acknowledgement will wake it.
-    /// </summary>
+    /// <summary>The shard may sleep through small proposals: a timer or an acknowledgement will wake it.</summary>
     internal bool IsTimed => loop.Shard.Now < _hostUntil || (_round.Lasts(loop.Shard.Now) && AnyInLog);
 
     /// <summary>The shard may sleep until the callers of completed proposals have resumed.</summary>

@@ -8,9 +8,7 @@ namespace CoreEngine.Loop;
 /// <summary>A shard's orderly shutdown.</summary>
 internal static class Closing
 {
-    /// <summary>
-    /// Refuses new calls and transfers leadership, so that peers need not wait for an election timeout.
-    /// </summary>
+    /// <summary>Refuses new calls and transfers leadership, to spare peers an election timeout.</summary>
     internal static void Begin(EngineLoop loop)
     {
         foreach (GroupRuntime group in loop.Groups)

@@ -28,9 +28,7 @@ internal static class Egress
         return group.Outputs.SendNow.Length > 0;
     }
 
-    /// <summary>
-    /// Sends one message. If the link cannot take it, it is dropped and counted; the protocol retries.
-    /// </summary>
+    /// <summary>Sends one message, or drops and counts it if the link is full. The protocol retries.</summary>
     internal static void Send(ShardContext shard, GroupRuntime group, in OutboundMessage message)
     {
         ReadOnlySpan<byte> entries = Gather(group, message);

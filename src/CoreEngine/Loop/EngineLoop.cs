@@ -122,9 +122,7 @@ internal sealed class EngineLoop
     /// <summary>Any thread. Why the shard stopped; null while it runs.</summary>
     internal EngineFault? Fault => Volatile.Read(ref _fault);
 
-    /// <summary>
-    /// Any thread. The shard's thread has ended, so a caller that enqueues must then call <see cref="DrainAll"/>.
-    /// </summary>
+    /// <summary>Any thread. The shard's thread has ended, so callers must drain what they enqueue.</summary>
     internal bool IsStopped
     {
         get => Volatile.Read(ref _stopped);
@@ -134,9 +132,7 @@ internal sealed class EngineLoop
     /// <summary>The most bytes staged at once: half a batch, so that they fit an empty one with its overhead.</summary>
     internal int StageBytesMax => Shard.Log.Options.BatchBytes / 2;
 
-    /// <summary>
-    /// Runs every stage once. Returns true if there was work, and the loop must turn again before parking.
-    /// </summary>
+    /// <summary>Runs every stage once. Returns true if the loop must turn again before parking.</summary>
     internal bool Turn(long monotonicNs, long wallNs)
     {
         Shard.BeginTurn(monotonicNs, wallNs);
@@ -225,9 +221,7 @@ internal sealed class EngineLoop
         _ = Stages.Begin(group);
     }
 
-    /// <summary>
-    /// Stops one group. Proposals in flight end as Unknown, new ones are refused, and other groups continue.
-    /// </summary>
+    /// <summary>Stops one group only. Its proposals in flight end as Unknown, and new ones are refused.</summary>
     internal void Fail(GroupRuntime group, EngineFault fault)
     {
         if (group.Fault is not null)

@@ -13,9 +13,7 @@ internal static class GroupCredits
     /// </summary>
     internal const int TurnBytesMax = Ingress.ProposalBatchBytesMax;
 
-    /// <summary>
-    /// Bytes of entries that all groups together may have in flight to one peer: half its send queue.
-    /// </summary>
+    /// <summary>Bytes of entries that all groups may have in flight to one peer: half its send queue.</summary>
     internal const long LinkBytes = 4L * 1024 * 1024;
 
     /// <summary>The bounds of one group's part of that, if several groups are led here.</summary>

@@ -164,9 +164,7 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>Null until the group has had a feed consumer.</summary>
     internal GroupFeed? Feed => Volatile.Read(ref _feed);
 
-    /// <summary>
-    /// Since when the protocol has not accepted the head of the queue; 0 while it moves. Monotonic ns.
-    /// </summary>
+    /// <summary>Since when the head of the queue has been blocked; 0 while it moves. Monotonic ns.</summary>
     internal long QueueHeldSince { get; set; }
 
     /// <summary>Whether this replica led the group at the last <see cref="Publish"/>.</summary>

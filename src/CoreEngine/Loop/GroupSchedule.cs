@@ -131,9 +131,7 @@ internal sealed class GroupSchedule
         }
     }
 
-    /// <summary>
-    /// Any thread: makes the group active in the next turn. The caller must have stored its work first.
-    /// </summary>
+    /// <summary>Any thread: activates the group in the next turn. Its work must be stored first.</summary>
     /// <remarks>
     /// The barrier is needed although claiming queue space was one too: the final drain of a stopped group finds only
     /// proposals that have been published since.
@@ -161,9 +159,7 @@ internal sealed class GroupSchedule
         }
     }
 
-    /// <summary>
-    /// Whether a signalled group has work now. Proposals that wait for a write in flight do not count.
-    /// </summary>
+    /// <summary>Whether a signalled group has work, other than proposals that wait for a write.</summary>
     internal bool AnyArrival(EngineLoop loop)
     {
         for (GroupRuntime? group = Volatile.Read(ref _arrivals); group is not null; group = group.Schedule.Earlier)

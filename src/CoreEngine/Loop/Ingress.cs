@@ -190,9 +190,7 @@ internal static class Ingress
         group.Driver.Receive(header, body);
     }
 
-    /// <summary>
-    /// Keeps a blocked queue until a timeout, since a leader may be elected or followers may catch up.
-    /// </summary>
+    /// <summary>Keeps a blocked queue until a timeout: a leader may be elected, or followers catch up.</summary>
     private static void Hold(EngineLoop loop, GroupRuntime group, Refusal refusal)
     {
         if (group.QueueHeldSince == 0)

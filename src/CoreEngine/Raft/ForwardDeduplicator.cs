@@ -2,9 +2,7 @@ using System;
 
 namespace CoreEngine.Raft;
 
-/// <summary>
-/// Remembers the last Forward frame of each sender, so that a duplicate cannot apply a proposal twice.
-/// </summary>
+/// <summary>Remembers each sender's last Forward frame, so that no proposal is applied twice.</summary>
 /// <remarks>
 /// Boot IDs are random and cannot be ordered, so several are kept per sender: a late frame from an earlier boot must
 /// not erase the current boot's sequence. Shard's thread only.

@@ -42,9 +42,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     /// <summary>The number of incarnations accepted because a peer vouched for them.</summary>
     internal int Learned { get; private set; }
 
-    /// <summary>
-    /// Counts each widening of admission: an incarnation was accepted, or rejected peers may connect.
-    /// </summary>
+    /// <summary>Counts the times that an incarnation was accepted or rejected peers were let in.</summary>
     internal int Openings { get; private set; }
 
     public long NextDeadline => loop.Peers.HasRefused ? _nextNs : long.MaxValue;

@@ -161,9 +161,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
             : new ChangeResult(0, 0, new Refusal(RefusalCode.MemberInvalid));
     }
 
-    /// <summary>
-    /// False for a duplicate or overtaken request, whose sender may already have been sent a refusal.
-    /// </summary>
+    /// <summary>False for a duplicate or overtaken request, which may already have been refused.</summary>
     private bool IsNewRequest(in FrameHeader header)
     {
         _taken ??= [];
@@ -209,9 +207,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
         Note(waiting, result);
     }
 
-    /// <summary>
-    /// Records a result. A refusal is final unless the leader, or the commit of its no-op entry, is missing.
-    /// </summary>
+    /// <summary>Records a result. A refusal is final unless a leader or its no-op commit is missing.</summary>
     private static void Note(Waiting waiting, in ChangeResult result)
     {
         bool isTransient = result.Refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader or RefusalCode.NoAnchor;

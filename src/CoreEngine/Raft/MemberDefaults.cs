@@ -9,9 +9,7 @@ namespace CoreEngine.Raft;
 /// <summary>Fills in the parts of a membership change that its caller may omit.</summary>
 internal static class MemberDefaults
 {
-    /// <summary>
-    /// Adds new members' incarnations, and addresses that so far appear only in the engine's options.
-    /// </summary>
+    /// <summary>Adds new members' incarnations, and addresses that only the engine's options have.</summary>
     internal static MemberChange Complete(PeerIncarnations peers, GroupContext group, MemberChange change)
     {
         if (change.IsLeave)
@@ -35,9 +33,7 @@ internal static class MemberDefaults
         return change with { Set = [.. rows] };
     }
 
-    /// <summary>
-    /// Adds the incarnations of new members that this replica has seen, since the leader may not have.
-    /// </summary>
+    /// <summary>Adds new members' incarnations as seen here, since the leader may not know them.</summary>
     internal static MemberChange AddIncarnations(PeerIncarnations peers, GroupContext group, MemberChange change)
     {
         Configuration current = group.Suffix.Configurations.Latest;

@@ -10,9 +10,7 @@ namespace CoreEngine.Raft;
 /// <summary>Opens Raft groups.</summary>
 internal sealed class RaftFactory : IProtocolFactory
 {
-    /// <summary>
-    /// An idle group's followers learn of a commit after this delay; a busy group's with the next entries.
-    /// </summary>
+    /// <summary>The delay before an idle group's followers learn of a commit.</summary>
     private const long NoticeDelayNsMax = 1_000_000;
 
     /// <summary>A shared disk can be busy for most of a second, however short the election timeouts are.</summary>

@@ -10,9 +10,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Raft;
 
-/// <summary>
-/// On the leader, proposes the expiry of idle sessions. The timestamps in the log decide the outcome.
-/// </summary>
+/// <summary>On the leader, proposes to expire idle sessions. The log's timestamps decide the outcome.</summary>
 internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaftCore core)
 {
     private const long PeriodNsMin = 200_000_000;

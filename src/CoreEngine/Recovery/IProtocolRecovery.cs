@@ -9,9 +9,7 @@ namespace CoreEngine.Recovery;
 /// records. Implementations are shared between shards and keep their state in the group.</remarks>
 internal interface IProtocolRecovery
 {
-    /// <summary>
-    /// Replays an intact record, in log order. The only entries passed are those with the no-op flag.
-    /// </summary>
+    /// <summary>Replays an intact record, in log order. Of the entries, only no-ops are passed.</summary>
     void OnRecord(RecoveredGroup group, in RecordHeader header, ReadOnlySpan<byte> record);
 
     /// <summary>Corrupt records, of which only a summary is left. The run is default if not even that is.</summary>

@@ -8,9 +8,7 @@ using CoreEngine.Storage;
 
 namespace CoreEngine.Recovery;
 
-/// <summary>
-/// Handles a group whose log continues from a missing or corrupt snapshot, and so cannot rebuild its state.
-/// </summary>
+/// <summary>Handles a group whose log continues from a missing or corrupt snapshot.</summary>
 /// <remarks>
 /// The group opens empty and marked as having lost state (CTRL, FAST'18, for entries whose identifiers are lost too).
 /// It neither votes nor leads until a leader elected without it has confirmed its log; that leader sends its snapshot

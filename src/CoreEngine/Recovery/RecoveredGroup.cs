@@ -54,9 +54,7 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
     /// <summary>Records may be missing at this point of the replay. The next entry may prove which.</summary>
     internal bool IsGap { get; set; }
 
-    /// <summary>
-    /// Later entries cannot be attached to the log, and are skipped until a marker says where it continues.
-    /// </summary>
+    /// <summary>Later entries do not fit the log, and are skipped until a marker says where it continues.</summary>
     internal bool IsCut { get; set; }
 
     /// <summary>The number of entry copies still expected after their marker.</summary>
@@ -93,9 +91,7 @@ internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBy
         Suffix.Reset(index, term);
     }
 
-    /// <summary>
-    /// Resets the group (<see cref="FreshStart"/>), keeping its name, initial members, term and vote.
-    /// </summary>
+    /// <summary>Resets the group (<see cref="FreshStart"/>), keeping its descriptor, term and vote.</summary>
     /// <param name="term">No discarded entry or snapshot has a newer term.</param>
     internal void BeginAnew(ulong term)
     {

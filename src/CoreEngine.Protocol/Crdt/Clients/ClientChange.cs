@@ -38,7 +38,7 @@ internal enum ClientStep : byte
     /// <summary>Adds an entry.</summary>
     Put = 40,
 
-    /// <summary>Adds an entry with a mark.</summary>
+    /// <summary>Adds a tombstone.</summary>
     PutMark = 41,
 
     /// <summary>Removes entries that came from a replica. The value has their dots as ascending varint gaps.</summary>

@@ -5,11 +5,13 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Clients;
 
 /// <summary>Resets a counter as far as a client had seen it.</summary>
-/// <remarks>A client counts its pending increments for actor 0, as an ordered import does. What actor 0 turns out not
-/// to have was counted by the importing replica, and is taken from the other actors.</remarks>
+/// <remarks>
+/// A client counts its pending increments under actor 0, as an ordered import does. Any part that actor 0 lacks was
+/// counted by the importing replica, and is reset from the other actors.
+/// </remarks>
 internal static class ClientCounterReset
 {
-    /// <param name="totals">The value of the client's reset mark: <c>(varint actor, added, taken)...</c>.</param>
+    /// <param name="totals">The client's reset tombstone: <c>(varint actor, added, subtracted)...</c>.</param>
     internal static void Apply(Mutation mutation, ReadOnlySpan<byte> totals)
     {
         var seen = new Dictionary<ulong, Totals>();
@@ -71,7 +73,7 @@ internal static class ClientCounterReset
 
     private readonly record struct Totals(ulong Added, ulong Taken)
     {
-        /// <summary>The bytes have been validated.</summary>
+        /// <summary>Reads totals from validated bytes.</summary>
         internal static Totals Read(scoped ref ByteReader source) =>
             source.TryVarint(out ulong added) && source.TryVarint(out ulong taken) ? new(added, taken) : default;
 

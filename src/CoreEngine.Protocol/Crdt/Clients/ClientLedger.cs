@@ -18,8 +18,8 @@ internal enum ChangeStatus : byte
 
 /// <summary>Records the last applied change of each client session, in a hidden object of the document.</summary>
 /// <remarks>
-/// The entries are marks of a two-phase set, which every version replicates, never folds and never shows. The element
-/// is the writer and the value its last timestamp. Writer 0 holds the latest timestamp that was forgotten.
+/// The entries are tombstones of a two-phase set, which every version replicates but never folds or shows. The element
+/// is the writer and the value its last timestamp. Writer 0 holds the latest timestamp that was evicted.
 /// </remarks>
 internal static class ClientLedger
 {

@@ -8,8 +8,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Clients;
 
-/// <summary>A document at a client: a copy of the replicas' entries, and the changes that they have not confirmed.
-/// </summary>
+/// <summary>A client's document: a copy of the replicas' entries, plus its unconfirmed changes.</summary>
 /// <remarks>A client is not an actor, so it costs the cluster no ID and never delays a cut. Not thread-safe.</remarks>
 internal sealed class ClientState
 {

@@ -8,14 +8,16 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt.Clients;
 
 /// <summary>The document that a delta or version belongs to.</summary>
-/// <param name="Instance">Its low half tells documents of the same name apart, and its high half the histories of one
-/// document. It is 0 until a client has heard from a replica.</param>
+/// <param name="Instance">
+/// The low half distinguishes documents of the same name, and the high half the histories of one document. It is 0
+/// until a client receives a delta from a replica.
+/// </param>
 internal readonly record struct DeltaSubject(string Name, ulong Instance)
 {
     internal bool Matches(DeltaSubject other) =>
         Name == other.Name && ((Instance ^ other.Instance) << 32 == 0 || SharesHistory(other));
 
-    /// <summary>Whether the dots of a matching subject mean the same.</summary>
+    /// <summary>Whether a matching subject's dots refer to the same events.</summary>
     internal bool SharesHistory(DeltaSubject other) =>
         Instance == other.Instance || Instance == 0 || other.Instance == 0;
 

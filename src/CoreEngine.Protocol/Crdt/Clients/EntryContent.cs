@@ -4,16 +4,14 @@ using CoreEngine.Protocol.Crdt.Types;
 
 namespace CoreEngine.Protocol.Crdt.Clients;
 
-/// <summary>Identifies a client's entry by its content, because its dot is only assigned by the replica that imports
-/// it.</summary>
+/// <summary>Identifies a client's entry by content, since only the importing replica assigns its dot.</summary>
 internal static class EntryContent
 {
     /// <summary>Values of this kind begin with a timestamp, which a replica may lower.</summary>
     internal static bool IsStamped(ObjectKind kind) =>
         kind is ObjectKind.LwwRegister or ObjectKind.LwwMap or ObjectKind.List or ObjectKind.Tree;
 
-    /// <summary>Entries of this kind have no value. A client gives them a tag, so that equal additions differ.
-    /// </summary>
+    /// <summary>Whether entries of this kind have no value. Clients tag them, so that equal additions differ.</summary>
     internal static bool IsTagged(ObjectKind kind) => kind is >= ObjectKind.EnableWinsFlag
         and <= ObjectKind.RemoveWinsSet;
 

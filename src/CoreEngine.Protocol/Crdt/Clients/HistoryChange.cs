@@ -14,7 +14,7 @@ internal sealed class HistoryChange
     private readonly DotStore _before;
     private readonly DotStore _after;
 
-    /// <summary>The client knew every entry of the new state that this covers.</summary>
+    /// <summary>The client already had every entry of the new state that this vector covers.</summary>
     private readonly VersionVector _known;
 
     /// <summary>The rows of the old state with an entry that the new one lacks.</summary>

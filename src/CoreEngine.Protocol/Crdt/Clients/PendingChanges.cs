@@ -4,8 +4,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Clients;
 
-/// <summary>The unconfirmed changes of a client, applied on top of the confirmed entries in the order of their IDs.
-/// </summary>
+/// <summary>A client's unconfirmed changes, applied in ID order on top of the confirmed entries.</summary>
 /// <remarks>They take the dots of actor 0 beyond the state's vector, which does not advance. They are undone before
 /// the confirmed entries change or an earlier change arrives, so clients with the same changes have the same entries.
 /// </remarks>
@@ -25,8 +24,9 @@ internal sealed class PendingChanges(DocumentState state, Mutation mutation)
 
     internal ClientChange this[int index] => _applied[index].Change;
 
-    /// <summary>Applies a change that sorts after all others. If its steps are refused here, it has no effects for
-    /// now.</summary>
+    /// <summary>
+    /// Applies a change that sorts after all others. If it is refused here, it has no effect for now.
+    /// </summary>
     internal void Push(ClientChange change)
     {
         ulong first = NextSequence;

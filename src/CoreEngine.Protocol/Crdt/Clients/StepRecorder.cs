@@ -123,7 +123,7 @@ internal sealed class StepRecorder(DocumentState state, Mutation mutation)
     {
         if (ClientChange.IsCounter(Store.Objects[Store[slot].Object].Kind))
         {
-            // The reset's mark says what was removed.
+            // The reset's tombstone says what was removed.
             return;
         }
 

@@ -165,7 +165,10 @@ internal ref struct ControlNewsReader
     /// <summary>The replica's position afterwards.</summary>
     internal ulong Through { get; }
 
-    /// <summary>The last sequence of actor 0 when the batch was made.</summary>
+    /// <summary>
+    /// The last sequence of actor 0. A replica that starts empty must reach its value as of the ID's assignment before
+    /// it writes, so that it has everything that was stable.
+    /// </summary>
     internal ulong Orders { get; }
 
     internal readonly bool IsSound => _reader.IsSound;

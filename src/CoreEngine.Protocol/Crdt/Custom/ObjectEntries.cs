@@ -45,7 +45,7 @@ public readonly ref struct ObjectEntries
         return new ObjectEntries(store, buffer.SortFrom(start));
     }
 
-    /// <summary>Those of one element.</summary>
+    /// <summary>The entries of one element.</summary>
     internal static ObjectEntries Of(DotStore store, int row, ReadOnlySpan<byte> element, DotBuffer buffer)
     {
         int start = buffer.Count;
@@ -86,8 +86,7 @@ public ref struct ObjectEntryEnumerator
     }
 }
 
-/// <summary>Dots that were gathered for the operation at hand. What was given out stays as it is when more comes.
-/// </summary>
+/// <summary>Dots collected for the current operation. Spans already returned stay valid as it grows.</summary>
 internal sealed class DotBuffer
 {
     private ulong[] _dots = new ulong[64];
@@ -100,7 +99,7 @@ internal sealed class DotBuffer
     {
         if (Count == _dots.Length)
         {
-            // Spans that were given out go on reading the old array.
+            // Spans already returned keep reading the old array.
             Array.Resize(ref _dots, 2 * _dots.Length);
         }
 

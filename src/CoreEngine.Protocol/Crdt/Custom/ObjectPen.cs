@@ -25,7 +25,7 @@ public readonly ref struct ObjectPen
     {
         get
         {
-            // It may go into an entry: others must know how late it is.
+            // The type may store the timestamp in an entry, so the interval must declare it.
             _mutation.UsedStamp = _mutation.Stamp;
             return _mutation.Stamp;
         }

@@ -32,9 +32,7 @@ public enum ObjectTypeFault
 /// <param name="Example">A description of the operations and their results.</param>
 public sealed record ObjectTypeFinding(ObjectTypeFault Fault, ulong Seed, string Example);
 
-/// <summary>
-/// Tests a custom type with random histories on several replicas. It works with any test framework.
-/// </summary>
+/// <summary>Tests a custom type with random histories on several replicas, in any test framework.</summary>
 public static class ObjectTypeCheck
 {
     /// <summary>Looks for a fault.</summary>
@@ -64,7 +62,7 @@ public static class ObjectTypeCheck
         return null;
     }
 
-    /// <summary>Three replicas that change and exchange at random; one restarts now and then.</summary>
+    /// <summary>Checks three replicas that change and merge at random, each change also on a restarted copy.</summary>
     private static ObjectTypeFinding? TryHistory(IObjectType type, Func<Prng, ObjectOperation> generate, ulong seed)
     {
         var random = new Prng(seed);
@@ -103,7 +101,7 @@ public static class ObjectTypeCheck
                 + $"{Describe(values[2])}.");
     }
 
-    /// <summary>What they read when all know all.</summary>
+    /// <summary>Merges all replicas and returns their values.</summary>
     private static byte[][] Settle(TypeReplica[] replicas)
     {
         replicas[0].Pull(replicas[1]);
@@ -113,7 +111,7 @@ public static class ObjectTypeCheck
         return [replicas[0].Value(), replicas[1].Value(), replicas[2].Value()];
     }
 
-    /// <summary>Two operations at the same time, against the same two one after the other.</summary>
+    /// <summary>Checks that two concurrent operations give the result of some sequential order.</summary>
     private static ObjectTypeFinding? TryPair(IObjectType type, Func<Prng, ObjectOperation> generate, ulong seed)
     {
         var random = new Prng(seed);
@@ -130,7 +128,7 @@ public static class ObjectTypeCheck
             return null;
         }
 
-        // What is not needed to show it only makes it hard to read.
+        // Shrink the example by dropping operations that it does not need.
         for (int i = before.Count - 1; i >= 0; i--)
         {
             ObjectOperation left = before[i];
@@ -186,7 +184,7 @@ public static class ObjectTypeCheck
 
     private static string Describe(byte[] value) => $"[{Text(value)}]";
 
-    /// <summary>As text when it is some, else as hexadecimal digits.</summary>
+    /// <summary>Formats bytes as text if they are printable ASCII, otherwise as hexadecimal.</summary>
     private static string Text(ReadOnlySpan<byte> bytes) =>
         bytes.ContainsAnyExceptInRange((byte)' ', (byte)'~')
             ? Convert.ToHexString(bytes)

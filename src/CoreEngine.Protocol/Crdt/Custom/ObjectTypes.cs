@@ -4,14 +4,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Crdt.Custom;
 
-/// <summary>The hosts' types that a document knows. Entries of others are joined and kept all the same.</summary>
+/// <summary>A document's registered custom types. Entries of unregistered types still replicate.</summary>
 internal sealed class ObjectTypes
 {
     private readonly IObjectType?[] _types = new IObjectType?[byte.MaxValue + 1 - (int)ObjectKind.Custom];
     private readonly DotBuffer _read = new();
 
-    /// <summary>Knows one more type.</summary>
-    /// <returns>False when its kind is out of range or taken.</returns>
+    /// <summary>Registers a type; false if its kind is out of range or taken.</summary>
     internal bool TryAdd(IObjectType type)
     {
         if (type.Kind < (byte)ObjectKind.Custom || Of((ObjectKind)type.Kind) is not null)
@@ -23,7 +22,6 @@ internal sealed class ObjectTypes
         return true;
     }
 
-    /// <summary>Carries out one operation of a host's type.</summary>
     internal OperationRefusal Execute(Mutation mutation, in Operation operation, out long result)
     {
         result = 0;
@@ -45,7 +43,7 @@ internal sealed class ObjectTypes
         }
         catch (Exception error) when (error is not (InvariantException or OutOfMemoryException))
         {
-            // The operation stands in the log, and would stop the document again whenever it is opened.
+            // The operation is already in the log, so rethrowing would stop the document on every reopening.
             Thrown = error;
             Failures++;
             result = 0;
@@ -53,7 +51,8 @@ internal sealed class ObjectTypes
         }
     }
 
-    /// <summary>What a type has thrown last: the same as a refusal to the document, and a fault to who checks the type.
+    /// <summary>
+    /// The last exception from a type. Documents treat it as a refusal, and the type check rethrows it.
     /// </summary>
     internal Exception? Thrown { get; private set; }
 
@@ -78,7 +77,7 @@ internal sealed class ObjectTypes
     }
 
     /// <summary>Writes the value of an object.</summary>
-    /// <param name="row">-1 for one that is not there: a type has a value for that too.</param>
+    /// <param name="row">-1 if the object does not exist; the type then writes its empty value.</param>
     /// <returns>False when the kind is not known.</returns>
     internal bool TryRead(DotStore store, int row, ObjectKind kind, IBufferWriter<byte> value)
     {

@@ -28,8 +28,7 @@ internal sealed class TypeReplica
 
     internal DocumentState State { get; } = new();
 
-    /// <summary>Does an operation.</summary>
-    /// <returns>False when it was refused.</returns>
+    /// <summary>Executes an operation; false if it was refused.</summary>
     internal bool Do(in ObjectOperation operation)
     {
         _bytes.Clear();
@@ -38,14 +37,14 @@ internal sealed class TypeReplica
         OperationRefusal refusal = State.Execute(_bytes.Written, 0, new ByteBuffer());
         if (State.Types.Thrown is { } error)
         {
-            // A document takes that for a refusal. Who checks the type wants to see where it comes from.
+            // A document treats the exception as a refusal, but the author of the type needs its stack trace.
             ExceptionDispatchInfo.Throw(error);
         }
 
         return refusal == OperationRefusal.None;
     }
 
-    /// <summary>Takes in everything that another one has.</summary>
+    /// <summary>Applies all events of another replica.</summary>
     internal void Pull(TypeReplica other)
     {
         bool moves = true;
@@ -64,7 +63,7 @@ internal sealed class TypeReplica
         Invariant.Holds(State.Vector.Includes(other.State.Vector));
     }
 
-    /// <summary>The same replica after a restart from a snapshot: equal, but laid out anew.</summary>
+    /// <summary>A copy restored from a snapshot: the same state with a different memory layout.</summary>
     internal TypeReplica Restart()
     {
         _bytes.Clear();
@@ -84,7 +83,6 @@ internal sealed class TypeReplica
         return restarted;
     }
 
-    /// <summary>What the object reads as.</summary>
     internal byte[] Value()
     {
         var value = new ArrayBufferWriter<byte>();

@@ -22,7 +22,7 @@ internal sealed class TreeMove(DotStore store, int slot)
 
     internal byte[] Key { get; } = LwwRule.ValueOf(store, slot)[sizeof(long)..].ToArray();
 
-    /// <summary>It would have made a cycle.</summary>
+    /// <summary>Whether the move is skipped because it would make a cycle.</summary>
     internal bool IsVoid { get; set; }
 
     /// <summary>The item's effective moves before and after this one.</summary>
@@ -52,7 +52,7 @@ internal sealed class MoveLog(HashSet<long> moved)
     /// <summary>The last move in timestamp order.</summary>
     internal TreeMove? Last { get; private set; }
 
-    /// <summary>Void moves and moves that replace another: each stands for one entry that can go.</summary>
+    /// <summary>Void moves and moves that replace another. Each makes one entry removable.</summary>
     internal SortedSet<TreeMove> Collectable { get; } = new(TreeMove.Order);
 
     internal bool HasVoidMoves => _voids.Count > 0;

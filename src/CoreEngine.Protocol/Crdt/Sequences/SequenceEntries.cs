@@ -5,8 +5,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Sequences;
 
-/// <summary>The entries of lists and trees. They have no marks, so versions without these kinds replicate them.
-/// </summary>
+/// <summary>The entries of lists and trees. They are unmarked, so older versions replicate them too.</summary>
 /// <remarks>
 /// An item has a value entry, <c>u64 ID, 0 = timestamp | bytes</c>, and a placement. In a list that is <c>u64 ID, 1 =
 /// timestamp | key</c>, and the latest wins. In a tree each move is an entry: <c>u64 ID, 1, timestamp = timestamp |

@@ -39,8 +39,10 @@ internal static class SequenceGarbage
         CollectOrphans(mutation, row, index, budget);
     }
 
-    /// <summary>No move can arrive before a closed one any more. So a void one stays void, and one that was replaced
-    /// has no effect.</summary>
+    /// <summary>
+    /// Removes void and replaced moves. No earlier move can arrive once a move is closed, so a void one stays void and
+    /// a replaced one has no effect.
+    /// </summary>
     private static void CollectMoves(Mutation mutation, MoveLog moves, int budget)
     {
         foreach (TreeMove move in moves.Collectable)

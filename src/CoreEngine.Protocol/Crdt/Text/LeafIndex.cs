@@ -24,8 +24,7 @@ internal sealed class LeafIndex
     private ulong _end;
     private int _leaf;
 
-    /// <summary>Set once an assignment has overwritten another. A tree that is only appended to has duplicates then.
-    /// </summary>
+    /// <summary>Whether an assignment overwrote another. In an append-only tree that means duplicate IDs.</summary>
     internal bool HasOverwritten { get; private set; }
 
     internal void Assign(ulong id, int length, int leaf)

@@ -4,8 +4,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Crdt.Text;
 
-/// <summary>The runs of a <see cref="TextSnapshot"/>. Most origins follow from the neighbours and take two bits.
-/// </summary>
+/// <summary>Encodes a <see cref="TextSnapshot"/>'s runs. Most origins are implied, and take two bits.</summary>
 /// <param name="tree">The empty tree to read into.</param>
 /// <param name="editors">The local index of each editor that the snapshot names.</param>
 internal sealed class RunCodec(RunTree tree, List<int> editors)

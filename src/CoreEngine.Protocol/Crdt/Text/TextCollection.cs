@@ -8,8 +8,7 @@ internal static class TextCollection
     /// <summary>How many editors without any character left are remembered, in case they repeat a batch.</summary>
     private const int FormerEditorsMax = 1024;
 
-    /// <summary>Copies a text with every run settled: it keeps its IDs and its position, and loses its origins.
-    /// </summary>
+    /// <summary>Copies a text with every run settled: a run keeps its IDs and position but loses its origins.</summary>
     /// <param name="earlier">Only characters that are deleted in this tree too are dropped. It must use the same
     /// editor table.</param>
     internal static TextSequence Settle(TextSequence source, RunTree earlier)

@@ -15,7 +15,9 @@ internal static class TextCompaction
     private const int EntryBytes = 96;
     private const int BatchBytesMin = 16 * 1024;
 
-    /// <summary>Fewer tombstone runs cost little, and place the edits of a lagging editor exactly.</summary>
+    /// <summary>
+    /// Fewer tombstone runs are kept: they cost little and position a lagging editor's edits exactly.
+    /// </summary>
     private const int TombstonesMin = 1024;
 
     /// <summary>Whether the closed batches outweigh the snapshot, which amortizes the cost of rewriting it.</summary>
@@ -55,8 +57,8 @@ internal static class TextCompaction
         TextSequence settled = TextCollection.Settle(text, collects ? earlier.Tree : new RunTree());
         byte[] snapshot = TextSnapshot.Write(settled);
 
-        // An open batch may depend on the origins that are dropped, and a closed batch on an open one, because a cut is
-        // not causally closed after a restart. Either changes the text, and has passed once those batches are closed.
+        // An open batch may depend on the dropped origins, and a closed batch on an open one, because a cut is not
+        // causally closed after a restart. Either would change the text, so wait until those batches are closed.
         _ = feed.Merge(settled, static entry => !entry.IsClosed, null);
         var differences = new List<TextPatch>();
         TextDiff.Compare(feed.Build(editors, out _).Tree, settled.Tree, differences);

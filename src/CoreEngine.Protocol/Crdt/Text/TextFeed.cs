@@ -4,7 +4,7 @@ using System.Collections.Generic;
 namespace CoreEngine.Protocol.Crdt.Text;
 
 /// <summary>A copy of one of a text's entries.</summary>
-/// <param name="IsClosed">Every member has it, and every change that was made without knowing it.</param>
+/// <param name="IsClosed">Every member has it and every change concurrent with it.</param>
 internal readonly record struct TextEntry(byte[] Key, byte[] Value, bool IsClosed = false)
 {
     internal bool IsAnchor => Key.Length == 0;

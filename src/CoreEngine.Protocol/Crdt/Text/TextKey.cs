@@ -20,7 +20,7 @@ internal static class TextKey
 
     internal const int PartBytes = (2 * ShortBytes) + 12;
 
-    /// <summary>Leaves room to count on.</summary>
+    /// <summary>Low enough that incrementing a time cannot overflow.</summary>
     private const ulong TimeMax = 1UL << 62;
 
     internal static byte[] OfBatch(ulong time, ulong editor) => Create(ShortBytes, Batch, time, editor);

@@ -3,11 +3,10 @@ using System.Collections.Generic;
 
 namespace CoreEngine.Protocol.Crdt.Text;
 
-/// <summary>Keeps an editor's <see cref="SharedText"/> equal to a document's entries plus its own unstored edits.
-/// </summary>
+/// <summary>Keeps a <see cref="SharedText"/> equal to a document's entries plus its editor's unstored edits.</summary>
 /// <remarks><see cref="Pending"/> and <see cref="Acknowledge"/> do not touch the text, so another thread may use them
 /// during edits and <see cref="Seal"/>, but not between reading <see cref="Position"/> and the pull.</remarks>
-/// <param name="editor">Never used before.</param>
+/// <param name="editor">An editor ID that was never used before.</param>
 internal sealed class TextSession(ulong editor)
 {
     /// <summary>Well below the limit of a value.</summary>
@@ -34,7 +33,7 @@ internal sealed class TextSession(ulong editor)
         }
     }
 
-    /// <summary>The oldest pending batch is in the document.</summary>
+    /// <summary>Records that the oldest pending batch is stored in the document.</summary>
     internal void Acknowledge()
     {
         if (_pending.TryDequeue(out _))

@@ -85,7 +85,7 @@ public sealed partial class Engine : IAsyncDisposable
 
     /// <summary>The documents that are identified by their name alone. They can be created offline and deleted, and
     /// an idle one costs little more than its data.</summary>
-    public DocumentCatalog Documents => _host.Catalog;
+    public DocumentCatalog Documents => _host.Documents.Catalog;
 
     /// <summary>Request/response calls to other replicas, for example to reach a group that this one does not
     /// host.</summary>
@@ -234,7 +234,7 @@ public sealed partial class Engine : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(destination);
         OptionsCheck.Require(names is not { Count: 0 }, nameof(names), "must not be empty; null saves everything");
         HashSet<string>? selected = names is null ? null : [.. names];
-        return new(EngineBackup.RunAsync(_host, destination, selected, allowStale, cancellationToken));
+        return new(EngineBackup.RunAsync(_host, Documents, destination, selected, allowStale, cancellationToken));
     }
 
     /// <summary>Reads a backup to its end, validates its structure and checksums, and describes it.</summary>

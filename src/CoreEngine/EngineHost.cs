@@ -14,6 +14,7 @@ using CoreEngine.IO;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.IO.Transport.Tls;
+using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Reconfiguration;
@@ -24,7 +25,7 @@ namespace CoreEngine;
 /// <summary>Builds the shards from the options, places groups in them, and takes them down again. Cold paths
 /// only.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the end of the last shard releases the port and the lock")]
-internal sealed class EngineHost
+internal sealed class EngineHost : IEngineHost
 {
     private const string FenceFile = "second-cluster.txt";
 
@@ -32,14 +33,11 @@ internal sealed class EngineHost
     private readonly DirectoryLock? _lock;
     private readonly EngineShard[] _shards;
     private readonly ShardPlacement _placement;
-    private readonly DocumentOpenings _documents;
     private readonly TransportListener? _listener;
     private readonly CredentialStore? _credentials;
     private readonly Task _stopped;
     private readonly ulong _seed;
     private readonly FaultModelGuard _faultModel = new();
-    private readonly Lock _controlGate = new();
-    private Task<ControlGroup>? _control;
     private int _disposed;
     private int _fenced;
 
@@ -59,29 +57,27 @@ internal sealed class EngineHost
         _credentials = credentials;
         _shards = shards;
         _placement = placement;
-        _documents = new DocumentOpenings(this, placement);
-        Catalog = new DocumentCatalog(this, _documents);
+        Documents = new DocumentOpenings(this, placement);
         _seed = options.Seed != 0 ? options.Seed : BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(8));
         _log = log;
-        Changes = new ReplicaChanges(this);
+        Changes = new ReplicaChanges(this, Documents);
         uint[] stored = [.. storages.SelectMany(static it => it.Recovery.StoredVoters).Distinct()];
         Roster = new Roster(options, stored) { Fence = Fence };
         Array.ForEach(shards, shard => shard.Loop.Shard.Roster = Roster);
         _stopped = EndAsync();
     }
 
-    internal EngineOptions Options { get; }
+    public EngineOptions Options { get; }
 
-    internal DocumentCatalog Catalog { get; }
+    internal DocumentOpenings Documents { get; }
 
-    internal GroupOwners Owners { get; } = new();
+    public GroupOwners Owners { get; } = new();
 
-    internal Roster Roster { get; }
+    public Roster Roster { get; }
 
     internal ReplicaChanges Changes { get; }
 
-    /// <inheritdoc cref="Engine.Members"/>
-    internal Member[] Members =>
+    public Member[] Members =>
     [
         .. (Roster.Rows is [_, ..] rows ? rows.DistinctBy(static row => row.Replica).Select(Member.Of)
             : _shards.SelectMany(static shard => shard.Groups).FirstOrDefault() is
@@ -90,17 +86,18 @@ internal sealed class EngineHost
             .Select(member => member with { EndPoint = member.EndPoint ?? Loop.Shard.AddressOf(member.Replica) }),
     ];
 
-    /// <summary>The first shard's loop.</summary>
-    internal EngineLoop Loop => _shards[0].Loop;
+    public EngineLoop Loop => _shards[0].Loop;
 
     internal ReadOnlySpan<EngineShard> Shards => _shards;
 
-    internal ClusterId Cluster => Loop.Shard.Log.Identity.Cluster;
+    ReadOnlySpan<IEngineShard> IEngineHost.Shards => _shards;
+
+    public ClusterId Cluster => Loop.Shard.Log.Identity.Cluster;
 
     /// <summary>For display. Only the hosting layer knows it.</summary>
     internal string? ClusterName { get; set; }
 
-    internal ulong Incarnation => Loop.Shard.Log.Identity.Incarnation;
+    public ulong Incarnation => Loop.Shard.Log.Identity.Incarnation;
 
     internal string ScrubText
     {
@@ -173,7 +170,7 @@ internal sealed class EngineHost
         }
     }
 
-    internal uint[] ConfiguredReplicas() =>
+    public uint[] ConfiguredReplicas() =>
         [.. Roster.Configured.Union(Roster.Rows.Select(static row => row.Replica)).Order()];
 
     /// <summary>Any thread.</summary>
@@ -192,7 +189,7 @@ internal sealed class EngineHost
     }
 
     /// <summary>Any thread.</summary>
-    internal ValueTask<Group> OpenGroupAsync(
+    public ValueTask<Group> OpenGroupAsync(
         string name, IStateMachine machine, GroupOptions options, CancellationToken cancellationToken)
     {
         bool isCurrent = Roster.Spans(options) && Roster.HasGroups && !Roster.IsJoining;
@@ -207,42 +204,14 @@ internal sealed class EngineHost
     internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>
         _placement.Contains(id)
             ? _shards[_placement.Place(id, null)].RemoveGroupAsync(id, deletes, cancellationToken)
-            : Task.FromException(Lifecycle.GroupCatalog.NotFound(id));
-
-    /// <summary>Any thread: the group that all documents of the engine share; opened when the first one asks.</summary>
-    /// <exception cref="EngineOpenException">It cannot be opened; the next one who asks tries again.</exception>
-    internal Task<ControlGroup> ControlAsync(CancellationToken cancellationToken)
-    {
-        lock (_controlGate)
-        {
-            if (_control is null || _control.IsFaulted)
-            {
-                _control = OpenControlAsync();
-            }
-
-            return _control.WaitAsync(cancellationToken);
-        }
-    }
-
-    private async Task<ControlGroup> OpenControlAsync()
-    {
-        ControlGroup control = await ControlGroup.OpenAsync(
-            machine => OpenGroupAsync(ControlGroup.Name, machine, ControlGroup.Options, default)).ConfigureAwait(false);
-        Loop.Post(() =>
-        {
-            DocumentTurns turns = Loop.Service<DocumentTurns>();
-            turns.Serve(control.Group.Runtime);
-            turns.Feed!.PartitionsRegistered = () => _ = Catalog.StartAsync();
-        });
-        return control;
-    }
+            : Task.FromException(GroupCatalog.NotFound(id));
 
     /// <summary>Any thread.</summary>
     internal ValueTask<Document> OpenDocumentAsync(
         string name, DocumentOptions options, CancellationToken cancellationToken)
     {
         RequireProtocol(ProtocolKind.Raft, name);
-        return _documents.OpenAsync(name, options, cancellationToken);
+        return Documents.OpenAsync(name, options, cancellationToken);
     }
 
     internal async ValueTask DisposeAsync()
@@ -358,7 +327,7 @@ internal sealed class EngineHost
         if (_placement.Contains(ControlGroup.Number) && (hasPartitions || !isControlUnused))
         {
             // Other replicas need this one's vote even if it opens no document. Opening one reports any failure.
-            _ = hasPartitions ? Catalog.StartAsync() : (Task)ControlAsync(CancellationToken.None);
+            _ = hasPartitions ? Documents.Catalog.StartAsync() : (Task)Documents.ControlAsync(CancellationToken.None);
         }
 
         return this;

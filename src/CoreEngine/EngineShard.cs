@@ -22,7 +22,7 @@ namespace CoreEngine;
 /// <summary>One shard in production: its thread, the groups that hosts open in it, and its end. It shares nothing with
 /// the engine's other shards but the port on which the replica listens.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the shard's thread ends the others when it ends")]
-internal sealed class EngineShard
+internal sealed class EngineShard : IEngineShard
 {
     private readonly GroupOpenings _openings;
     private readonly Thread _thread;
@@ -59,18 +59,15 @@ internal sealed class EngineShard
         _thread = new Thread(Run) { IsBackground = true, Name = $"coreengine-{options.Replica}-{Number}" };
     }
 
-    internal EngineLoop Loop { get; }
+    public EngineLoop Loop { get; }
 
-    /// <summary>Null except in the first shard, which carries all calls between replicas.</summary>
-    internal CallService? Rpc { get; }
+    public CallService? Rpc { get; }
 
-    /// <summary>From 0.</summary>
-    internal int Number { get; }
+    public int Number { get; }
 
     internal string RecoveryText { get; }
 
-    /// <inheritdoc cref="ShardStorage.OpenReader"/>
-    internal Func<IIoRing> OpenReader { get; }
+    public Func<IIoRing> OpenReader { get; }
 
     /// <summary>How it reaches its disk, and where its thread stays. For people.</summary>
     internal string Description => Loop.Shard.Options.ShardCores is { } cores
@@ -84,11 +81,9 @@ internal sealed class EngineShard
     internal bool IsInside =>
         (Thread.CurrentThread == _thread && Loop.Shard.Completions.InlineSince == 0) || Applier.IsInside(Loop.Shard);
 
-    /// <summary>Any thread: the application's open groups.</summary>
-    internal IEnumerable<Group> Groups => _openings.Handles.Values;
+    public IEnumerable<Group> Groups => _openings.Handles.Values;
 
-    /// <summary>Any thread: all open groups, with the control group and the logs of documents.</summary>
-    internal IEnumerable<GroupRuntime> ObservedGroups => _meter.Groups;
+    public IEnumerable<GroupRuntime> ObservedGroups => _meter.Groups;
 
     internal EngineMeter Meter => _meter;
 
@@ -119,15 +114,14 @@ internal sealed class EngineShard
     internal Task<StoredGroup[]> MarkDroppedAsync(Predicate<StoredGroup> isDropped, CancellationToken token) =>
         Loop.Requests.CallAsync(() => Loop.Service<GroupCatalog>().MarkDropped(isDropped), static () => [], token);
 
-    internal Task<string[]> ListDroppedAsync(CancellationToken token) =>
+    public Task<string[]> ListDroppedAsync(CancellationToken token) =>
         Loop.Requests.CallAsync(Loop.Service<GroupCatalog>().DroppedNames, static () => [], token);
 
     /// <summary>Any thread: closes or deletes a group.</summary>
     internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>
         RemoveAsync(catalog => catalog.RemoveAsync(id, deletes), cancellationToken);
 
-    /// <summary>Any thread: closes the log of an open document.</summary>
-    internal Task CloseDocumentAsync(uint id) =>
+    public Task CloseDocumentAsync(uint id) =>
         RemoveAsync(catalog => catalog.CloseDocumentAsync(id), CancellationToken.None);
 
     private async Task RemoveAsync(Func<GroupCatalog, Task> remove, CancellationToken cancellationToken)

@@ -25,7 +25,7 @@ public sealed class ControlGroupTests
         using var patience = new CancellationTokenSource(Cluster.Patience);
         await using Cluster cluster = await Cluster.OpenAsync(3, static options => options with { Shards = 2 });
         ControlGroup[] controls = await ControlsAsync(cluster);
-        Assert.Same(controls[0], await cluster.Engine(1).Host.ControlAsync(patience.Token));
+        Assert.Same(controls[0], await cluster.Engine(1).Host.Documents.ControlAsync(patience.Token));
         Assert.Equal(ControlGroup.Number, controls[0].Group.Number);
         ControlReply[] given = await Task.WhenAll(
             controls.Select((control, i) => control.AssignAsync((ulong)i + 100, patience.Token).AsTask()));
@@ -42,7 +42,7 @@ public sealed class ControlGroupTests
             Assert.True(round == 0 || (await controls[0].Group.SnapshotAsync(patience.Token)).IsTaken);
             await cluster.StopAsync(1);
             await cluster.StartAsync(1);
-            controls[0] = await cluster.Engine(1).Host.ControlAsync(patience.Token);
+            controls[0] = await cluster.Engine(1).Host.Documents.ControlAsync(patience.Token);
             Assert.Equal(given[0], await controls[0].AssignAsync(100, patience.Token));
         }
 
@@ -131,5 +131,5 @@ public sealed class ControlGroupTests
 
     /// <summary>A first start needs every founder once.</summary>
     private static Task<ControlGroup[]> ControlsAsync(Cluster cluster) => Task.WhenAll(
-        Enumerable.Range(1, 3).Select(replica => cluster.Engine((uint)replica).Host.ControlAsync(default)));
+        Enumerable.Range(1, 3).Select(replica => cluster.Engine((uint)replica).Host.Documents.ControlAsync(default)));
 }

@@ -113,7 +113,7 @@ internal static class AdminCommand
         }
 
         // Not through the document, which may be unable to open until this very change is made.
-        Group control = (await server.Engine.Host.Host.ControlAsync(CancellationToken.None)).Group;
+        Group control = (await server.Engine.Host.Host.Documents.ControlAsync(CancellationToken.None)).Group;
         if (!isWanted(control.Members))
         {
             return reply;

@@ -19,7 +19,12 @@ internal static class EngineBackup
     private const int ConcurrentSnapshotsMax = 4;
 
     internal static async Task<BackupSummary> RunAsync(
-        EngineHost host, Stream target, HashSet<string>? names, bool allowStale, CancellationToken cancellationToken)
+        IEngineHost host,
+        DocumentCatalog catalog,
+        Stream target,
+        HashSet<string>? names,
+        bool allowStale,
+        CancellationToken cancellationToken)
     {
         var info = new BackupSummary
         {
@@ -28,7 +33,7 @@ internal static class EngineBackup
             CreatedAt = DateTimeOffset.FromUnixTimeMilliseconds(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds()),
             Shards = host.Options.Shards,
         };
-        await host.Catalog.SettleAsync(cancellationToken).ConfigureAwait(false);
+        await catalog.SettleAsync(cancellationToken).ConfigureAwait(false);
         List<string> omitted = [];
         (List<GroupBackup> groups, List<DocumentReplication> documents, IGroupOwner[] owners) =
             await SelectAsync(host, names, omitted, cancellationToken).ConfigureAwait(false);
@@ -108,12 +113,12 @@ internal static class EngineBackup
     }
 
     private static async Task<(List<GroupBackup>, List<DocumentReplication>, IGroupOwner[])> SelectAsync(
-        EngineHost host, HashSet<string>? names, List<string> omitted, CancellationToken cancellationToken)
+        IEngineHost host, HashSet<string>? names, List<string> omitted, CancellationToken cancellationToken)
     {
         List<GroupBackup> groups = [];
         List<DocumentReplication> documents = [];
         List<(uint Id, string Name)> unopened = [];
-        foreach (EngineShard shard in host.Shards.ToArray())
+        foreach (IEngineShard shard in host.Shards.ToArray())
         {
             unopened.AddRange(await OnShardAsync(shard.Loop, () => Collect(shard, groups, documents, omitted))
                 .WaitAsync(cancellationToken).ConfigureAwait(false));
@@ -164,7 +169,7 @@ internal static class EngineBackup
 
     /// <returns>What is stored in the shard but not open.</returns>
     private static (uint Id, string Name)[] Collect(
-        EngineShard shard, List<GroupBackup> groups, List<DocumentReplication> documents, List<string> omitted)
+        IEngineShard shard, List<GroupBackup> groups, List<DocumentReplication> documents, List<string> omitted)
     {
         GroupCatalog catalog = shard.Loop.Service<GroupCatalog>();
         HashSet<uint> unopened = [.. catalog.Unopened.Except(catalog.Dropped)];

@@ -3,13 +3,14 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 
 namespace CoreEngine.Backup;
 
 /// <summary>Copies a fresh snapshot of one group into a backup.</summary>
-internal sealed class GroupBackup(EngineShard shard, GroupRuntime group)
+internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group)
 {
     private const int OpenAttemptsMax = 16;
 

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Text;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.Wire;
 
@@ -18,11 +19,11 @@ internal static class RemoteGroups
     private const int TimeoutMs = 2000;
     private const int NamesMax = 1024;
 
-    internal static void Serve(EngineHost host) =>
+    internal static void Serve(IEngineHost host) =>
         _ = host.Shards[0].Rpc!.Handlers.Register(Service, (_, request, _) => new(Answer(host, request.Span)));
 
     internal static async Task RequireNoneAsync(
-        EngineHost host, IEnumerable<uint> groups, IGroupOwner[] owners, CancellationToken cancellationToken)
+        IEngineHost host, IEnumerable<uint> groups, IGroupOwner[] owners, CancellationToken cancellationToken)
     {
         var ids = new ByteBuffer();
         foreach (uint id in groups)
@@ -47,7 +48,7 @@ internal static class RemoteGroups
         }
     }
 
-    private static ReadOnlyMemory<byte> Answer(EngineHost host, ReadOnlySpan<byte> request)
+    private static ReadOnlyMemory<byte> Answer(IEngineHost host, ReadOnlySpan<byte> request)
     {
         HashSet<uint> known = [];
         for (var reader = new FieldReader(request); reader.IsValid && !reader.IsComplete;)

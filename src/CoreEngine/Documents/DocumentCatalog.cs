@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Documents;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 
 namespace CoreEngine;
@@ -14,13 +15,13 @@ namespace CoreEngine;
 /// every named document, whether it opens it or not.</remarks>
 public sealed class DocumentCatalog
 {
-    private readonly EngineHost _host;
+    private readonly IEngineHost _host;
     private readonly DocumentOpenings _openings;
     private readonly DocumentOptions _options;
     private readonly Lock _gate = new();
     private Task<DocumentOpening[]>? _partitions;
 
-    internal DocumentCatalog(EngineHost host, DocumentOpenings openings)
+    internal DocumentCatalog(IEngineHost host, DocumentOpenings openings)
     {
         (_host, _openings) = (host, openings);
         DocumentOptions options = host.Options.NamedDocuments.ToOptions(DocumentPartitions.NumberOf(0));
@@ -124,7 +125,7 @@ public sealed class DocumentCatalog
 
     private async Task<DocumentOpening[]> OpenPartitionsAsync()
     {
-        ControlGroup control = await _host.ControlAsync(CancellationToken.None).ConfigureAwait(false);
+        ControlGroup control = await _openings.ControlAsync(CancellationToken.None).ConfigureAwait(false);
         DocumentOpening[] partitions =
         [
             .. Enumerable.Range(0, _host.Options.Shards).Select(shard => new DocumentOpening(

@@ -4,6 +4,7 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO;
+using CoreEngine.Lifecycle;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Control;
@@ -14,7 +15,7 @@ namespace CoreEngine.Documents;
 /// <summary>Opens a document: recovers its log, starts replication and waits until it may write.</summary>
 /// <param name="partition">The shard whose named documents it stores; null for the application's own.</param>
 internal sealed class DocumentOpening(
-    EngineHost host, ControlGroup control, string name, DocumentOptions options, int? partition = null)
+    IEngineHost host, ControlGroup control, string name, DocumentOptions options, int? partition = null)
 {
     private Task<Document>? _started;
     private volatile Group? _log;
@@ -33,7 +34,7 @@ internal sealed class DocumentOpening(
 
     private DocumentOptions Options => options;
 
-    private EngineShard Shard => host.Shards[partition ?? 0];
+    private IEngineShard Shard => host.Shards[partition ?? 0];
 
     internal async Task RegisterAsync(CancellationToken cancellationToken)
     {

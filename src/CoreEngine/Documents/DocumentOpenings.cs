@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
 
@@ -10,11 +11,14 @@ namespace CoreEngine.Documents;
 
 /// <summary>Tracks an engine's calls to open documents, so that each one ends and can be retried.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement)
+internal sealed class DocumentOpenings
 {
     private static readonly TimeSpan CheckPeriod = TimeSpan.FromMilliseconds(250);
 
+    private readonly IEngineHost _host;
+    private readonly ShardPlacement _placement;
     private readonly Lock _gate = new();
+    private readonly Lock _controlGate = new();
 
     /// <summary>Documents that are open or have a call in flight.</summary>
     private readonly HashSet<uint> _claimed = [];
@@ -25,18 +29,42 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
 
     /// <summary>Counts first openings: while they complete, the others are queued rather than stalled.</summary>
     private long _created;
+    private Task<ControlGroup>? _control;
+
+    internal DocumentOpenings(IEngineHost host, ShardPlacement placement)
+    {
+        (_host, _placement) = (host, placement);
+        Catalog = new DocumentCatalog(host, this);
+    }
+
+    internal DocumentCatalog Catalog { get; }
+
+    /// <summary>Returns the control group, which all documents share. The first call opens it.</summary>
+    /// <exception cref="EngineOpenException">It cannot be opened. The next call tries again.</exception>
+    internal Task<ControlGroup> ControlAsync(CancellationToken cancellationToken)
+    {
+        lock (_controlGate)
+        {
+            if (_control is null || _control.IsFaulted)
+            {
+                _control = OpenControlAsync();
+            }
+
+            return _control.WaitAsync(cancellationToken);
+        }
+    }
 
     internal async ValueTask<Document> OpenAsync(
         string name, DocumentOptions options, CancellationToken cancellationToken)
     {
         options = options with { Types = CopyOf(options.Types) };
         cancellationToken.ThrowIfCancellationRequested();
-        ControlGroup control = await host.ControlAsync(cancellationToken).ConfigureAwait(false);
-        DocumentOpening opening = Claim(new DocumentOpening(host, control, name, options));
+        ControlGroup control = await ControlAsync(cancellationToken).ConfigureAwait(false);
+        DocumentOpening opening = Claim(new DocumentOpening(_host, control, name, options));
         bool isOpen = false;
         try
         {
-            if (!placement.Contains(options.Number))
+            if (!_placement.Contains(options.Number))
             {
                 // Register first: the local log would keep a refused name for good.
                 await WaitAsync(opening, opening.RegisterAsync, options, cancellationToken).ConfigureAwait(false);
@@ -82,10 +110,25 @@ internal sealed class DocumentOpenings(EngineHost host, ShardPlacement placement
         return [.. types];
     }
 
+    private async Task<ControlGroup> OpenControlAsync()
+    {
+        ControlGroup control = await ControlGroup.OpenAsync(
+            machine => _host.OpenGroupAsync(ControlGroup.Name, machine, ControlGroup.Options, default))
+            .ConfigureAwait(false);
+        _host.Loop.Post(() =>
+        {
+            DocumentTurns turns = _host.Loop.Service<DocumentTurns>();
+            turns.Serve(control.Group.Runtime);
+            turns.Feed!.PartitionsRegistered = () => _ = Catalog.StartAsync();
+        });
+        return control;
+    }
+
     private async Task CloseAsync(Document document)
     {
         // If the engine has stopped, so has the document.
-        await host.Shards[0].CloseDocumentAsync(document.Number).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _host.Shards[0].CloseDocumentAsync(
+            document.Number).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_gate)
         {
             _ = _claimed.Remove(document.Number);

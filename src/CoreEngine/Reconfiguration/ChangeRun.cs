@@ -6,12 +6,13 @@ using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.Lifecycle;
 
 namespace CoreEngine.Reconfiguration;
 
 /// <summary>The coordinator's side of one change. Each pass starts from the beginning and stops at the first thing
 /// that is left to do, so it needs no memory of earlier passes.</summary>
-internal sealed class ChangeRun(EngineHost host, ChangePlan plan, CancellationToken cancellationToken)
+internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationToken cancellationToken)
 {
     internal const string Service = "coreengine.replicas";
     internal const string Superseded = "this change has ended, because a replica that it names has been retired or "

@@ -4,6 +4,8 @@ using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.Documents;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Membership;
 using CoreEngine.Raft;
@@ -13,7 +15,12 @@ namespace CoreEngine.Reconfiguration;
 /// <summary>Serves one request of a coordinator for this replica's groups.</summary>
 /// <remarks>It has no state: every member of a group compares its configuration with the plan and reports what is
 /// left, and the leader takes the next step, conditional on the epoch. Any request can therefore be repeated.</remarks>
-internal sealed class GroupSteps(EngineHost host, ChangeRequest request, CancellationToken cancellationToken)
+internal sealed class GroupSteps(
+    IEngineHost host,
+    ReplicaChanges changes,
+    DocumentOpenings documents,
+    ChangeRequest request,
+    CancellationToken cancellationToken)
 {
     private const int StepsPerRequestMax = 256;
 
@@ -22,7 +29,7 @@ internal sealed class GroupSteps(EngineHost host, ChangeRequest request, Cancell
     private int _steps;
 
     /// <summary>The running replicated groups, with the control group.</summary>
-    internal static IEnumerable<Group> GroupsOf(EngineHost host) => host.Shards.ToArray()
+    internal static IEnumerable<Group> GroupsOf(IEngineHost host) => host.Shards.ToArray()
         .SelectMany(static shard => shard.ObservedGroups).Where(static it => !it.Options.IsLocal && it.Fault is null)
         .OrderBy(static it => it.Number).Select(static it => new Group(it));
 
@@ -32,7 +39,7 @@ internal sealed class GroupSteps(EngineHost host, ChangeRequest request, Cancell
         {
             if (_plan.Groups.Contains(Documents.ControlGroup.Number) && _plan.Adds(_self))
             {
-                _ = await host.ControlAsync(cancellationToken).ConfigureAwait(false);
+                _ = await documents.ControlAsync(cancellationToken).ConfigureAwait(false);
             }
 
             return new(null, [.. GroupsOf(host).Select(static group => group.Number)], []);
@@ -78,7 +85,7 @@ internal sealed class GroupSteps(EngineHost host, ChangeRequest request, Cancell
 
     private string? CheckReplica(uint caller, Group[] groups)
     {
-        if (host.Changes.Pending is { } other && $"{other}" != $"{_plan.ToChange()}")
+        if (changes.Pending is { } other && $"{other}" != $"{_plan.ToChange()}")
         {
             return $"replica {_self} coordinates another change ({other}). Wait for it, or abandon it there";
         }

@@ -6,15 +6,17 @@ using System.Text.Json;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Context;
+using CoreEngine.Documents;
 using CoreEngine.IO;
 using CoreEngine.IO.Ring;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 
 namespace CoreEngine.Reconfiguration;
 
 /// <summary>Runs the change that this replica coordinates in the background, and stores it until it has finished.
 /// Thread-safe.</summary>
-internal sealed class ReplicaChanges(EngineHost host)
+internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings documents)
 {
     internal const string FileName = "replica-change.json";
 
@@ -41,7 +43,8 @@ internal sealed class ReplicaChanges(EngineHost host)
         _ = host.Shards[0].Rpc!.Handlers.Register(ChangeRun.Service, async (caller, bytes, token) =>
         {
             ChangeRequest request = JsonSerializer.Deserialize(bytes.Span, ChangeJson.Default.ChangeRequest)!;
-            ChangeReply reply = await new GroupSteps(host, request, token).ServeAsync(caller).ConfigureAwait(false);
+            var steps = new GroupSteps(host, this, documents, request, token);
+            ChangeReply reply = await steps.ServeAsync(caller).ConfigureAwait(false);
             return JsonSerializer.SerializeToUtf8Bytes(reply, ChangeJson.Default.ChangeReply);
         });
         try

@@ -152,7 +152,7 @@ public sealed class DocumentOpeningTests
     public async Task A_document_beyond_the_limit_is_refused_with_the_limit()
     {
         await using Cluster cluster = await Cluster.OpenAsync(1);
-        var control = await cluster.Engine(1).Host.ControlAsync(default);
+        var control = await cluster.Engine(1).Host.Documents.ControlAsync(default);
         foreach (int[] batch in Enumerable.Range(100, 16_384).Chunk(1024))
         {
             _ = await Task.WhenAll(batch.Select(n => control.RegisterAsync((uint)n, $"d{n}", default).AsTask()));

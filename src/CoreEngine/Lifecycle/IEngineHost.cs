@@ -1,0 +1,36 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using CoreEngine.Context;
+using CoreEngine.Loop;
+using CoreEngine.Model;
+
+namespace CoreEngine.Lifecycle;
+
+/// <summary>An open engine, as documents, backups and replica changes see it. Any thread.</summary>
+internal interface IEngineHost
+{
+    EngineOptions Options { get; }
+
+    ClusterId Cluster { get; }
+
+    ulong Incarnation { get; }
+
+    ReadOnlySpan<IEngineShard> Shards { get; }
+
+    /// <summary>The first shard's loop.</summary>
+    EngineLoop Loop { get; }
+
+    GroupOwners Owners { get; }
+
+    Roster Roster { get; }
+
+    /// <inheritdoc cref="Engine.Members"/>
+    Member[] Members { get; }
+
+    /// <summary>The IDs of all replicas in the options or in a group, in ascending order.</summary>
+    uint[] ConfiguredReplicas();
+
+    ValueTask<Group> OpenGroupAsync(
+        string name, IStateMachine machine, GroupOptions options, CancellationToken cancellationToken);
+}

@@ -8,6 +8,7 @@ using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Raft;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 using CoreEngine.Simulation.Monitoring;
 
 namespace CoreEngine.Simulation;

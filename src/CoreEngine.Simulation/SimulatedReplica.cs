@@ -13,6 +13,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 using CoreEngine.Simulation.Documents;
 using CoreEngine.Simulation.Monitoring;
 using Monitor = CoreEngine.Simulation.Monitoring.Monitor;

@@ -8,6 +8,7 @@ using System.Threading.Tasks;
 using CoreEngine.Backup;
 using CoreEngine.Documents;
 using CoreEngine.Model;
+using CoreEngine.Shards;
 
 namespace CoreEngine;
 

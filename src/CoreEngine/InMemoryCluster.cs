@@ -6,6 +6,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
+using CoreEngine.Recovery;
 
 namespace CoreEngine;
 

@@ -6,6 +6,7 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 using CoreEngine.Threading;
 
 namespace CoreEngine;

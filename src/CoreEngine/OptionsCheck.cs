@@ -6,6 +6,7 @@ using System.Net;
 using System.Numerics;
 using System.Threading;
 using CoreEngine.IO.Ring;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Protocol.Sessions;

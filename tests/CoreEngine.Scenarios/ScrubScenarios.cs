@@ -1,7 +1,7 @@
 using CoreEngine.IO.Log;
+using CoreEngine.Maintenance;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Log;
-using CoreEngine.Scrubbing;
 using CoreEngine.Simulation;
 using CoreEngine.Simulation.Scripting;
 

@@ -4,6 +4,7 @@ using CoreEngine.Model;
 using CoreEngine.Model.Certificates;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 using Xunit;
 
 namespace CoreEngine.Simulation.Tests;

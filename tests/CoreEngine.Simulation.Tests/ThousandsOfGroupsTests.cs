@@ -3,6 +3,7 @@ using CoreEngine.Context;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Raft;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 using CoreEngine.Simulation.Scripting;
 using Xunit;
 

@@ -10,6 +10,7 @@ using CoreEngine.Diagnostics;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
+using CoreEngine.Recovery;
 using CoreEngine.Tests.Support;
 using Xunit;
 

@@ -8,6 +8,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Shards;
 using CoreEngine.Tests.Support;
 using Xunit;
 

@@ -18,7 +18,7 @@ internal static class ClockRules
     /// <summary>Where the wall clock is wanted: hybrid timestamps begin with it, lags are shown against it.</summary>
     private static readonly string[] WallPlaces =
     [
-        "src/CoreEngine/EngineShard.cs", "src/CoreEngine/Diagnostics/EngineMeter.cs",
+        "src/CoreEngine/Shards/EngineShard.cs", "src/CoreEngine/Diagnostics/EngineMeter.cs",
         "src/CoreEngine/Typed/CommandContext.cs", "src/CoreEngine/Telemetry/SamplePublisher.cs",
         "src/CoreEngine/BackupSummary.cs", "src/CoreEngine/Backup/BackupReader.cs",
         "src/CoreEngine/Backup/EngineBackup.cs", "src/CoreEngine/FeedItem.cs",

@@ -17,6 +17,7 @@ using CoreEngine.IO.Transport;
 using CoreEngine.Load.Open;
 using CoreEngine.Load.Raw;
 using CoreEngine.Model;
+using CoreEngine.Shards;
 
 namespace CoreEngine.Load.Cluster;
 

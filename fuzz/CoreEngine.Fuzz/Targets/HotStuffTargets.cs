@@ -8,6 +8,7 @@ using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Sessions;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 using CoreEngine.Simulation.Byzantine;
 
 namespace CoreEngine.Fuzz.Targets;

@@ -4,6 +4,7 @@ using System.Threading.Tasks;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Raft;
+using CoreEngine.Shards;
 
 namespace CoreEngine.Cli.Server;
 

@@ -4,6 +4,7 @@ using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.Hosting.Configuration;
 

@@ -8,6 +8,7 @@ using CoreEngine.Loop;
 using CoreEngine.Model;
 using CoreEngine.Model.Signing;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 
 namespace CoreEngine.Simulation.Byzantine;
 

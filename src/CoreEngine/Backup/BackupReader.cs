@@ -6,6 +6,7 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
 

@@ -8,6 +8,7 @@ using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.Backup;
 

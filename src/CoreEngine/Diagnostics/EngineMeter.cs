@@ -13,6 +13,7 @@ using CoreEngine.Model;
 using CoreEngine.Model.Modes;
 using CoreEngine.Protocol;
 using CoreEngine.Protocol.Time;
+using CoreEngine.Recovery;
 using CoreEngine.Telemetry;
 
 namespace CoreEngine.Diagnostics;

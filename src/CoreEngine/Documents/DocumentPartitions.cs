@@ -1,5 +1,6 @@
 using System;
 using System.Globalization;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Control;
 

@@ -3,8 +3,8 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Loop;
+using CoreEngine.Maintenance;
 using CoreEngine.Recovery;
-using CoreEngine.Space;
 
 namespace CoreEngine.Lifecycle;
 

@@ -5,7 +5,6 @@ using CoreEngine.Apply;
 using CoreEngine.Context;
 using CoreEngine.Feed;
 using CoreEngine.IO.Ring;
-using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Proposals;

@@ -11,6 +11,7 @@ using CoreEngine.Protocol.Checkpoints;
 using CoreEngine.Protocol.HotStuff;
 using CoreEngine.Protocol.Wire;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 using CoreEngine.Simulation.Byzantine;
 using Xunit;
 

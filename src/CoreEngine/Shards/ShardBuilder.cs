@@ -2,12 +2,11 @@ using System.Collections.Generic;
 using CoreEngine.Documents;
 using CoreEngine.HotStuff;
 using CoreEngine.Loop;
+using CoreEngine.Maintenance;
 using CoreEngine.Raft;
 using CoreEngine.Recovery;
-using CoreEngine.Scrubbing;
-using CoreEngine.Space;
 
-namespace CoreEngine;
+namespace CoreEngine.Shards;
 
 /// <summary>Assembles a shard, in production and in the simulator.</summary>
 internal static class ShardBuilder

@@ -2,7 +2,7 @@ using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Ring;
 
-namespace CoreEngine;
+namespace CoreEngine.Shards;
 
 /// <summary>Opens an engine, and falls back to the portable ring if io_uring fails at any step.</summary>
 /// <remarks>Each thread needs its own kernel ring, so a successful probe does not guarantee the shard one.</remarks>

@@ -5,7 +5,7 @@ using CoreEngine.IO.Ring;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 
-namespace CoreEngine;
+namespace CoreEngine.Recovery;
 
 /// <summary>Replaces the disk and network of one replica. Its files outlive the engine.</summary>
 internal sealed class MemoryNode(ClusterId cluster, MemoryNetwork network)

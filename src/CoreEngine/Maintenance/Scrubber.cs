@@ -6,7 +6,7 @@ using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Model;
 
-namespace CoreEngine.Scrubbing;
+namespace CoreEngine.Maintenance;
 
 /// <summary>
 /// Reads everything that this shard keeps, slowly and again and again, so that rot is found while other replicas still

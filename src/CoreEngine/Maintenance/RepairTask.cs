@@ -4,7 +4,7 @@ using CoreEngine.IO.Snapshots;
 using CoreEngine.Loop;
 using CoreEngine.Protocol.Log;
 
-namespace CoreEngine.Scrubbing;
+namespace CoreEngine.Maintenance;
 
 /// <summary>Entries, or a snapshot, of one group that the scrubber found damaged and that are not made good
 /// yet.</summary>

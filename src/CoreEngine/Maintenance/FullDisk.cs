@@ -3,7 +3,7 @@ using CoreEngine.IO;
 using CoreEngine.IO.Log;
 using CoreEngine.Proposals;
 
-namespace CoreEngine.Space;
+namespace CoreEngine.Maintenance;
 
 /// <summary>Reports a full disk, and gives the remaining space to the snapshots that can free it.</summary>
 internal sealed class FullDisk(ShardContext shard)

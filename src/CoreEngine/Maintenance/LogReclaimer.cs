@@ -4,7 +4,7 @@ using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 using CoreEngine.Recovery;
 
-namespace CoreEngine.Space;
+namespace CoreEngine.Maintenance;
 
 /// <summary>Keeps a shard's disk use proportional to its live state, by releasing what pins the oldest segments.
 /// </summary>

@@ -8,11 +8,12 @@ using CoreEngine.IO.Log;
 using CoreEngine.IO.Pools;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
+using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Log;
-using CoreEngine.Recovery;
+using CoreEngine.Shards;
 
-namespace CoreEngine;
+namespace CoreEngine.Recovery;
 
 /// <summary>What one shard has on disk: its directory's ring, log and snapshots, opened and recovered.</summary>
 /// <remarks>Shard 0 lives in the data directory itself, the others each in a directory below it.</remarks>

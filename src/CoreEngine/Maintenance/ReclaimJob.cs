@@ -6,7 +6,7 @@ using CoreEngine.Model;
 using CoreEngine.Protocol.Log;
 using CoreEngine.Recovery;
 
-namespace CoreEngine.Space;
+namespace CoreEngine.Maintenance;
 
 /// <summary>Makes one group release the log before an LSN: by a snapshot and a trim if possible, otherwise by copying
 /// its entries forward.</summary>

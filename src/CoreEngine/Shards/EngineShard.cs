@@ -17,7 +17,7 @@ using CoreEngine.Recovery;
 using CoreEngine.Rpc;
 using CoreEngine.Threading;
 
-namespace CoreEngine;
+namespace CoreEngine.Shards;
 
 /// <summary>One shard in production: its thread, the groups that hosts open in it, and its end. It shares nothing with
 /// the engine's other shards but the port on which the replica listens.</summary>

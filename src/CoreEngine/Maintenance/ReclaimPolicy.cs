@@ -2,7 +2,7 @@ using System.Collections.Generic;
 using CoreEngine.IO.Log;
 using CoreEngine.Loop;
 
-namespace CoreEngine.Space;
+namespace CoreEngine.Maintenance;
 
 /// <summary>Decides which groups must release the old end of the shared log.</summary>
 /// <remarks>

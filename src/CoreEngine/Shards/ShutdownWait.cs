@@ -4,7 +4,7 @@ using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.IO.Ring;
 
-namespace CoreEngine;
+namespace CoreEngine.Shards;
 
 /// <summary>Bounds the wait for an engine to shut down.</summary>
 /// <remarks>The grace periods count polls rather than time, so a paused process does not use them up.</remarks>

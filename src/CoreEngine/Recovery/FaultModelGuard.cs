@@ -1,7 +1,6 @@
 using System.Threading;
-using CoreEngine.Recovery;
 
-namespace CoreEngine;
+namespace CoreEngine.Recovery;
 
 /// <summary>Keeps an engine to one protocol. The first group that is stored or opened decides which.</summary>
 /// <remarks>Groups share connections, and a lying peer could use a Raft group to block or redirect them.</remarks>

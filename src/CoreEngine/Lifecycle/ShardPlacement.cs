@@ -1,7 +1,7 @@
 using System.Collections.Generic;
 using System.Threading;
 
-namespace CoreEngine;
+namespace CoreEngine.Lifecycle;
 
 /// <summary>Which shard serves a group: the one whose log holds it, else the one that the host names, else the one that
 /// the group's number gives.</summary>

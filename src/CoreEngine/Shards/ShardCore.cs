@@ -2,7 +2,7 @@ using System.IO;
 using System.Threading;
 using CoreEngine.IO.Ring;
 
-namespace CoreEngine;
+namespace CoreEngine.Shards;
 
 /// <summary>Keeps shards' threads on the cores that the host names.</summary>
 internal static class ShardCore

@@ -20,7 +20,7 @@ using CoreEngine.Model;
 using CoreEngine.Reconfiguration;
 using CoreEngine.Recovery;
 
-namespace CoreEngine;
+namespace CoreEngine.Shards;
 
 /// <summary>Builds the shards from the options, places groups in them, and takes them down again. Cold paths
 /// only.</summary>

@@ -3,7 +3,7 @@ using System.Collections.Concurrent;
 using System.Collections.Generic;
 using System.Linq;
 
-namespace CoreEngine;
+namespace CoreEngine.Lifecycle;
 
 /// <summary>The components that have registered with an engine. Thread-safe.</summary>
 internal sealed class GroupOwners

@@ -261,7 +261,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     }
 
     /// <summary>Why it makes no progress, by its own clock.</summary>
-    internal ProgressReport Explain() => StallExplainer.Explain(Runtime, Clock.Local(world.Now));
+    internal ProgressReport Explain() => StallExplainer.Explain(Runtime.Context, Clock.Local(world.Now));
 
     /// <summary>What it hands to workers is not done: the host's machine stands still.</summary>
     internal bool AreWorkersHeld { get; set; }

@@ -88,9 +88,7 @@ internal sealed class Applier(
     /// <summary>When the current call will count as stalled. Monotonic nanoseconds.</summary>
     internal long StallDeadline { get; private set; } = long.MaxValue;
 
-    /// <summary>
-    /// Applies and queries as far as possible now. Returns true if it did work or has more for the next turn.
-    /// </summary>
+    /// <summary>Applies and queries what it can now. Returns true if it did work or has more to do.</summary>
     internal bool Step()
     {
         if (_isInline is null && !TryReadInlineSafe())

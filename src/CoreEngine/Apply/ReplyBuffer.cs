@@ -3,9 +3,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Apply;
 
-/// <summary>
-/// Holds one applied batch's replies back to back, by log index, until they are copied to their callers.
-/// </summary>
+/// <summary>Holds one applied batch's replies back to back, by log index, until they are delivered.</summary>
 /// <remarks>Grows to a batch's high-water mark and stays there. One thread at a time.</remarks>
 internal sealed class ReplyBuffer
 {

@@ -162,9 +162,7 @@ internal sealed class SessionStage
     /// <summary>The reply that the table gave for an entry of the last batch.</summary>
     internal ReadOnlySpan<byte> ReplyOf(ulong index) => _kept is null ? default : _kept.Take(index);
 
-    /// <summary>
-    /// Classifies one run: up to a control that must wait for replies, or to the decompression limit.
-    /// </summary>
+    /// <summary>Classifies entries up to a control that must wait for replies, or the decompression limit.</summary>
     /// <returns>The run's length in bytes.</returns>
     private int Judge(ReadOnlySpan<byte> records, out int entries, out bool isAnswered)
     {
@@ -226,9 +224,7 @@ internal sealed class SessionStage
         return decision.Verdict;
     }
 
-    /// <summary>
-    /// Stores the fresh replies before it looks up repeats, which may repeat an entry of the same run.
-    /// </summary>
+    /// <summary>Stores fresh replies first, because a repeat may refer to an entry of the same run.</summary>
     private void Answer(int from, ReplyBuffer replies)
     {
         for (int i = from; i < _count; i++)

@@ -53,9 +53,7 @@ internal sealed class PeerIncarnations
     /// <summary>Any thread: whether a replica may connect.</summary>
     internal bool Admits(uint replica, ulong incarnation) => Counts(replica, incarnation) || _asksRefused;
 
-    /// <summary>
-    /// Records a connection attempt. Returns false if the replica is known under another incarnation.
-    /// </summary>
+    /// <summary>Records a connection attempt. False if the replica is known under another incarnation.</summary>
     internal bool Counts(uint replica, ulong incarnation)
     {
         _seen[replica] = incarnation;
@@ -193,9 +191,7 @@ internal sealed class PeerIncarnations
     /// <summary>Whether the replica is connected, with any incarnation.</summary>
     internal bool IsLinked(uint replica) => _linked.ContainsKey(replica);
 
-    /// <summary>
-    /// Whether the replica's frames must be dropped, because it connected with a rejected incarnation.
-    /// </summary>
+    /// <summary>Whether the replica connected with a rejected incarnation, so its frames are dropped.</summary>
     internal bool IsSilenced(uint replica) => _silenced.Count > 0 && _silenced.Contains(replica);
 
     /// <summary>Stages the pending peer records, as far as the log has space.</summary>

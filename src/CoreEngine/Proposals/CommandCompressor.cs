@@ -25,9 +25,7 @@ internal sealed class CommandCompressor(bool isWanted)
     /// <summary>All members can read compressed commands.</summary>
     private bool _isAgreed;
 
-    /// <summary>
-    /// The shard's thread: enables compression once a committed feature level, which never falls, allows it.
-    /// </summary>
+    /// <summary>The shard's thread: enables compression for good once a committed feature level allows it.</summary>
     internal void Agreed(Configuration configuration)
     {
         if (isWanted && !_isAgreed && configuration.Members.Length > 0
@@ -86,9 +84,7 @@ internal sealed class DecompressedCommands
 
     internal void Clear() => _used = 0;
 
-    /// <summary>
     /// <exception cref="InvalidDataException">The command is malformed or fails its checksum.</exception>
-    /// </summary>
     /// <exception cref="InvalidDataException">It is not what was proposed.</exception>
     internal ReadOnlySpan<byte> Restore(ReadOnlySpan<byte> payload)
     {

@@ -26,9 +26,7 @@ internal static class FastPathReceipts
         }
     }
 
-    /// <summary>
-    /// Prefetches for upcoming proposals off the fast path, in stages, since each object locates the next.
-    /// </summary>
+    /// <summary>Prefetches upcoming tracked proposals in stages, since each object locates the next.</summary>
     internal static void ExpectNoted(GroupProposals group, ReadOnlySpan<PendingEntry> run)
     {
         if (run.Length > CellsAhead)

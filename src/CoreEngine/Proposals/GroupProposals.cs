@@ -42,9 +42,7 @@ internal sealed class GroupProposals
     /// <summary>The number of undecided proposals in this replica's log that are not on the fast path.</summary>
     internal int NotedInLog { get; set; }
 
-    /// <summary>
-    /// Returns a dequeued proposal's source; null for a retry of one that has been decided meanwhile.
-    /// </summary>
+    /// <summary>Returns a dequeued proposal's source; null for a retry that was decided meanwhile.</summary>
     internal ProposalSource? Departs(in Proposal proposal)
     {
         ProposalSource? source = Slots.Find(proposal.Origin.Correlation);

@@ -26,9 +26,7 @@ internal struct ProposalCell
     /// <summary>The receipt was taken, or the proposal has no ticket.</summary>
     internal const long TakenMark = 3L << 32;
 
-    /// <summary>
-    /// The generation in the low 32 bits. The high bits are 0 while a ticket is pending, then a mark.
-    /// </summary>
+    /// <summary>The generation in the low 32 bits, and a mark above once the ticket is not pending.</summary>
     internal long Ticket;
 
     /// <summary>Increases with each use of the slot, and skips 0 when it wraps around.</summary>
@@ -63,9 +61,7 @@ internal struct ProposalCell
     /// <summary>The length of the state machine's reply in bytes, wherever it is stored.</summary>
     internal int ReplyLength;
 
-    /// <summary>
-    /// The <see cref="ProposalSlots.Id"/> of the group that uses the slot, or used it last; 0 if none.
-    /// </summary>
+    /// <summary>The <see cref="ProposalSlots.Id"/> of the slot's current or last group; 0 if none.</summary>
     internal int Owner;
 
     /// <summary>The entry's log index. Like the term and the proof, valid once decided on the fast path.</summary>

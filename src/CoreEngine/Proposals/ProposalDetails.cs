@@ -11,9 +11,7 @@ internal sealed class ProposalDetails
 
     private const int KeptReplyBytesMax = 4096;
 
-    /// <summary>
-    /// The previous proposal in its <see cref="UndecidedProposals"/> list; null if first or unlisted.
-    /// </summary>
+    /// <summary>The previous proposal in its <see cref="UndecidedProposals"/> list, if any.</summary>
     internal ProposalSource? Earlier { get; set; }
 
     /// <summary>The next proposal in that list; null if last or unlisted.</summary>
@@ -49,9 +47,7 @@ internal sealed class ProposalDetails
     /// <summary>Valid if <see cref="ProposalCell.HasReceipt"/> is set, or the source has been detached.</summary>
     internal Receipt Receipt { get; set; }
 
-    /// <summary>
-    /// A reply that does not fit the <see cref="ProposalCell"/>. The array may be longer than the reply.
-    /// </summary>
+    /// <summary>A reply too long for the <see cref="ProposalCell"/>. The array may be longer still.</summary>
     internal byte[] LongReply { get; private set; } = [];
 
     internal void KeepReply(ReadOnlySpan<byte> reply)

@@ -237,9 +237,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         Claim.EndDetach();
     }
 
-    /// <summary>
-    /// The caller's side: starts to await a ticket, whose receipt <see cref="Answer"/> then delivers.
-    /// </summary>
+    /// <summary>The caller's side: starts to await a ticket, through <see cref="Answer"/>.</summary>
     /// <remarks>
     /// The caller announces its wait and then checks for the receipt, while the shard publishes the receipt and then
     /// checks for a waiter. So at least one sees the other.

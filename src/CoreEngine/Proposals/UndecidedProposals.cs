@@ -13,9 +13,7 @@ internal sealed class UndecidedProposals
 
     internal int Count { get; private set; }
 
-    /// <summary>
-    /// Counts the fast-path proposals of all groups, which are in <see cref="PendingEntries"/> instead.
-    /// </summary>
+    /// <summary>Counts the fast-path proposals, which are in <see cref="PendingEntries"/> instead.</summary>
     internal int InLog { get; set; }
 
     /// <summary>Counts the proposals in this list that are in this replica's own log.</summary>

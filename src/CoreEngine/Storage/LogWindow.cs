@@ -6,9 +6,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Storage;
 
-/// <summary>
-/// A range of entries read back from disk, for a follower or state machine that lags behind the cache.
-/// </summary>
+/// <summary>Entries read back from disk, for a follower or state machine that lags behind the cache.</summary>
 /// <remarks>One load at a time. The bytes are valid until the next load starts. Shard's thread only.</remarks>
 internal sealed class LogWindow(ShardContext shard, GroupContext group, uint peer)
 {

@@ -2,9 +2,7 @@ using System.Threading;
 
 namespace CoreEngine.Threading;
 
-/// <summary>
-/// Decides whether an idle shard spins or sleeps. It spins while its pauses are short, to save wake-ups.
-/// </summary>
+/// <summary>Lets an idle shard spin instead of sleeping while its pauses are short, to save wake-ups.</summary>
 /// <remarks>
 /// One long pause stops the spinning until a pause is short again, so an idle shard uses no processor time. Not
 /// thread-safe.

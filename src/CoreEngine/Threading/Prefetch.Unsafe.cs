@@ -4,9 +4,7 @@ using System.Runtime.Intrinsics.X86;
 
 namespace CoreEngine.Threading;
 
-/// <summary>
-/// Cache prefetch hints. Under load, misses on memory written by another core dominate a proposal's cost.
-/// </summary>
+/// <summary>Prefetch hints. Under load, misses on memory that another core wrote dominate a proposal's cost.</summary>
 /// <remarks>
 /// Unsafe: takes an object's address but never dereferences it. If the collector has moved the object, the wrong memory
 /// is prefetched, which is harmless.

@@ -3,15 +3,14 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// A leader whose own medium stands still, or has no room, leaves by itself: its heartbeats would keep everybody else
-/// from serving what it cannot (Raft S20: hashicorp/raft#503, ravendb#13406).
+/// Makes a leader step down if its disk is stalled or full. Otherwise its heartbeats would prevent a healthy replica
+/// from taking over (Raft S20: hashicorp/raft#503, ravendb#13406).
 /// </summary>
-/// <remarks>Pure: knows the medium by tickets and by what the loop tells of its room, the time by ticks.</remarks>
 internal static class Abdication
 {
     private const int PatienceFactorMax = 64;
 
-    /// <summary>A turn begins: a medium with nothing to write is not waited for.</summary>
+    /// <summary>Restarts the stall timer if no write is pending.</summary>
     internal static void BeginTurn(RaftState state)
     {
         Invariant.Holds(state.DurableTicket < state.NextTicket);
@@ -21,7 +20,7 @@ internal static class Abdication
         }
     }
 
-    /// <summary>The loop says whether the medium can take more entries.</summary>
+    /// <summary>Records whether the disk has space for more entries.</summary>
     internal static void NoteRoom(RaftState state, bool hasRoom)
     {
         if (hasRoom)
@@ -36,14 +35,13 @@ internal static class Abdication
         state.HasRoom = hasRoom;
     }
 
-    /// <summary>Steps down when the medium has stalled, or was full, for too long.</summary>
-    /// <returns>True when this replica leads no more.</returns>
+    /// <summary>Steps down, and returns true, if the disk has been stalled or full for too long.</summary>
     internal static bool TryStepDown(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
         if (state.IsAlone)
         {
-            // Nobody else could lead.
+            // No other replica could lead.
             return false;
         }
 
@@ -59,15 +57,15 @@ internal static class Abdication
             return false;
         }
 
-        // Should everybody be full, one leads again, for reads: each time for longer.
+        // If every disk is full, some replica must still lead to serve reads, so stay longer each time.
         state.FullPatienceNs = long.Min(2 * state.FullPatienceNs, PatienceFactorMax * state.Options.StallNs);
         Election.LeaveLeadership(state, new Refusal(RefusalCode.LogFull), outputs);
         return true;
     }
 
     /// <summary>
-    /// False while the medium stalls: a vote could not become durable, nor an entry. A full replica lets the others
-    /// try first.
+    /// False while the disk is stalled, because no vote or entry could become durable. A replica with a full disk lets
+    /// the others campaign first.
     /// </summary>
     internal static bool MayCampaign(RaftState state)
     {

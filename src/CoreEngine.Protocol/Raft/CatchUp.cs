@@ -3,11 +3,13 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>Whether a learner is close enough to vote (Raft thesis, 4.2.1): it goes through rounds, each up to where
-/// the log ended when the round began; one that took less than an election timeout shows that it keeps up.</summary>
+/// <summary>
+/// Decides whether a learner is close enough to vote (Raft thesis, 4.2.1). Each round replicates the log as it was when
+/// the round began. A round shorter than an election timeout shows that the learner keeps up.
+/// </summary>
 internal static class CatchUp
 {
-    /// <summary>A learner has acknowledged.</summary>
+    /// <summary>Starts the next round if a learner's acknowledgement completes the current one.</summary>
     internal static void Note(RaftState state, int place)
     {
         Progress peer = state.Peers[place];
@@ -16,14 +18,14 @@ internal static class CatchUp
             return;
         }
 
-        // A round that is over as soon as it begins is the shortest.
+        // A learner that has the whole log would finish the next round at once.
         peer.IsCaughtUp = peer.Match >= state.LastIndex
             || state.NowNs - peer.RoundStartNs < state.Options.ElectionMinNs;
         peer.RoundEnd = state.LastIndex;
         peer.RoundStartNs = state.NowNs;
     }
 
-    /// <summary>A learner that keeps up now: its last round was short, and the one under way is not long yet.</summary>
+    /// <summary>Whether the learner is in contact, its last round was short and the current one still is.</summary>
     internal static bool IsReady(RaftState state, uint replica)
     {
         int place = state.Quorum.PlaceOf(replica);
@@ -39,15 +41,14 @@ internal static class CatchUp
         return peer.IsCaughtUp && isInTime && isHeard;
     }
 
-    /// <summary>How many entries a replica lacks.</summary>
+    /// <summary>The number of entries that a replica lacks.</summary>
     internal static ulong LagOf(RaftState state, uint replica)
     {
         int place = state.Quorum.PlaceOf(replica);
         return place < 0 ? state.LastIndex : state.LastIndex - ulong.Min(state.Peers[place].Match, state.LastIndex);
     }
 
-    /// <summary>The place of a learner that is to become a voter by itself, and may now; -1 when there is
-    /// none.</summary>
+    /// <summary>The member index of a learner that is ready for automatic promotion, or -1.</summary>
     internal static int FindReady(RaftState state)
     {
         for (int i = 0; i < state.Configuration.Members.Length; i++)

@@ -3,19 +3,20 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>A leader that a quorum no longer answers leaves by itself (Raft thesis, 6.2): its clients learn it, and
-/// others may be elected.</summary>
+/// <summary>
+/// Makes a leader step down if a quorum stops replying (Raft thesis, 6.2), so that its clients find out and another
+/// replica can be elected.
+/// </summary>
 internal static class CheckQuorum
 {
-    /// <summary>How long ago a quorum, ourselves included, was last in contact. Nanoseconds.</summary>
+    /// <summary>The time since a quorum, including this replica, was last in contact.</summary>
     internal static long SilenceNs(RaftState state)
     {
         Invariant.Holds(state.Role == Role.Leader);
         return SlowHeartbeats.CoverAll(state) ? 0 : state.NowNs - ContactNs(state);
     }
 
-    /// <summary>Steps down when the silence has lasted an election timeout.</summary>
-    /// <returns>True when this replica leads no more.</returns>
+    /// <summary>Steps down, and returns true, after an election timeout without contact.</summary>
     internal static bool TryStepDown(RaftState state, Outputs outputs)
     {
         if (SilenceNs(state) < state.Options.ElectionMaxNs)
@@ -34,7 +35,7 @@ internal static class CheckQuorum
         contacts = contacts[..state.Quorum.Count];
         for (int i = 0; i < contacts.Length; i++)
         {
-            // Shifted by one, because zero means that nothing is known.
+            // Add one, because zero means unknown.
             contacts[i] = (ulong)(i == state.Self ? state.NowNs : SlowHeartbeats.ContactNs(state, state.Peers[i])) + 1;
         }
 

@@ -3,26 +3,26 @@ using CoreEngine.Protocol.Log;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// What a replica with a damaged medium may do (Protocol-Aware Recovery for Consensus-Based Storage, FAST'18, CTRL):
-/// it votes by what it claims, and leads and applies only by what it can read.
+/// Limits what a replica with a corrupt log may do (Protocol-Aware Recovery for Consensus-Based Storage, FAST'18,
+/// CTRL). It votes by the entries it once had, but leads and applies only with entries it can read.
 /// </summary>
 /// <remarks>
-/// Index and term of a lost entry are claims like those of a sound one, so that no leader is elected that lacks it
-/// though it may be committed. Where even these are lost the replica gives no vote until a leader that was elected
-/// without it has confirmed what there is.
+/// The index and term of a corrupt entry still count in elections, so no candidate wins without an entry that may be
+/// committed. If those are lost too, the replica does not vote until it has caught up with a leader elected without it.
+/// For a wiped disk, see <see cref="Founding"/>.
 /// </remarks>
 internal static class Claims
 {
-    /// <summary>Something is missing that peers may have.</summary>
+    /// <summary>Whether entries are corrupt or state may have been lost.</summary>
     internal static bool IsDamaged(RaftState state) =>
         state.Log.Holes.Count > 0 || state.Repair.Doubt != StateLoss.None;
 
     /// <summary>A leader must be able to send every entry of its log.</summary>
     internal static bool MayLead(RaftState state) => !IsDamaged(state);
 
-    /// <summary>A vote says: my log is no newer than yours. Somebody who has forgotten cannot say it.</summary>
+    /// <summary>A vote asserts that the voter's log is not newer. After state loss the voter cannot know.</summary>
     internal static bool MayVote(RaftState state) => state.Repair.Doubt == StateLoss.None;
 
-    /// <summary>Up to here entries may be acknowledged: they can be read after a crash.</summary>
+    /// <summary>The highest index that may be acknowledged: all entries up to it are readable.</summary>
     internal static ulong Readable(RaftState state) => state.Log.Holes.ReadableLast;
 }

@@ -4,17 +4,16 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// Closed timestamps: the stamp of a committed entry is closed, nothing with that stamp or a
-/// lower one will ever be committed after it. Where nobody proposes, empty entries keep it moving.
+/// Closed timestamps: once an entry commits, no later entry has the same or a lower timestamp. An idle leader appends
+/// no-op entries to keep the closed timestamp advancing.
 /// </summary>
 /// <remarks>
-/// Stamps rise along the log, whoever leads: a leader has every committed entry in its log, and its clock has seen
-/// their stamps. That is why time is closed by entries, which survive restarts, and never by a bare message, whose
-/// promise a quorum could forget.
+/// Timestamps increase along the log across leaders, because a leader has every committed entry and its clock has
+/// observed them. Entries close time because they survive restarts; a quorum could forget a mere message.
 /// </remarks>
 internal static class ClosedTime
 {
-    /// <summary>The leader's part of a tick: closes time when the newest entry is older than the target.</summary>
+    /// <summary>Appends a no-op entry if the newest entry is older than the target.</summary>
     internal static void Tick(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -24,7 +23,6 @@ internal static class ClosedTime
         }
     }
 
-    /// <summary>When the rule wants a tick next.</summary>
     internal static long Deadline(RaftState state) =>
         state.Role == Role.Leader && IsIdle(state)
             ? state.Lease.SeenNs + state.Options.CloseTargetNs

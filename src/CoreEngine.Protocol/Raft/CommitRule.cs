@@ -5,7 +5,9 @@ using CoreEngine.Model.Certificates;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>Decides which entries are committed (Raft paper, 5.3 and 5.4.2).</summary>
-/// <remarks>Pure: reads the state, moves one frontier, allocates nothing.</remarks>
+/// <remarks>
+/// A commit waits for fsync on a quorum, which need not include the leader; see <see cref="Durability"/>.
+/// </remarks>
 internal static class CommitRule
 {
     /// <summary>Advances the commit index to the highest index that a quorum has made durable.</summary>
@@ -62,7 +64,7 @@ internal static class CommitRule
             state.Options.Contract, state.Options.Group, state.ConfigEpoch, state.Term, index, voters, stamp);
     }
 
-    // We count ourselves like anybody else: as far as our own medium holds the log, not as far as we appended.
+    // The leader counts like any other member: up to its last fsynced entry, not its last appended one.
     private static ulong DurableAt(RaftState state, int place) =>
         place == state.Self ? state.Frontiers.Durable : state.Peers[place].Match;
 }

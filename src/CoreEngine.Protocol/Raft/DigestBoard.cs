@@ -5,21 +5,21 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>One index at which digests are compared.</summary>
+/// <summary>The state digests reported for one log index.</summary>
 internal sealed class DigestPoint
 {
     private readonly List<(uint Replica, ulong Digest)> _said = [];
 
-    /// <summary>0: not in use.</summary>
+    /// <summary>0 if unused.</summary>
     internal ulong Index { get; private set; }
 
-    /// <summary>This replica's digest; null before it has applied so far.</summary>
+    /// <summary>This replica's digest; null until it has applied the index.</summary>
     internal ulong? Own { get; set; }
 
-    /// <summary>What was found and told so far.</summary>
+    /// <summary>The finding last reported.</summary>
     internal DigestFinding Told { get; set; }
 
-    /// <summary>What the others have said, each once.</summary>
+    /// <summary>The other replicas' digests, one per replica.</summary>
     internal IReadOnlyList<(uint Replica, ulong Digest)> Said => _said;
 
     internal void Begin(ulong index)
@@ -47,7 +47,7 @@ internal sealed class DigestPoint
         }
     }
 
-    /// <summary>By the members of now: who left has no say.</summary>
+    /// <summary>Compares the digests of the current voters with data. Removed members do not count.</summary>
     internal DigestFinding Judge(uint self, Configuration members)
     {
         Invariant.Holds(Own is not null);
@@ -92,16 +92,17 @@ internal sealed class DigestPoint
     }
 }
 
-/// <summary>The last few indexes at which digests are compared, so that who lags by less is compared too.</summary>
-/// <param name="every">Entries between two of them; at least 1.</param>
+/// <summary>Keeps the last few comparison points, so that a slightly lagging replica is compared too.</summary>
+/// <param name="every">The number of entries between two points; at least 1.</param>
 internal sealed class DigestBoard(ulong every)
 {
     private const int Points = 16;
 
     private readonly DigestPoint[] _points = new DigestPoint[Points];
 
-    /// <summary>The place of an index, begun if it is a newer one. Null for one that nobody compares here: no multiple,
-    /// or too old.</summary>
+    /// <summary>
+    /// Gets or starts the point for an index. Null if the index is too old or not a comparison point.
+    /// </summary>
     internal DigestPoint? Open(ulong index)
     {
         if (index % every != 0)
@@ -118,6 +119,6 @@ internal sealed class DigestBoard(ulong every)
         return point.Index == index ? point : null;
     }
 
-    /// <summary>The state was replaced: what it was before tells nothing about it now.</summary>
+    /// <summary>Discards all digests, after the state has been replaced.</summary>
     internal void Clear() => Array.Clear(_points);
 }

@@ -3,10 +3,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>What the digests of one index say about a replica's own state.</summary>
+/// <summary>The result of comparing this replica's state digest with the others at one index.</summary>
 internal enum DigestVerdict : byte
 {
-    /// <summary>Too few have spoken.</summary>
+    /// <summary>Too few voters have reported.</summary>
     Open,
 
     /// <summary>Most voters hold the same state.</summary>
@@ -15,28 +15,25 @@ internal enum DigestVerdict : byte
     /// <summary>Most voters hold another state: this replica must stop.</summary>
     Minority,
 
-    /// <summary>No value is held by most voters, and none can be any more: nobody knows who is right.</summary>
+    /// <summary>No digest has or can still reach a majority, so the correct state is unknown.</summary>
     Tie,
 }
 
-/// <summary>A verdict and what it rests on.</summary>
-/// <param name="Verdict">What is to be done.</param>
-/// <param name="Differs">Two different digests are known.</param>
-/// <param name="Majority">The digest of most voters, if there is one.</param>
+/// <summary>A verdict and its evidence.</summary>
+/// <param name="Differs">Whether two different digests are known.</param>
+/// <param name="Majority">The majority's digest, if there is one.</param>
 internal readonly record struct DigestFinding(DigestVerdict Verdict, bool Differs, ulong Majority);
 
-/// <summary>Replicas compare the digests of their states (Raft S59): the value of more than half of the voters that
-/// hold data rules.</summary>
+/// <summary>Detects diverged state machines by a majority of the voters that hold data (Raft S59).</summary>
 /// <remarks>
-/// A deterministic machine on the same log gives the same digest at the same index, so one difference proves a broken
-/// replica, and counting tells which. Each replica judges itself alone: nobody stops another one.
+/// A deterministic state machine has the same digest at the same index, so any difference proves a fault and the
+/// majority shows where. Each replica decides only about itself; none stops another.
 /// </remarks>
 internal static class DigestRule
 {
-    /// <summary>Judges one index.</summary>
-    /// <param name="own">This replica's digest.</param>
-    /// <param name="heard">The digests of the voters that have spoken, one each; with its own when it votes.</param>
-    /// <param name="voters">How many voters hold data.</param>
+    /// <summary>Compares this replica's digest with the voters' at one index.</summary>
+    /// <param name="heard">One digest per voter that has reported, including this replica if it votes.</param>
+    /// <param name="voters">The number of voters that hold data.</param>
     internal static DigestFinding Judge(ulong own, ReadOnlySpan<ulong> heard, int voters)
     {
         Invariant.Holds(heard.Length <= voters);

@@ -2,9 +2,14 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>What must be on the medium before what may be said (Raft paper, figure 2: "updated on stable storage
-/// before responding").</summary>
-/// <remarks>Tickets rise by one in the order of the writes, and completions are cumulative.</remarks>
+/// <summary>
+/// Decides which messages wait for fsync (Raft paper, figure 2: "updated on stable storage before responding").
+/// </summary>
+/// <remarks>
+/// Vote requests, votes and append replies wait for the fsync of term and vote. A follower acknowledges as durable only
+/// fsynced entries, and a commit needs a quorum of those. The leader sends entries in parallel with its own fsync. Each
+/// write has a ticket; completing a ticket completes all earlier ones.
+/// </remarks>
 internal static class Durability
 {
     /// <summary>Writes term, vote and commit index.</summary>
@@ -16,8 +21,7 @@ internal static class Durability
             PersistKind.HardState, state.HardStateTicket, state.Term, state.Vote, state.CommitIndex, 0, 0));
     }
 
-    /// <summary>Writes the entries from <paramref name="first"/> to the end of the log; one write with those appended
-    /// just before.</summary>
+    /// <summary>Writes the log from <paramref name="first"/> on, extending the previous write if possible.</summary>
     internal static void WriteEntries(RaftState state, ulong first, Outputs outputs)
     {
         ulong last = state.LastIndex;
@@ -35,12 +39,11 @@ internal static class Durability
         outputs.Write(new PersistItem(PersistKind.Entries, ticket, state.Term, 0, 0, first, last));
     }
 
-    /// <summary>Writes the first configuration; every later write follows it.</summary>
+    /// <summary>Writes the first configuration, ordered before all later writes.</summary>
     internal static void WriteFounding(RaftState state, Outputs outputs) => outputs.Write(
         new PersistItem(PersistKind.Founding, state.NextTicket++, state.Term, 0, 0, 0, 0));
 
-    /// <summary>Voids everything above <paramref name="index"/>, in memory at once and on the medium by a
-    /// marker.</summary>
+    /// <summary>Drops the entries after <paramref name="index"/> from memory and writes a truncation marker.</summary>
     internal static void Truncate(RaftState state, ulong index, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Follower);
@@ -54,8 +57,7 @@ internal static class Durability
         outputs.Write(new PersistItem(PersistKind.Truncate, state.NextTicket++, state.Term, 0, 0, 0, index));
     }
 
-    /// <summary>A place for a reply in our term: it may leave at once when the term is durable, and else waits for
-    /// that.</summary>
+    /// <summary>Reserves an outgoing message that is held back until the current term and vote are fsynced.</summary>
     internal static ref OutboundMessage Reply(RaftState state, Outputs outputs)
     {
         if (state.HardStateTicket > state.DurableTicket)
@@ -66,8 +68,7 @@ internal static class Durability
         return ref outputs.Send();
     }
 
-    /// <summary>Everything up to <paramref name="ticket"/> is on the medium: D rises, and what waited for it is
-    /// said.</summary>
+    /// <summary>Handles the fsync of all writes up to a ticket: counts our own vote, commits or acknowledges.</summary>
     internal static void OnPersisted(RaftState state, ulong ticket, Outputs outputs)
     {
         Invariant.Holds(ticket < state.NextTicket);

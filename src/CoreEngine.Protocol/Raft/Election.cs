@@ -4,12 +4,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>Terms, votes and leadership (Raft paper, 5.2 and 5.4.1; pre-vote and stickiness: Raft thesis,
-/// 9.6).</summary>
+/// <summary>Leader election (Raft paper, 5.2 and 5.4.1) with pre-vote and stickiness (Raft thesis, 9.6).</summary>
 internal static class Election
 {
-    /// <summary>Nobody led for a whole timeout: asks whether an election could be won, without touching the
-    /// term.</summary>
+    /// <summary>On election timeout, asks whether an election could be won, without changing the term.</summary>
     internal static void StartPreVote(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role != Role.Leader);
@@ -36,8 +34,7 @@ internal static class Election
         }
     }
 
-    /// <summary>Nobody led for a whole timeout, and our medium could not bear an election: the others may
-    /// try.</summary>
+    /// <summary>Handles an election timeout on a replica that may not campaign.</summary>
     internal static void Abstain(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role != Role.Leader);
@@ -49,7 +46,7 @@ internal static class Election
         FollowerReads.RefuseAll(state, new Refusal(RefusalCode.NoLeader), outputs);
     }
 
-    /// <summary>A pre-vote request: would we vote for the sender? Promises nothing and writes nothing.</summary>
+    /// <summary>Replies whether this replica would vote for the sender. Promises and writes nothing.</summary>
     internal static ReceiveResult OnPreVoteRequest(RaftState state, in Message message, Outputs outputs)
     {
         if (!VoteRequestBody.TryRead(message.Body, out VoteRequestBody body))
@@ -73,7 +70,6 @@ internal static class Election
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>The answer to a pre-vote request.</summary>
     internal static ReceiveResult OnPreVoteReply(RaftState state, int place, in Message message, Outputs outputs)
     {
         if (!VoteReplyBody.TryRead(message.Body, out VoteReplyBody body))
@@ -107,7 +103,7 @@ internal static class Election
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>A candidate asks for our vote. The answer leaves only when term and vote are durable.</summary>
+    /// <summary>Handles a vote request. The reply is sent only after term and vote are fsynced.</summary>
     internal static ReceiveResult OnVoteRequest(RaftState state, in Message message, Outputs outputs)
     {
         if (!VoteRequestBody.TryRead(message.Body, out VoteRequestBody body))
@@ -126,8 +122,8 @@ internal static class Election
         bool isUpToDate = IsUpToDate(state, body);
         if (header.Term > state.Term)
         {
-            // A live leader is not deposed by somebody who merely cannot hear it, only by whom it told to campaign: who
-            // follows it in its term, and holds what we hold (Raft thesis, 4.2.3).
+            // A candidate that merely cannot reach a live leader must not depose it. The exception is the target of a
+            // leadership transfer, in the next term and with an up-to-date log (Raft thesis, 4.2.3).
             bool isTold = body.IsTransfer && header.Term == state.Term + 1 && isUpToDate;
             if (IsLeaderAlive(state) && !isTold)
             {
@@ -155,7 +151,6 @@ internal static class Election
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>The answer to a vote request.</summary>
     internal static ReceiveResult OnVoteReply(RaftState state, int place, in Message message, Outputs outputs)
     {
         if (!VoteReplyBody.TryRead(message.Body, out VoteReplyBody body))
@@ -188,8 +183,7 @@ internal static class Election
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>Something that we asked to write is durable while we are a candidate: our own vote may count
-    /// now.</summary>
+    /// <summary>Counts the candidate's own vote once it is fsynced.</summary>
     internal static void OnVoteDurable(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Candidate);
@@ -200,7 +194,7 @@ internal static class Election
         }
     }
 
-    /// <summary>A newer term was seen: whatever we were, we follow in it, with the vote given (0: none yet).</summary>
+    /// <summary>Becomes a follower in a newer term, with the given vote (0 for none).</summary>
     internal static void AdoptTerm(RaftState state, ulong term, uint vote, Outputs outputs)
     {
         Invariant.Holds(term > state.Term);
@@ -215,8 +209,7 @@ internal static class Election
         Durability.WriteHardState(state, outputs);
     }
 
-    /// <summary>Leads no more, in the same term or before a newer one. What waits for our authority is
-    /// refused.</summary>
+    /// <summary>Steps down without changing the term, and refuses pending reads.</summary>
     internal static void LeaveLeadership(RaftState state, Refusal refusal, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -231,15 +224,15 @@ internal static class Election
         state.IsNoticeAwaited = false;
         state.IsQuiescent = false;
 
-        // Our log matches itself, but we follow nobody in this term: nothing is acknowledged.
+        // No other leader exists in this term, so there is nothing to acknowledge.
         state.Matched = 0;
         RestartTimer(state);
     }
 
-    /// <summary>Draws a new timeout and starts it.</summary>
+    /// <summary>Restarts the election timer with a new random timeout.</summary>
     internal static void RestartTimer(RaftState state) => RestartTimer(state, state.NowNs);
 
-    /// <summary>The same, from a time on that the core is about to be told.</summary>
+    /// <summary>Restarts the election timer from the time of a tick that is about to happen.</summary>
     internal static void RestartTimer(RaftState state, long nowNs)
     {
         Invariant.Holds(nowNs >= state.NowNs);
@@ -266,8 +259,8 @@ internal static class Election
             : candidate.LastIndex >= state.LastIndex;
     }
 
-    /// <summary>Campaigns: in a new term, with our own vote.</summary>
-    /// <param name="isTransfer">The leader told us to; voters do not protect it from us.</param>
+    /// <summary>Starts an election in a new term.</summary>
+    /// <param name="isTransfer">Whether the leader requested it, so that voters ignore leader stickiness.</param>
     internal static void StartVote(RaftState state, bool isTransfer, Outputs outputs)
     {
         Invariant.Holds(state.Role is Role.PreCandidate or Role.Follower);
@@ -277,7 +270,7 @@ internal static class Election
         RestartTimer(state);
         Durability.WriteHardState(state, outputs);
 
-        // The requests wait for the disk: a candidate that forgot its term could ask in it again, with another log.
+        // The requests wait for fsync: a candidate that lost its term could campaign in it again with another log.
         for (int i = 0; i < state.Quorum.Count; i++)
         {
             if (i != state.Self && state.Quorum.IsVoter(i))
@@ -312,8 +305,7 @@ internal static class Election
             return;
         }
 
-        // The anchor is the first entry of the term. Without room for it this replica cannot lead, and the timeout
-        // lets another one try.
+        // A term starts with a no-op entry. If the in-memory log is full, stay candidate until the timeout.
         if (!state.Log.Append(state.Term, state.Clock.Next(state.WallNs), EntryFlags.Anchor, default, default))
         {
             return;

@@ -2,14 +2,16 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>Who should lead: a member waits longer for each distinct priority above its own, so that those above it
-/// campaign first. It still leads when they cannot.</summary>
+/// <summary>
+/// Delays a member's campaign by one step for each distinct higher priority, so that preferred members campaign first.
+/// It can still win if they cannot.
+/// </summary>
 internal static class ElectionPriority
 {
-    /// <summary>However many stand above it, a member waits so many times at most.</summary>
+    /// <summary>The maximum number of steps.</summary>
     internal const int RanksMax = 3;
 
-    /// <summary>What is added to the election timeout. Nanoseconds; 0 while all priorities are alike.</summary>
+    /// <summary>The delay added to the election timeout; 0 if all priorities are equal.</summary>
     internal static long DelayNs(RaftState state)
     {
         if (state.Self < 0)

@@ -3,10 +3,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>An entry of the leader's own, without a command: its commit is what it is for.</summary>
+/// <summary>Appends and replicates a no-op entry.</summary>
 internal static class EmptyEntry
 {
-    /// <returns>False when memory has no room for it.</returns>
+    /// <returns>False if the in-memory log is full.</returns>
     internal static bool TryAppend(RaftState state, EntryFlags flags, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);

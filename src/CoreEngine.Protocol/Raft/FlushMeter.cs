@@ -3,14 +3,14 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>How long this replica's writes take to become durable: the median of the last ones.</summary>
+/// <summary>Measures the median time for this replica's recent writes to be fsynced.</summary>
 /// <remarks>
-/// A median, because one write behind a busy neighbour says nothing of the medium. One write at a time is measured,
-/// from the turn that asks for it to the turn that hears of it.
+/// The median ignores single outliers, such as a write queued after a busy neighbour's. One write is timed at a time,
+/// from the turn that requests it to the turn that sees it complete.
 /// </remarks>
 internal sealed class FlushMeter
 {
-    /// <summary>Fewer are no evidence.</summary>
+    /// <summary>The fewest samples that give a median.</summary>
     internal const int SamplesMin = 8;
 
     private const int Samples = 16;
@@ -26,10 +26,9 @@ internal sealed class FlushMeter
     /// <summary>The median in microseconds, 1 or more; 0 while there are too few samples.</summary>
     internal uint MedianMicros { get; private set; }
 
-    /// <summary>A write is being timed.</summary>
     internal bool IsMeasuring => _ticket != 0;
 
-    /// <summary>A write was asked for.</summary>
+    /// <summary>Starts timing a write, unless one is being timed.</summary>
     internal void Begin(ulong ticket, long nowNs)
     {
         if (_ticket == 0)
@@ -39,7 +38,7 @@ internal sealed class FlushMeter
         }
     }
 
-    /// <summary>Everything up to a ticket is durable.</summary>
+    /// <summary>Takes a sample if the timed write is among those completed up to this ticket.</summary>
     internal void End(ulong ticket, long nowNs)
     {
         if (_ticket == 0 || ticket < _ticket)

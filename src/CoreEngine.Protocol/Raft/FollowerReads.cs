@@ -3,13 +3,14 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>Linearizable reads at a follower: it asks the leader for a read point and waits until it has applied that
-/// far itself.</summary>
-/// <remarks>Reads of one turn share one request. A reply answers every read asked up to its request: its round began
-/// after all of them.</remarks>
+/// <summary>Linearizable reads on a follower, which gets a read index from the leader and applies up to it.</summary>
+/// <remarks>
+/// The reads of one turn share a request. A reply also completes the reads of earlier requests, because its heartbeat
+/// round began after them.
+/// </remarks>
 internal static class FollowerReads
 {
-    /// <summary>Our host asks for a read point.</summary>
+    /// <summary>Queues a local read and requests a read index.</summary>
     internal static void Add(RaftState state, ulong readId, Outputs outputs)
     {
         Invariant.Holds(state.Role != Role.Leader);
@@ -37,7 +38,6 @@ internal static class FollowerReads
         }
     }
 
-    /// <summary>The leader's answer.</summary>
     internal static ReceiveResult OnReply(RaftState state, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
@@ -52,7 +52,7 @@ internal static class FollowerReads
             return ReceiveResult.Malformed;
         }
 
-        // Only the leader that we follow in this term was asked; a request that was never made has no answer.
+        // Accept only replies from the current leader, to requests that were really sent.
         bool isAsked = header.Term == state.Term && header.From == state.Leader && header.Sequence <= state.Request;
         if (!isAsked || state.Asked.Count == 0 || state.Asked.Oldest.Sequence > header.Sequence)
         {
@@ -68,7 +68,6 @@ internal static class FollowerReads
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>Refuses what has waited too long.</summary>
     internal static void Expire(RaftState state, Outputs outputs)
     {
         while (state.Asked.Count > 0 && state.Asked.Oldest.DeadlineNs <= state.NowNs)
@@ -78,7 +77,7 @@ internal static class FollowerReads
         }
     }
 
-    /// <summary>The leader that was asked is gone.</summary>
+    /// <summary>Refuses all pending reads, because their leader is gone.</summary>
     internal static void RefuseAll(RaftState state, Refusal refusal, Outputs outputs)
     {
         while (state.Asked.Count > 0)

@@ -6,10 +6,9 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>What a follower does with AppendEntries (Raft paper, 5.3): matches, takes, commits, acknowledges.</summary>
+/// <summary>The follower's side of AppendEntries and InstallSnapshot (Raft paper, 5.3).</summary>
 internal static class Following
 {
-    /// <summary>AppendEntries arrived, with entries or as a heartbeat.</summary>
     internal static ReceiveResult OnAppendEntries(RaftState state, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
@@ -29,7 +28,7 @@ internal static class Following
 
         if (header.Term == state.Term && state.LeaderOfTerm != 0 && state.LeaderOfTerm != header.From)
         {
-            // A stranger's word stops nobody.
+            // Two leaders in one term stop the group, but a non-member's claim must not.
             return state.Quorum.PlaceOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
         }
 
@@ -58,15 +57,14 @@ internal static class Following
         Commit(state, body.Proof, outputs);
         if (result == ReceiveResult.Accepted && written == state.NextTicket)
         {
-            // Nothing to write: said at once. Else one acknowledgement follows the write.
+            // Nothing was written, so reply now. Otherwise the acknowledgement follows the fsync.
             Reply(state, header.From, AppendVerdict.Fits, 0, outputs);
         }
 
         return result;
     }
 
-    /// <summary>A piece of a snapshot arrived: its sender leads. The loop keeps the bytes when this is
-    /// accepted.</summary>
+    /// <summary>Checks a snapshot chunk and follows its sender. The loop stores the chunk if it is accepted.</summary>
     internal static ReceiveResult OnInstallSnapshot(RaftState state, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
@@ -88,7 +86,7 @@ internal static class Following
             return ReceiveResult.Malformed;
         }
 
-        // What we know committed, have not applied and cannot read comes with the snapshot alone.
+        // A snapshot at or below the commit index is still needed if it covers corrupt, unapplied entries.
         ulong index = body.Identity.Index;
         bool isLost = index > state.Frontiers.Applied && state.Log.Holes.Touches(state.Frontiers.Applied + 1, index);
         if (index > state.CommitIndex || isLost)
@@ -96,13 +94,13 @@ internal static class Following
             return ReceiveResult.Accepted;
         }
 
-        // We hold it all (Raft S40); what is committed is in every leader's log.
+        // The log already covers the snapshot (Raft S40), and committed entries match every leader's log.
         state.Matched = ulong.Max(state.Matched, state.CommitIndex);
         Reply(state, header.From, AppendVerdict.Fits, 0, outputs);
         return ReceiveResult.Stale;
     }
 
-    /// <summary>D rose: tells the leader, once for everything that it covers.</summary>
+    /// <summary>Sends the leader one acknowledgement for all newly fsynced entries.</summary>
     internal static void AcknowledgeDurable(RaftState state, Outputs outputs)
     {
         bool isFollowing = state.Role == Role.Follower && state.Leader != 0;
@@ -136,8 +134,7 @@ internal static class Following
         LeaderTransfer.OnLeaderKnown(state, outputs);
     }
 
-    /// <summary>Walks the records: those that we hold are skipped, the first that differs truncates, the rest is
-    /// appended.</summary>
+    /// <summary>Skips records already in the log, truncates at the first conflict and appends the rest.</summary>
     private static ReceiveResult Take(
         RaftState state,
         ulong leaderTerm,
@@ -180,7 +177,7 @@ internal static class Following
                 firstNew = header.Index;
             }
 
-            // Memory is full: the rest is dropped, the leader sees how far we got.
+            // If the in-memory log is full, drop the rest. The reply shows the leader how much was accepted.
             bool isNew = header.Index > log.LastIndex;
             if (isNew && !log.AppendRecord(header, record))
             {
@@ -202,7 +199,7 @@ internal static class Following
         return result == ReceiveResult.Accepted && isMiscounted ? ReceiveResult.Malformed : result;
     }
 
-    /// <summary>Most of what a leader sends are commands of one kind: they follow their first in one go.</summary>
+    /// <summary>Fast path: appends in bulk the commands of the same kind that follow the first.</summary>
     private static int TakeAlike(
         LogSuffix log, in RecordHeader first, ref ReadOnlySpan<byte> records, ref ulong index, ref ulong stamp)
     {
@@ -224,7 +221,7 @@ internal static class Following
         && header.Term <= leaderTerm
         && header.Term > 0;
 
-    /// <summary>C follows the leader's certificate, as far as our log is known to match the leader's.</summary>
+    /// <summary>Advances the commit index to the leader's, but not beyond the matched prefix.</summary>
     private static void Commit(RaftState state, CommitCertificate proof, Outputs outputs)
     {
         // A commit notice can overtake its entries, and the leader does not repeat it before the next heartbeat.
@@ -264,11 +261,11 @@ internal static class Following
             && (ConfigurationRule.IsQuorumOf(state, proof.ConfigEpoch, proof.Voters)
                 || proof.Index <= state.Log.BaseIndex));
 
-    // Below it nothing may change: committed, or taken from this very leader.
+    // Entries up to here must not be replaced: they are committed or came from this same leader.
     private static ulong Floor(RaftState state) =>
         ulong.Max(ulong.Max(state.CommitIndex, state.CommitFloor), state.Matched);
 
-    // What we may claim: durable and readable here, and the leader's.
+    // The index that may be acknowledged: fsynced, readable and matching the leader's log.
     private static ulong Claim(RaftState state) =>
         ulong.Min(ulong.Min(state.Frontiers.Durable, state.Matched), Claims.Readable(state));
 

@@ -5,22 +5,22 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// Begins again with one survivor when a quorum is lost for good, by an operator's word (Raft S58): what the lost
-/// ones alone had acknowledged is lost, and the log says so.
+/// Restarts a group from one survivor, on an operator's request, after a quorum is permanently lost (Raft S58). Entries
+/// that only the lost replicas had are lost.
 /// </summary>
 /// <remarks>
-/// The survivor writes a configuration with itself alone, marked as data loss, in the first term of a new history, and
-/// takes part under another incarnation from then on. If the lost replicas return, each side ignores the other: they
-/// must be formatted again and added.
+/// The survivor appends a configuration of itself alone, flagged as data loss, in the first term of a new history, and
+/// takes a new incarnation. If the lost replicas return, each side ignores the other until they are reformatted and
+/// added again.
 /// </remarks>
 internal static class ForcedRecovery
 {
-    /// <summary>The least by which the term rises: lost replicas that still hold elections among themselves do not
-    /// reach it.</summary>
+    /// <summary>The minimum term increase, so that lost replicas that keep holding elections never catch up.</summary>
     internal const ulong TermLeap = 1_000_000;
 
-    /// <summary>Writes the record. The group goes on as soon as it is durable and this replica has elected
-    /// itself.</summary>
+    /// <summary>
+    /// Writes the new configuration. The group resumes once it is durable and this replica is elected.
+    /// </summary>
     internal static ChangeResult Force(RaftState state, Outputs outputs)
     {
         ConfigurationMember? own = state.Configuration.Find(state.Options.Replica);
@@ -31,15 +31,15 @@ internal static class ForcedRecovery
 
         if (state.Role == Role.Leader)
         {
-            // It has a quorum, or will notice that it has none.
+            // A leader has a quorum, or will soon step down.
             return new ChangeResult(0, 0, new Refusal(RefusalCode.QuorumStands, state.Term));
         }
 
-        // The first epoch is the founders': a log that is still empty begins with an anchor, as ever.
+        // The first epoch belongs to the initial configuration, so an empty log gets a no-op entry first.
         ulong first = state.LastIndex + 1;
         ulong epoch = ulong.Max(first, Configuration.FirstEpoch + 1);
 
-        // Without its failure domain: alone it is a quorum inside it, and no change could ever follow.
+        // Drop the failure domain: a quorum within one domain would make every later change invalid.
         var alone = new ConfigurationMember
         {
             Replica = own.Replica,
@@ -75,8 +75,7 @@ internal static class ForcedRecovery
         return new ChangeResult(epoch, state.Term, default);
     }
 
-    /// <summary>The incarnation under which we take part: our directory's, or what it became by a forced
-    /// recovery.</summary>
+    /// <summary>The data directory's incarnation, or the one derived from it by a forced recovery.</summary>
     internal static ulong IncarnationOf(RaftState state)
     {
         ulong forced = state.Configuration.ForcedEpoch;
@@ -89,12 +88,11 @@ internal static class ForcedRecovery
         return state.Configuration.Members[state.Self].Incarnation == bumped ? bumped : state.Options.Incarnation;
     }
 
-    /// <summary>After a forced recovery nobody but a member is heard: who is not may be one of those that were given
-    /// up.</summary>
+    /// <summary>After a forced recovery non-members are ignored, because they may be the lost replicas.</summary>
     internal static bool IsFenced(RaftState state, uint replica) =>
         state.Configuration.ForcedEpoch != 0 && state.Quorum.PlaceOf(replica) < 0;
 
-    /// <summary>Another life of the same directory: never 0, and not the one before.</summary>
+    /// <summary>Derives a new, nonzero incarnation for the same data directory.</summary>
     internal static ulong IncarnationAfter(ulong incarnation, ulong epoch) =>
         unchecked(incarnation ^ (epoch * 0x9E3779B97F4A7C15UL)) | 1;
 }

@@ -5,21 +5,22 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// A replica whose medium holds less than it has acknowledged, and which cannot know: its directory was replaced by an
-/// older copy. Its leader knows, and says so.
+/// Detects a replica that has lost acknowledged entries because its data directory was replaced by an older copy. The
+/// replica cannot notice this itself, so its leader notifies it.
 /// </summary>
 /// <remarks>
-/// From then on it is treated as one that recovery found damaged without a trace of what is missing (see
-/// <see cref="Claims"/>): it gives no vote before the others have told their terms and a leader's log was copied. Where
-/// the leader has changed since the copy came back nobody knows; then it is taken for one that lagged. That is why a
-/// directory is not to be restored from a backup: add a new replica instead.
+/// The replica then assumes state loss (see <see cref="Claims"/>): it does not vote until it has learned the other
+/// members' terms and caught up with a leader. If the leader has changed since the rollback, the replica merely appears
+/// to lag. So never restore one replica's directory from a copy; add a new replica instead.
 /// </remarks>
 internal static class Forgetting
 {
     private const int NoticeBytes = 8;
 
-    /// <summary>A member has refused what follows right behind its last acknowledgement: it is told up to where that
-    /// went. An answer that comes late costs a message.</summary>
+    /// <summary>
+    /// Sends a follower its match index if it rejects an append directly after that index. A delayed rejection only
+    /// causes a needless notice.
+    /// </summary>
     internal static void TellIfForgotten(RaftState state, int place, in AppendReplyBody body, Outputs outputs)
     {
         Progress peer = state.Peers[place];
@@ -33,8 +34,10 @@ internal static class Forgetting
         }
     }
 
-    /// <summary>Our leader says what we have acknowledged to it. In its own term nothing of that is ever truncated, so
-    /// what is missing here was lost.</summary>
+    /// <summary>
+    /// Assumes state loss if the log ends before the index acknowledged to this leader. A leader never truncates such
+    /// entries in its own term.
+    /// </summary>
     internal static ReceiveResult OnNotice(RaftState state, in Message message)
     {
         if (message.Body.Length != NoticeBytes)

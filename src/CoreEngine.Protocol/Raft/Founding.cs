@@ -8,21 +8,21 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// How a group begins: every founder hears from every other one which life of its directory takes part, and notes all
-/// of them before it votes or acknowledges anything (Raft S31).
+/// Bootstraps a group: each initial member learns and persists the incarnations of all of them before it votes or
+/// acknowledges anything (Raft S31).
 /// </summary>
 /// <remarks>
-/// The reason: of three founders the first two agree on something, and one of them loses its disk. If it comes back as
-/// if it were new, and the third has never heard of anybody, these two are a majority that remembers nothing. So an
-/// empty replica takes part only after all founders, or one that has founded, have named its own life; and who has
-/// founded names the former one. A first start needs every founder once, and never again.
-/// So it is not enough to have heard of every life: each founder says which ones it knows, and the group begins with
-/// those on which all are agreed. Where a founder loses its disk before that, and some have met its former life, they
-/// never are: no two can begin the group with different lives, which would count one vote twice.
+/// This makes a wiped disk safe. Suppose two of three members commit an entry and one of them is wiped. If it rejoined
+/// empty, it and the third would be a majority without the entry. But a reformatted directory has a new incarnation,
+/// and an empty replica takes part only if all initial members, or one that has bootstrapped, name that incarnation.
+/// Bootstrapped members name the old one, so a wiped replica stays a non-member until it is removed and added again.
+/// The cost is that the first start needs every initial member.
+/// Members also compare digests of the incarnations they know, and bootstrap only if all match. Otherwise a disk wiped
+/// during bootstrap could leave two members with different incarnations for it, and its vote would count twice.
 /// </remarks>
 internal static class Founding
 {
-    /// <summary>This replica is to found its group, and has not: it neither votes nor acknowledges.</summary>
+    /// <summary>Whether this replica has yet to bootstrap. Until then it neither votes nor acknowledges.</summary>
     internal static bool IsOpen(RaftState state) =>
         state.ConfigEpoch == 0 && state.Founders is not null && !state.IsFoundedElsewhere;
 
@@ -43,7 +43,7 @@ internal static class Founding
         }
     }
 
-    /// <summary>Time moves: asks who has not answered.</summary>
+    /// <summary>Completes bootstrap if possible; otherwise sends or repeats the requests.</summary>
     internal static void Tick(RaftState state, Outputs outputs)
     {
         Configuration plan = state.Options.Founders!;
@@ -63,8 +63,8 @@ internal static class Founding
 
         state.FounderTables[self] = table;
 
-        // Ever less often: of thousands of groups that wait for a founder which is not there, each asks. Who comes late
-        // asks at once, and is heard by its question.
+        // Back off, because thousands of groups may wait for the same absent member. When that member starts, its own
+        // requests announce it at once.
         state.FoundingPauseNs = long.Clamp(
             2 * state.FoundingPauseNs, state.Options.HeartbeatNs, 2 * state.Options.ElectionMaxNs);
         state.FoundingDeadlineNs = state.NowNs + state.FoundingPauseNs;
@@ -78,7 +78,7 @@ internal static class Founding
         }
     }
 
-    /// <summary>A founder asks who takes part.</summary>
+    /// <summary>Replies with this replica's incarnation or, after bootstrap, with the committed members.</summary>
     internal static ReceiveResult OnRequest(RaftState state, in Message message, Outputs outputs)
     {
         if (!FoundReplyBody.TryRead(message.Body, out FoundReplyBody body))
@@ -110,7 +110,7 @@ internal static class Founding
             return ReceiveResult.Accepted;
         }
 
-        // Told another first configuration than we were: with such a host nothing is founded.
+        // The sender was configured with different initial members.
         if (body.Plan != PlanDigest(state))
         {
             return ReceiveResult.Stranger;
@@ -127,7 +127,7 @@ internal static class Founding
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>A row of somebody's table.</summary>
+    /// <summary>Handles a reply, which names the incarnation of one member.</summary>
     internal static ReceiveResult OnReply(RaftState state, in Message message, Outputs outputs)
     {
         if (!FoundReplyBody.TryRead(message.Body, out FoundReplyBody body))
@@ -166,8 +166,9 @@ internal static class Founding
         }
     }
 
-    /// <summary>A founder names its own life. While somebody has founded, only the tables of those who have
-    /// count.</summary>
+    /// <summary>
+    /// Records the incarnation that a member reports for itself, unless some member has bootstrapped.
+    /// </summary>
     private static void NoteOwnWord(RaftState state, int place, in FoundReplyBody word, ulong term)
     {
         if (!state.IsFounded)
@@ -191,7 +192,7 @@ internal static class Founding
 
         if (isOurs && body.Incarnation != state.Options.Incarnation)
         {
-            // The group has begun without this life of ours: a stranger until it is added.
+            // The group has another incarnation of this replica, or none. This one must wait to be added.
             state.RemovedAt = ulong.Max(state.RemovedAt, body.Epoch);
             state.IsFoundedElsewhere = state.Options.Backup == 0;
             return ReceiveResult.Accepted;
@@ -201,7 +202,7 @@ internal static class Founding
         bool isOurPlan = header.Sequence == 0 || header.Sequence == IdDigest(state.Options.Founders!);
         if (body.Epoch != Configuration.FirstEpoch || !isOurPlan)
         {
-            // The members have changed since, or our plan has: the log will say who they are.
+            // The membership or our plan has changed. The leader's log will supply the members.
             state.IsFoundedElsewhere = true;
             return ReceiveResult.Accepted;
         }
@@ -222,9 +223,11 @@ internal static class Founding
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>Notes the first configuration once every row is known, and all founders know the same ones or one has
-    /// founded.</summary>
-    /// <param name="table">Digest of the rows; 0 while some are lacking.</param>
+    /// <summary>
+    /// Persists the first configuration once all incarnations are known, and either all initial members agree on them
+    /// or one has already bootstrapped.
+    /// </summary>
+    /// <param name="table">The digest of the incarnations; 0 if some are unknown.</param>
     private static bool TryFound(RaftState state, uint table, Outputs outputs)
     {
         Configuration plan = state.Options.Founders!;
@@ -279,7 +282,7 @@ internal static class Founding
     private static FoundReplyBody OwnWord(RaftState state, uint table) =>
         new(0, state.Options.Incarnation, PlanDigest(state), state.Options.Replica, table);
 
-    /// <summary>Of the lives of all founders; 0 while some are not known.</summary>
+    /// <summary>The digest of all initial members' incarnations; 0 if some are unknown.</summary>
     private static uint TableDigest(RaftState state)
     {
         ulong[] known = state.Founders!;
@@ -306,7 +309,7 @@ internal static class Founding
         return uint.Max(1, digest);
     }
 
-    /// <summary>Of the members' replica IDs; never 0.</summary>
+    /// <summary>The digest of the members' replica IDs; never 0.</summary>
     private static ulong IdDigest(Configuration configuration)
     {
         ulong digest = 0;
@@ -318,12 +321,14 @@ internal static class Founding
         return ulong.Max(1, digest);
     }
 
-    /// <summary>Both sides must have been told the same: incarnations apart, which they are about to learn.</summary>
+    /// <summary>
+    /// The digest of the planned configuration, without incarnations. All initial members must match.
+    /// </summary>
     private static ulong PlanDigest(RaftState state)
     {
         if (state.PlanDigest == 0)
         {
-            // The bit keeps it from being 0, which stands for not made yet.
+            // Bit 32 keeps the digest from being 0, which means not yet computed.
             state.PlanDigest = (1UL << 32) | Crc32C.Compute(ConfigurationBody.ToBytes(state.Options.Founders!));
             state.PlanDigest ^= state.Options.Backup & ~(1UL << 32);
         }

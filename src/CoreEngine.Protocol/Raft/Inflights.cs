@@ -2,23 +2,24 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>The messages on their way to one follower: a window bounded in messages and in bytes.</summary>
+/// <summary>The window of appends in flight to one follower, bounded in messages and bytes.</summary>
 internal sealed class Inflights(int messagesMax, int bytesMax)
 {
     private Flight[] _ring = [];
     private int _head;
     private long _bytes;
 
-    /// <summary>Messages on their way.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>Nothing more may be sent. One message always may, however large.</summary>
+    /// <summary>An empty window is never full, so a message of any size can be sent.</summary>
     internal bool IsFull => Count >= messagesMax || _bytes >= bytesMax;
 
-    /// <summary>More may be sent, by a bound of bytes besides its own. One message always may, however large.</summary>
+    /// <summary>
+    /// Whether another message may be sent under an additional byte limit. True if the window is empty.
+    /// </summary>
     internal bool HasRoom(int creditBytes) => !IsFull && (Count == 0 || _bytes < creditBytes);
 
-    /// <summary>A message with entries up to <paramref name="last"/> leaves.</summary>
+    /// <summary>Records a message with entries up to <paramref name="last"/>.</summary>
     internal void Add(ulong last, int bytes)
     {
         Invariant.Holds(!IsFull);
@@ -32,7 +33,7 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
         _bytes += bytes;
     }
 
-    /// <summary>The follower holds everything up to <paramref name="index"/>.</summary>
+    /// <summary>Removes the messages acknowledged up to <paramref name="index"/>.</summary>
     internal void FreeThrough(ulong index)
     {
         while (Count > 0 && _ring[_head].Last <= index)
@@ -45,7 +46,6 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
         Invariant.Holds(_bytes >= 0);
     }
 
-    /// <summary>Whatever was on its way is given up.</summary>
     internal void Clear()
     {
         _head = 0;
@@ -53,7 +53,7 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
         _bytes = 0;
     }
 
-    /// <summary>Nothing is on its way: gives its memory back.</summary>
+    /// <summary>Frees the buffer of an empty window.</summary>
     internal void Rest()
     {
         Invariant.Holds(Count == 0);

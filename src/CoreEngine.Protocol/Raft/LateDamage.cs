@@ -4,21 +4,20 @@ using CoreEngine.Protocol.Log;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// Damage that a running replica meets when it reads entries back: they become a hole like one that recovery finds
-/// (Protocol-Aware Recovery for Consensus-Based Storage, FAST'18), since index and term still name them.
+/// Handles corruption found when a running replica reads entries back. They become a hole, as in recovery
+/// (Protocol-Aware Recovery for Consensus-Based Storage, FAST'18), still identified by index and term.
 /// </summary>
-/// <remarks>What was acknowledged stays a claim in every vote. A leader leaves: it could not send what it cannot
-/// read.</remarks>
+/// <remarks>The entries still count in votes. A leader steps down, because it could not send them.</remarks>
 internal static class LateDamage
 {
-    /// <summary>Entries that one finding takes for lost: what lies side by side is mostly lost together, and those
-    /// that were sound are fetched in vain.</summary>
+    /// <summary>
+    /// The most entries that one failed read marks as lost. Neighbours are usually corrupt together, but intact ones
+    /// are fetched needlessly.
+    /// </summary>
     private const ulong HoleEntriesMax = 64;
 
-    /// <summary>An entry of the log cannot be read.</summary>
-    /// <param name="first">The entry.</param>
-    /// <param name="last">Last of those that were to be read with it.</param>
-    /// <returns>False when nobody else can have it: the group must stop.</returns>
+    /// <summary>Records that <paramref name="first"/> is unreadable, in a read up to <paramref name="last"/>.</summary>
+    /// <returns>False if no other replica can supply it, so the group must stop.</returns>
     internal static bool TryNote(RaftState state, ulong first, ulong last, Outputs outputs)
     {
         Invariant.Holds(first <= last);
@@ -31,14 +30,14 @@ internal static class LateDamage
         bool isGone = first <= log.BaseIndex || first >= log.FirstCached || log.Holes.Touches(first, first);
         if (isGone)
         {
-            // Trimmed, truncated or known meanwhile: nobody waits for what stood there.
+            // Meanwhile the entry was trimmed, truncated or recorded as a hole.
             return true;
         }
 
         ulong end = ulong.Min(ulong.Min(last, first + HoleEntriesMax - 1), log.FirstCached - 1);
         end = ulong.Min(end, ulong.Max(first, state.CommitIndex));
 
-        // What the machine has taken in is replaced by a snapshot of it where nobody has it; the rest is not.
+        // Keep applied and unapplied entries in separate holes: a local snapshot can replace only the former.
         end = first <= state.Frontiers.Applied ? ulong.Min(end, state.Frontiers.Applied) : end;
         ulong term = log.TermAt(first);
         while (log.TermAt(end) != term || log.Holes.Touches(first, end))
@@ -53,9 +52,8 @@ internal static class LateDamage
         return true;
     }
 
-    /// <summary>What memory still holds needs no peer: copies of it are written at the log's end.</summary>
-    /// <returns>The last of them; below <paramref name="first"/> when other copies are being written, or memory does
-    /// not hold the first.</returns>
+    /// <summary>Repairs entries that are corrupt on disk but still in memory, by writing a batch of copies.</summary>
+    /// <returns>The last index copied; less than <paramref name="first"/> if none can be written now.</returns>
     internal static ulong Rewrite(RaftState state, ulong first, ulong last, Outputs outputs)
     {
         LogSuffix log = state.Log;
@@ -63,14 +61,14 @@ internal static class LateDamage
         bool mayWrite = state.Repair.CopiesTicket == 0 && first > log.BaseIndex && first <= high
             && !log.Holes.Touches(first, first);
 
-        // What was not staged yet is not on the medium either: it cannot have been found there.
+        // Entries that are not yet durable cannot have been found corrupt on disk.
         high = ulong.Min(high, state.Frontiers.Durable);
         if (!mayWrite || first > high)
         {
             return first - 1;
         }
 
-        // One term, as every piece of copies.
+        // A batch of copies never spans terms.
         high = log.LastAtMost(high, log.TermAt(first));
         int bytesMax = RepairAsking.CopyBytesMax(state);
         if (!log.TryRange(first, high, state.Options.AppendEntriesMax, bytesMax, out SuffixRange range))

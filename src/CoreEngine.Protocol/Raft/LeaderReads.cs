@@ -6,24 +6,23 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// ReadIndex at the leader (Raft thesis, 6.4): a read is answered when an entry of our own term is committed and a
-/// quorum has echoed a round
-/// that started after the read arrived. Older rounds never count.
+/// ReadIndex on the leader (Raft thesis, 6.4). A read completes once an entry of this term is committed and a quorum
+/// has echoed a heartbeat round that started after the read arrived.
 /// </summary>
-/// <remarks>One round is under way at a time; what arrives meanwhile shares the next one.</remarks>
+/// <remarks>One round is in flight at a time. Reads that arrive meanwhile share the next one.</remarks>
 internal static class LeaderReads
 {
-    /// <summary>Our own host.</summary>
+    /// <summary>The sender ID of a local read.</summary>
     internal const uint Host = 0;
 
-    /// <summary>A read arrived, from our host or from another replica.</summary>
-    /// <param name="isOfKey">Of one key: it need not wait for the anchor.</param>
+    /// <summary>Queues a read from a local caller or another replica.</summary>
+    /// <param name="isOfKey">Whether it reads one key, and so need not wait for the no-op entry to commit.</param>
     internal static void Add(
         RaftState state, ulong readId, uint from, ulong sequence, Outputs outputs, bool isOfKey = false)
     {
         Invariant.Holds(state.Role == Role.Leader);
 
-        // A round of this very turn has not left yet: it still starts after the read.
+        // A round started in this turn has not been sent yet, so it still follows the read.
         bool isShared = state.RoundTurn == state.Turn;
         bool isUnderWay = Confirmed(state) < state.Round;
         ulong round = isShared ? state.Round : state.Round + 1;
@@ -50,7 +49,7 @@ internal static class LeaderReads
         Confirm(state, outputs);
     }
 
-    /// <summary>A follower asks for a read point.</summary>
+    /// <summary>Handles a follower's request for a read index.</summary>
     internal static ReceiveResult OnRequest(RaftState state, in Message message, Outputs outputs)
     {
         if (!message.Body.IsEmpty)
@@ -70,7 +69,7 @@ internal static class LeaderReads
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>Answers what is confirmed, and starts the next round when somebody waits for it.</summary>
+    /// <summary>Completes confirmed reads, and starts the next round if a read needs it.</summary>
     internal static void Confirm(RaftState state, Outputs outputs)
     {
         if (state.Reads.Count == 0 && state.KeyReads.Count == 0)
@@ -96,11 +95,10 @@ internal static class LeaderReads
         }
     }
 
-    /// <summary>When the oldest read of a key is refused.</summary>
+    /// <summary>When the oldest single-key read times out.</summary>
     internal static long KeyDeadline(RaftState state) =>
         state.KeyReads.Count > 0 ? state.KeyReads.Oldest.DeadlineNs : long.MaxValue;
 
-    /// <summary>Refuses what has waited too long.</summary>
     internal static void Expire(RaftState state, Outputs outputs)
     {
         while (state.Reads.Count > 0 && state.Reads.Oldest.DeadlineNs <= state.NowNs)
@@ -119,7 +117,7 @@ internal static class LeaderReads
         }
     }
 
-    /// <summary>We lead no more: nothing that waits can be confirmed.</summary>
+    /// <summary>Refuses all pending reads when the leader steps down.</summary>
     internal static void RefuseAll(RaftState state, Refusal refusal, Outputs outputs)
     {
         while (state.Reads.Count > 0)
@@ -172,8 +170,10 @@ internal static class LeaderReads
         Reply(state, read, new ReadIndexReplyBody(default, proof), outputs);
     }
 
-    /// <summary>A quorum follows us, so nobody after us has committed anything; what those before us may have committed
-    /// beyond our C stands in our log, up to our anchor (LeaseGuard's limbo region).</summary>
+    /// <summary>
+    /// A quorum confirmed this leader, so no later one has committed anything. Entries that earlier leaders may have
+    /// committed lie between the commit index and the no-op entry (LeaseGuard's limbo region).
+    /// </summary>
     private static void AnswerKey(RaftState state, in PendingRead read, Outputs outputs)
     {
         ulong index = state.CommitIndex;

@@ -4,20 +4,21 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// Hands leadership over (Raft thesis, 3.10): the leader stops taking proposals, waits until the target holds its whole
-/// log, and tells it to campaign at once. Whatever comes between, it ends by its deadline and the leader goes on.
+/// Transfers leadership (Raft thesis, 3.10): the leader stops accepting proposals, waits until the target has its whole
+/// log and sends TimeoutNow. If the deadline passes first, the leader resumes.
 /// </summary>
-/// <remarks>Nothing here is needed for safety: the target wins by votes, like everybody.</remarks>
+/// <remarks>Safety does not depend on this: the target must win an ordinary election.</remarks>
 internal static class LeaderTransfer
 {
-    /// <summary>The leader takes no proposals: its log must not grow while the target campaigns.</summary>
+    /// <summary>
+    /// Whether the leader refuses proposals, so that its log does not grow while the target campaigns.
+    /// </summary>
     internal static bool IsHolding(RaftState state) =>
         state.Transfer.IsHolding && state.Role == Role.Leader && state.Transfer.Term == state.Term;
 
     /// <summary>
-    /// A lease may count: no replica may be told to campaign, or may have been told, before the lease's holder is out
-    /// of the way (Raft S37). After an abort it counts again once an entry behind the target's log is committed:
-    /// then the target cannot win by that word any more.
+    /// False while a target may be, or may have been, told to campaign (Raft S37). After an abort, true again once an
+    /// entry after the target's log commits, because a late TimeoutNow can then no longer win.
     /// </summary>
     internal static bool AllowsLease(RaftState state)
     {
@@ -25,7 +26,7 @@ internal static class LeaderTransfer
         return !IsHolding(state) && (transfer.BarrierTerm != state.Term || state.CommitIndex > transfer.BarrierIndex);
     }
 
-    /// <summary>Our host wants another leader.</summary>
+    /// <summary>Starts a transfer for a local caller. A follower forwards the request to the leader.</summary>
     internal static void Ask(RaftState state, ulong id, uint target, long withinNs, Outputs outputs)
     {
         Invariant.Holds(id != 0);
@@ -53,7 +54,7 @@ internal static class LeaderTransfer
             Open(state, target, withinNs);
             ref OutboundMessage message = ref outputs.Send();
 
-            // It may be a member that we do not know of yet (Raft S11).
+            // Address the leader by ID: it may not be in our configuration yet (Raft S11).
             message.Header = state.HeaderTo(MessageType.Transfer, state.Leader, correlation: id);
             new TransferBody(target, (ulong)withinNs, default).Write(message.Body);
             message.BodyLength = TransferBody.Bytes;
@@ -69,8 +70,7 @@ internal static class LeaderTransfer
         }
     }
 
-    /// <summary>This leader gives way by itself.</summary>
-    /// <returns>Why it does not.</returns>
+    /// <summary>Starts a transfer on the leader, or returns the reason why it cannot.</summary>
     internal static Refusal TryBegin(RaftState state, uint target, long withinNs, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -102,7 +102,7 @@ internal static class LeaderTransfer
         return default;
     }
 
-    /// <summary>A follower asks, or the leader answers one.</summary>
+    /// <summary>Handles a follower's transfer request or the leader's refusal of one.</summary>
     internal static ReceiveResult OnTransfer(RaftState state, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
@@ -147,8 +147,7 @@ internal static class LeaderTransfer
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>The leader tells us to campaign at once. Late copies must not: the leader may have gone on
-    /// since.</summary>
+    /// <summary>Campaigns at once, unless the message is stale: the leader may have resumed since sending it.</summary>
     internal static ReceiveResult OnTimeoutNow(RaftState state, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
@@ -173,7 +172,6 @@ internal static class LeaderTransfer
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>Time passes.</summary>
     internal static void Tick(RaftState state, Outputs outputs)
     {
         TransferState transfer = state.Transfer;
@@ -193,7 +191,7 @@ internal static class LeaderTransfer
         Advance(state, outputs);
     }
 
-    /// <summary>When <see cref="Tick"/> must come; monotonic nanoseconds.</summary>
+    /// <summary>When <see cref="Tick"/> is next needed.</summary>
     internal static long Deadline(RaftState state)
     {
         TransferState transfer = state.Transfer;
@@ -202,7 +200,7 @@ internal static class LeaderTransfer
             : transfer.DeadlineNs;
     }
 
-    /// <summary>Leader: goes on as far as what the target has acknowledged allows.</summary>
+    /// <summary>Leader: holds proposals when the target is close, and sends TimeoutNow when it has caught up.</summary>
     internal static void Advance(RaftState state, Outputs outputs)
     {
         TransferState transfer = state.Transfer;
@@ -222,15 +220,14 @@ internal static class LeaderTransfer
         transfer.IsHolding |= lag <= (ulong)state.Options.AppendEntriesMax || state.NowNs >= transfer.HoldNs;
         if (transfer.IsHolding)
         {
-            // One more entry, after which the target need not wait for our lease to end.
+            // Appends an entry that spares the target from waiting for our lease to expire.
             Lease.Renounce(state, outputs);
             lag = state.LastIndex - state.Peers[place].Match;
         }
 
         if (!transfer.IsHolding || lag > 0 || (transfer.IsSent && state.NowNs < transfer.ResendNs))
         {
-            // A change of members may have added an entry since it was told: its acknowledgement is waited for, not
-            // the next word.
+            // A membership change may have appended an entry since TimeoutNow. Resend only after it is acknowledged.
             transfer.ResendNs = lag > 0 ? state.NowNs + state.Options.HeartbeatNs : transfer.ResendNs;
             return;
         }
@@ -246,7 +243,7 @@ internal static class LeaderTransfer
         Invariant.Holds(!AllowsLease(state));
     }
 
-    /// <summary>Somebody leads a newer term: it is known how the transfer ended.</summary>
+    /// <summary>Completes the transfer once the leader of a newer term is known.</summary>
     internal static void OnLeaderKnown(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Leader != 0);
@@ -263,7 +260,7 @@ internal static class LeaderTransfer
             outputs);
     }
 
-    /// <summary>The link to the target is gone: it is not waited for.</summary>
+    /// <summary>Aborts the transfer if the lost link is the target's.</summary>
     internal static void OnLinkLost(RaftState state, uint peer, Outputs outputs)
     {
         if (state.Transfer.IsOpen && state.Role == Role.Leader && state.Transfer.Target == peer)
@@ -272,9 +269,10 @@ internal static class LeaderTransfer
         }
     }
 
-    /// <summary>Who should lead instead of us: of those that are heard and hardly behind, the one with the fastest
-    /// medium; where that is not known, who holds most.</summary>
-    /// <returns>0 when nobody is fit.</returns>
+    /// <summary>
+    /// Picks the responsive, nearly caught-up voter with the fastest disk or, if disk speeds are unknown, the longest
+    /// log. Returns 0 if there is none.
+    /// </summary>
     internal static uint Fittest(RaftState state)
     {
         ulong best = 0;
@@ -300,7 +298,7 @@ internal static class LeaderTransfer
         return chosen < 0 ? 0 : state.Quorum.VoterAt(chosen);
     }
 
-    /// <summary>The member at a place may lead, and is to stay: a voter that holds data.</summary>
+    /// <summary>Whether the member is a voter that holds data and is not being removed.</summary>
     internal static bool MayLead(RaftState state, int place) =>
         place >= 0 && state.Configuration.Members[place] is { Kind: MemberKind.Voter, MayLead: true };
 
@@ -335,13 +333,13 @@ internal static class LeaderTransfer
         transfer.ResendNs = 0;
     }
 
-    /// <summary>It did not happen: proposals go on at once.</summary>
+    /// <summary>Ends a failed transfer and accepts proposals again.</summary>
     private static void Abort(RaftState state, Refusal refusal, Outputs outputs)
     {
         bool isToldToCampaign = state.Transfer.IsSent && state.Role == Role.Leader && state.Transfer.Term == state.Term;
         Close(state, refusal, outputs);
 
-        // An entry behind the target's log: once a quorum holds it, the target cannot win by what it was told.
+        // Once a quorum has an entry that the target lacks, a late TimeoutNow cannot win an election.
         if (isToldToCampaign && state.Log.Append(
             state.Term, state.Clock.Next(state.WallNs), EntryFlags.Anchor, default, default))
         {

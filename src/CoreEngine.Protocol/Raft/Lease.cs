@@ -5,20 +5,19 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// The log is the lease (LeaseGuard, arXiv 2512.15659): a leader reads from its own state while an entry of its own
-/// term is committed that was appended surely less than a lease ago; a new leader commits nothing until every entry
-/// before its own has surely been in the log for a lease.
+/// Leader leases based on the log (LeaseGuard, arXiv 2512.15659). A leader serves reads locally while a committed entry
+/// of its term is certainly younger than the lease duration. A new leader commits nothing until all earlier entries
+/// have certainly been in its log for that long.
 /// </summary>
 /// <remarks>
-/// Why no two meet: a lease rests on a committed entry, every later leader has that entry in its log (leader
-/// completeness), and it got it after the holder appended it. The holder counts from before it appended, by the longest
-/// true time that its clock may hide; the successor from after it received, by the shortest. Nothing but elapsed
-/// monotonic time is looked at, and no two clocks are compared. A restart forgets when an entry came: it counts from
-/// the start.
+/// Leases cannot overlap: a lease depends on a committed entry, which every later leader has (leader completeness) and
+/// received after the holder appended it. The holder counts from before the append and assumes that its clock is slow;
+/// the successor counts from after receipt and assumes that its clock is fast. Only elapsed monotonic time is used, and
+/// clocks are never compared. After a restart, the count begins at startup.
 /// </remarks>
 internal static class Lease
 {
-    /// <summary>Comes before the turn's time is set: what changed since was done in the turn before.</summary>
+    /// <summary>Timestamps the log changes of the previous turn. Call it before updating the turn's time.</summary>
     internal static void BeginTurn(RaftState state, long nowNs)
     {
         LeaseState lease = state.Lease;
@@ -31,11 +30,11 @@ internal static class Lease
         {
             if (state.Role == Role.Leader && state.Options.LeaseNs > 0)
             {
-                // Appended in the turn before: its time was read before that.
+                // NowNs is still the previous turn's time, which was read before the append.
                 lease.Mark(state.LastIndex, state.NowNs);
             }
 
-            // Received in the turn before, perhaps long after its time was read: only now is surely later.
+            // The entry may have arrived long after that turn's time was read. Only the new time is surely later.
             lease.SeenIndex = state.LastIndex;
             lease.SeenTerm = state.Log.LastTerm;
             lease.SeenNs = nowNs;
@@ -47,7 +46,7 @@ internal static class Lease
         }
     }
 
-    /// <summary>We lead from here on; the anchor is appended.</summary>
+    /// <summary>Starts the wait for the previous leader's lease. Call it after appending the no-op entry.</summary>
     internal static void OnElected(RaftState state, ulong anchor)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -64,8 +63,7 @@ internal static class Lease
         lease.InheritedFromNs = isSeen ? lease.SeenNs : LeaseState.Unknown;
     }
 
-    /// <summary>False while a predecessor may still read by its lease: nothing may be committed, so nothing be
-    /// acknowledged.</summary>
+    /// <summary>False while an earlier leader may still serve lease reads.</summary>
     internal static bool MayCommit(RaftState state)
     {
         LeaseState lease = state.Lease;
@@ -78,8 +76,7 @@ internal static class Lease
         return !lease.IsInherited;
     }
 
-    /// <summary>True when this replica may answer from its own state at a time of its clock, not before the
-    /// turn's.</summary>
+    /// <summary>Whether a lease read is allowed at the given time, which must not be before this turn's.</summary>
     internal static bool Holds(RaftState state, long nowNs)
     {
         LeaseState lease = state.Lease;
@@ -92,7 +89,7 @@ internal static class Lease
         return lease.FromNs != LeaseState.Unknown && nowNs < End(state);
     }
 
-    /// <summary>A read by lease: answered at once, or when the lease is renewed.</summary>
+    /// <summary>Completes a lease read now, or queues it until the lease is renewed.</summary>
     internal static void Read(RaftState state, ulong readId, Outputs outputs)
     {
         if (state.Options.LeaseNs == 0)
@@ -125,7 +122,6 @@ internal static class Lease
         RenewIfDue(state, outputs);
     }
 
-    /// <summary>The leader's part of a tick.</summary>
     internal static void Tick(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -150,7 +146,7 @@ internal static class Lease
         RenewIfDue(state, outputs);
     }
 
-    /// <summary>C rose: the lease may be renewed.</summary>
+    /// <summary>Completes waiting reads if a commit has renewed the lease.</summary>
     internal static void Settle(RaftState state, Outputs outputs)
     {
         LeaseState lease = state.Lease;
@@ -160,7 +156,7 @@ internal static class Lease
         }
     }
 
-    /// <summary>We lead no more, or renounce: whoever waits is refused.</summary>
+    /// <summary>Refuses waiting reads when the leader steps down or gives up its lease.</summary>
     internal static void RefuseAll(RaftState state, Outputs outputs)
     {
         while (state.Lease.Waiting.Count > 0)
@@ -170,11 +166,10 @@ internal static class Lease
     }
 
     /// <summary>
-    /// Gives the lease up before leadership is handed over (Raft S37): from now on no read is answered by it, and an
-    /// entry says so, after which a successor need not wait. Call it when no more entries are to follow;
-    /// <see cref="Resume"/> when the handing over has failed.
+    /// Gives up the lease before a leadership transfer (Raft S37), and appends an entry that lets the successor skip
+    /// its wait. No entries should follow. Call <see cref="Resume"/> if the transfer fails.
     /// </summary>
-    /// <remarks>While a predecessor's lease may still run, no entry is written: it would end that one too.</remarks>
+    /// <remarks>No entry is written while an earlier leader's lease may be valid: it would end that one too.</remarks>
     internal static void Renounce(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -191,7 +186,7 @@ internal static class Lease
         }
     }
 
-    /// <summary>Leadership stays: entries from here on give a lease again.</summary>
+    /// <summary>After a failed transfer, lets new entries establish a lease again.</summary>
     internal static void Resume(RaftState state)
     {
         if (state.Role == Role.Leader && state.Lease.IsRenounced)
@@ -201,7 +196,7 @@ internal static class Lease
         }
     }
 
-    /// <summary>When the rule wants a tick next.</summary>
+    /// <summary>When <see cref="Tick"/> is next needed.</summary>
     internal static long Deadline(RaftState state)
     {
         LeaseState lease = state.Lease;
@@ -226,7 +221,7 @@ internal static class Lease
     {
         LeaseState lease = state.Lease;
 
-        // An entry under way renews it by itself.
+        // An entry in flight renews the lease anyway.
         if (!IsWanted(state) || state.LastIndex != state.CommitIndex)
         {
             return;

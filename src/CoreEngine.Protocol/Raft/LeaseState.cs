@@ -2,12 +2,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>What a replica knows of leases: its own while it leads, and since when its log has ended as it
-/// does.</summary>
+/// <summary>This replica's lease and its wait for an earlier leader's lease.</summary>
 /// <remarks>All times are monotonic nanoseconds of this replica's own clock.</remarks>
 internal sealed class LeaseState
 {
-    /// <summary>No time.</summary>
     internal const long Unknown = -1;
 
     private const int MarksMax = 64;
@@ -16,38 +14,39 @@ internal sealed class LeaseState
     private int _first;
     private int _count;
 
-    /// <summary>Of all groups without leases and without closing of time: never written to.</summary>
+    /// <summary>Shared by all groups without leases or closed timestamps. Never modified.</summary>
     internal static LeaseState None { get; } = new(0);
 
     internal LeaseState(int readsMax) => Waiting = new ReadQueue(readsMax);
 
-    /// <summary>The log's end at the last tick, and the first tick that saw it there.</summary>
+    /// <summary>The log's last index and term at the last tick, and the time of the first tick that saw them.</summary>
     internal ulong SeenIndex = ulong.MaxValue;
     internal ulong SeenTerm;
     internal long SeenNs = Unknown;
 
-    /// <summary>Leader: a predecessor may still hold a lease; nothing is committed until it has surely ended.</summary>
+    /// <summary>Leader: an earlier leader may still hold a lease, so nothing may commit.</summary>
     internal bool IsInherited;
 
-    /// <summary>Leader: from when that lease counts at the latest.</summary>
+    /// <summary>Leader: the latest time at which that lease can have started.</summary>
     internal long InheritedFromNs = Unknown;
 
-    /// <summary>Leader: before this, the newest committed entry of our term was appended.</summary>
+    /// <summary>
+    /// Leader: the lease's start, no later than the append of the newest committed entry of this term.
+    /// </summary>
     internal long FromNs = Unknown;
 
-    /// <summary>Leader: no lease is used until it is resumed.</summary>
+    /// <summary>Leader: the lease was given up for a transfer and has not been resumed.</summary>
     internal bool IsRenounced;
 
-    /// <summary>Leader: entries up to here give no lease.</summary>
+    /// <summary>Leader: entries up to this index give no lease.</summary>
     internal ulong Floor;
 
-    /// <summary>Leader: a lease is kept up until then, because reads ask for one.</summary>
+    /// <summary>Leader: the lease is renewed until this time, because of recent lease reads.</summary>
     internal long WantedUntilNs = Unknown;
 
     /// <summary>Leader: reads that wait for the lease to be renewed.</summary>
     internal readonly ReadQueue Waiting;
 
-    /// <summary>A new leadership.</summary>
     internal void Reset()
     {
         _count = 0;
@@ -59,7 +58,7 @@ internal sealed class LeaseState
         InheritedFromNs = Unknown;
     }
 
-    /// <summary>Forgets what gave the lease; entries up to the floor give none again.</summary>
+    /// <summary>Drops the lease. Only entries after the floor can establish a new one.</summary>
     internal void Forget(ulong floor)
     {
         _count = 0;
@@ -67,8 +66,10 @@ internal sealed class LeaseState
         Floor = floor;
     }
 
-    /// <summary>Entries up to an index were appended after a time. When too many are uncommitted at once the newest are
-    /// not noted: the lease is shorter then, never longer.</summary>
+    /// <summary>
+    /// Records that entries up to an index were appended no earlier than a time. If too many marks are uncommitted, the
+    /// new one is dropped, which can only shorten the lease.
+    /// </summary>
     internal void Mark(ulong index, long appendedNs)
     {
         if (_marks.Length == 0)
@@ -83,7 +84,7 @@ internal sealed class LeaseState
         }
     }
 
-    /// <summary>Entries up to an index are committed.</summary>
+    /// <summary>Moves the lease's start to the newest mark that is committed.</summary>
     internal void Commit(ulong index)
     {
         while (_count > 0 && _marks[_first].Index <= index)

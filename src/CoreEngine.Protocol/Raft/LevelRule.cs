@@ -4,13 +4,17 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>Which formats a group uses (Raft S57): those of the highest level that every member speaks. It is part
-/// of the configuration, so it rises by an entry, once for all, and never falls.</summary>
-/// <remarks>Every acknowledgement names the level of its sender; a member that has not answered this leader blocks the
-/// rise, for it may run an older build.</remarks>
+/// <summary>
+/// Raises a group's feature level, which selects its formats, to the highest that every member supports (Raft S57). The
+/// level is part of the configuration, so it changes by a log entry. It never decreases.
+/// </summary>
+/// <remarks>
+/// Every acknowledgement carries its sender's level. A member that has not replied to this leader blocks the upgrade,
+/// because it may run an older build.
+/// </remarks>
 internal static class LevelRule
 {
-    /// <summary>The level to which the leader may raise the group now; the present one when it may not.</summary>
+    /// <summary>The highest level that the leader may enter now; at least the current one.</summary>
     internal static int Reachable(RaftState state)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -33,8 +37,7 @@ internal static class LevelRule
         }
     }
 
-    /// <summary>A leader's entry: one that brings a configuration must be of a level which this build speaks, and then
-    /// it must make sense.</summary>
+    /// <summary>Checks that a configuration entry has a supported level and, if so, that it is well formed.</summary>
     internal static ReceiveResult Judge(RaftState state, in RecordHeader header, in Entry entry)
     {
         bool isBeyond = (entry.Flags & EntryFlags.Configuration) != 0
@@ -44,7 +47,7 @@ internal static class LevelRule
             : ReceiveResult.Malformed;
     }
 
-    /// <summary>A configuration of a level which this build does not speak.</summary>
+    /// <summary>Whether the configuration's level is newer than this build supports.</summary>
     internal static bool IsBeyond(RaftState state, Configuration? configuration) =>
         configuration is { Epoch: > 0 } && configuration.Level > state.Options.Level;
 }

@@ -6,14 +6,17 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>Changes the members of a group (Raft thesis, chapter 4): in one step where every quorum of the one
-/// configuration meets every quorum of the other, else through a joint one.</summary>
-/// <remarks>Cold: allocates. One change at a time, and none before the leader has committed in its own term: else two
-/// leaders could each take a step from the same configuration, and their majorities need not meet (Raft S23 to
-/// S25).</remarks>
+/// <summary>
+/// Changes a group's members (Raft thesis, chapter 4): in one step if all old and new quorums intersect, otherwise
+/// through a joint configuration.
+/// </summary>
+/// <remarks>
+/// Allocates; not a hot path. Allows one change at a time, and none before the leader has committed in its term.
+/// Otherwise two leaders could make different changes whose quorums do not intersect (Raft S23 to S25).
+/// </remarks>
 internal static class MembershipChange
 {
-    /// <summary>A request of an operator, at the leader.</summary>
+    /// <summary>Validates an operator's change and appends the new configuration.</summary>
     internal static ChangeResult Propose(RaftState state, MemberChange change, Outputs outputs)
     {
         Refusal refusal = Judge(state, change);
@@ -37,9 +40,11 @@ internal static class MembershipChange
             : new ChangeResult(0, 0, new Refusal(RefusalCode.UncommittedFull));
     }
 
-    /// <summary>What follows from a commit, or from time: a joint configuration that ends by itself, a level that all
-    /// speak, a learner that is promoted by itself, a leader that is no voter any more.</summary>
-    /// <returns>True when this replica leads no more.</returns>
+    /// <summary>
+    /// Takes the next automatic step: leaves a joint configuration, steps down if no longer a voter, raises the feature
+    /// level or promotes a learner.
+    /// </summary>
+    /// <returns>True if this replica stepped down.</returns>
     internal static bool Advance(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -60,7 +65,7 @@ internal static class MembershipChange
 
         if (!ConfigurationRule.MayCampaign(state))
         {
-            // The others learn first that the change is committed: it may be them who lead next (Raft S28).
+            // First tell the others that the change is committed, because one of them leads next (Raft S28).
             Replication.Heartbeat(state, outputs);
             Election.LeaveLeadership(state, new Refusal(RefusalCode.NotLeader), outputs);
             return true;
@@ -87,7 +92,7 @@ internal static class MembershipChange
         return false;
     }
 
-    /// <summary>The newest configuration is committed, and in our own term something is: the next may come.</summary>
+    /// <summary>Whether the latest configuration and an entry of this term are committed.</summary>
     private static bool IsSettled(RaftState state) =>
         state.IsAnchored && state.Configuration.Epoch <= state.CommitIndex;
 
@@ -223,14 +228,17 @@ internal static class MembershipChange
         return default;
     }
 
-    /// <summary>One number, one life: who is new has a known one, and whose disk was replaced is removed first, and
-    /// comes back as somebody new.</summary>
+    /// <summary>
+    /// A new member must name its incarnation, and an existing one cannot change it. A replica with a wiped or replaced
+    /// disk must be removed and then added again.
+    /// </summary>
     private static bool IsLife(ConfigurationMember wanted, ConfigurationMember? before) => before is null
         ? wanted.Incarnation != 0
         : wanted.Incarnation == 0 || wanted.Incarnation == before.Incarnation;
 
-    /// <summary>Both at once: the members of the next, each with its part in the one before, and those who
-    /// leave.</summary>
+    /// <summary>
+    /// Builds the joint configuration: the new members with their old roles, and the departing voters.
+    /// </summary>
     private static Configuration Joint(Configuration before, Configuration after, MemberChange change)
     {
         List<ConfigurationMember> members = [];

@@ -2,95 +2,93 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>How entries go to a follower.</summary>
+/// <summary>How the leader replicates to a follower.</summary>
 internal enum ProgressState : byte
 {
-    /// <summary>Where the logs agree is not known: one message at a time, until one fits.</summary>
+    /// <summary>The match point is unknown. The leader sends one append at a time until one is accepted.</summary>
     Probe = 0,
 
-    /// <summary>They agree up to Match: messages are pipelined within the window.</summary>
+    /// <summary>The logs match. Appends are pipelined within the window.</summary>
     Replicate,
 
-    /// <summary>The next entries left memory: the loop reads them from the log.</summary>
+    /// <summary>The next entries are no longer in memory. The loop is reading them from disk.</summary>
     Loading,
 
-    /// <summary>The next entries are gone: the follower is given a snapshot, and heartbeats meanwhile.</summary>
+    /// <summary>The next entries were trimmed. The follower gets a snapshot, and heartbeats meanwhile.</summary>
     Snapshot,
 }
 
-/// <summary>What a leader knows of one follower (Raft paper, figure 2: nextIndex, matchIndex).</summary>
+/// <summary>The leader's view of one follower (Raft paper, figure 2). Times are monotonic.</summary>
 internal sealed class Progress(int messagesMax, int bytesMax)
 {
+    /// <summary>Appends sent but not yet acknowledged as durable. Empty in Probe and Snapshot.</summary>
     internal readonly Inflights Inflights = new(messagesMax, bytesMax);
 
+    /// <summary>Probe at the start of each leadership.</summary>
     internal ProgressState State { get; private set; }
 
-    /// <summary>Up to here the follower holds our log on its medium. Falls only by its own word.</summary>
+    /// <summary>matchIndex: the follower has fsynced up to here. Within a term, only reported loss lowers it.</summary>
     internal ulong Match { get; private set; }
 
-    /// <summary>Next entry to send. Match &lt; Next.</summary>
+    /// <summary>nextIndex: the next entry to send. Always greater than <see cref="Match"/>.</summary>
     internal ulong Next { get; private set; }
 
-    /// <summary>Up to here the follower said that it holds our log at all; may fall when it restarts.</summary>
+    /// <summary>The follower has the log up to here, perhaps only in memory. Can decrease if it restarts.</summary>
     internal ulong Received { get; private set; }
 
-    /// <summary>When <see cref="Received"/> last moved, or began to wait: what stands still for long was
-    /// lost.</summary>
+    /// <summary>When <see cref="Received"/> last changed or sending resumed. Used to detect lost appends.</summary>
     internal long ReceivedMovedNs { get; private set; }
 
-    /// <summary>Probe: the one message is on its way.</summary>
+    /// <summary>In Probe: the single append is in flight.</summary>
     internal bool IsProbeSent;
 
-    /// <summary>When the follower last answered, in monotonic nanoseconds.</summary>
+    /// <summary>When the follower last replied to this leader; reset on election and on waking.</summary>
     internal long ContactNs;
 
-    /// <summary>When anything was last heard of it, in whatever part. Monotonic nanoseconds.</summary>
+    /// <summary>When any message last arrived from this member, in any role. For status only.</summary>
     internal long HeardNs;
 
-    /// <summary>Newest read round that it has echoed in our term.</summary>
+    /// <summary>The highest read round that the follower has echoed in this term.</summary>
     internal ulong RoundEchoed;
 
-    /// <summary>Whose acknowledgements count; 0 before the first one in our term. Another life's do not (Raft S30,
-    /// S31).</summary>
+    /// <summary>The incarnation in this term's first reply, or 0. Others are ignored (Raft S30, S31).</summary>
     internal ulong Incarnation;
 
-    /// <summary>How long its writes take, as it said last, in microseconds; 0: not known.</summary>
+    /// <summary>The follower's last reported median fsync latency; 0 if unknown.</summary>
     internal uint FlushMicros;
 
-    /// <summary>The newest formats that it speaks, as it said last in this term; 0: not known.</summary>
+    /// <summary>The feature level that the follower reported in this term; 0 if unknown or disconnected.</summary>
     internal int Level;
 
-    /// <summary>The commit index that it was told last.</summary>
+    /// <summary>The commit index last sent to the follower.</summary>
     internal ulong CommitSent;
 
-    /// <summary>
-    /// Last entry that came from this follower's hosts: they wait until it knows that it is committed.
-    /// </summary>
+    /// <summary>The index of the last proposal that this follower forwarded. Its caller waits for the commit.</summary>
     internal ulong Awaited;
 
-    /// <summary>Learner: where the log ended when the round under way began, and when that was.</summary>
+    /// <summary>Learner: the target index and start time of the current catch-up round.</summary>
     internal ulong RoundEnd;
     internal long RoundStartNs;
 
-    /// <summary>Learner: its last round was short.</summary>
+    /// <summary>Learner: its last catch-up round was short enough for promotion.</summary>
     internal bool IsCaughtUp;
 
-    /// <summary>The node of this follower is not alive: it is not waited for before the group rests.</summary>
+    /// <summary>The member's node is not known to be alive, so the group may quiesce without it.</summary>
     internal bool IsNodeSilent;
 
     /// <summary>Its last reply accepted <see cref="SlowHeartbeats"/>.</summary>
     internal bool AcceptsSlowHeartbeats;
 
-    /// <summary>The last index at which it agreed to let the group rest; 0 when it did not.</summary>
+    /// <summary>The log index at which the follower agreed to quiesce; 0 if it has not.</summary>
     internal ulong AgreedAt;
 
-    /// <summary>The loop still owes an answer to a Load; another one would overwrite the window.</summary>
+    /// <summary>A disk read for this follower is in flight. A second one would overwrite its buffer.</summary>
     internal bool IsLoadOwed;
 
-    /// <summary>The term in which that Load was asked: what it brings belongs to that term's log.</summary>
+    /// <summary>The term in which that read was requested. In a later term its result is discarded.</summary>
     internal ulong LoadTerm;
 
-    /// <summary>A new leadership: nothing is known, the guess is that the follower has all we have.</summary>
+    /// <summary>Starts a new leadership, assuming that the follower has everything before the given index.</summary>
     internal void Reset(ulong next, long nowNs)
     {
         Invariant.Holds(next > 0);
@@ -111,7 +109,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
         BecomeProbe(next, nowNs);
     }
 
-    /// <summary>Starts again from <paramref name="next"/>, one message at a time.</summary>
+    /// <summary>Restarts probing at <paramref name="next"/>.</summary>
     internal void BecomeProbe(ulong next, long nowNs)
     {
         Invariant.Holds(next > Match);
@@ -124,8 +122,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
     }
 
     /// <summary>
-    /// The follower says that damage took what it once acknowledged above <paramref name="last"/>: it is sent again,
-    /// and counts no more.
+    /// Lowers the match index after the follower reports losing acknowledged entries, to resend them.
     /// </summary>
     internal void ForgetAbove(ulong last, long nowNs)
     {
@@ -136,7 +133,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
         }
     }
 
-    /// <summary>The logs agree up to <paramref name="next"/> - 1.</summary>
+    /// <summary>Starts pipelining. The logs match before <paramref name="next"/>.</summary>
     internal void BecomeReplicate(ulong next)
     {
         Invariant.Holds(next > Match);
@@ -144,14 +141,12 @@ internal sealed class Progress(int messagesMax, int bytesMax)
         Next = next;
     }
 
-    /// <summary>The next entries must come from the log.</summary>
     internal void BecomeLoading()
     {
         Invariant.Holds(State == ProgressState.Replicate);
         State = ProgressState.Loading;
     }
 
-    /// <summary>The log no longer holds what the follower needs.</summary>
     internal void BecomeSnapshot()
     {
         State = ProgressState.Snapshot;
@@ -159,8 +154,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
         Inflights.Clear();
     }
 
-    /// <summary>Entries up to <paramref name="last"/> left; in Replicate the next message does not wait for the
-    /// answer.</summary>
+    /// <summary>Records an append with entries up to <paramref name="last"/>.</summary>
     internal void Sent(ulong last, int bytes, long nowNs)
     {
         if (Received + 1 >= Next)
@@ -179,8 +173,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
         Next = last + 1;
     }
 
-    /// <summary>The follower acknowledged.</summary>
-    /// <returns>True when Match rose.</returns>
+    /// <summary>Records an acknowledgement. Returns true if the match index increased.</summary>
     internal bool Acknowledged(ulong durable, ulong received, long nowNs)
     {
         Invariant.Holds(durable <= received);

@@ -3,10 +3,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>Tells what progress rests on; decides nothing.</summary>
+/// <summary>Collects progress figures for status reports. Makes no protocol decisions.</summary>
 internal static class ProgressFacts
 {
-    /// <summary>Notes that a member was heard, whatever it said.</summary>
+    /// <summary>Records that a message of any kind arrived from a member.</summary>
     internal static void Heard(RaftState state, int place)
     {
         if (place >= 0)
@@ -66,7 +66,7 @@ internal static class ProgressFacts
         heard = heard[..state.Quorum.Count];
         for (int i = 0; i < heard.Length; i++)
         {
-            // Shifted by one, because zero means that nothing is known.
+            // Add one, because zero means unknown.
             Progress peer = state.Peers[i];
             bool isHeard = i == state.Self
                 || (state.Role == Role.Leader && SlowHeartbeats.ContactNs(state, peer) != peer.ContactNs);

@@ -3,37 +3,37 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>What the loop knows of another replica's node.</summary>
+/// <summary>The liveness of another replica's node, as seen by the loop.</summary>
 internal enum PeerLiveness : byte
 {
-    /// <summary>Not heard for an election timeout.</summary>
+    /// <summary>Nothing was received from the node for an election timeout.</summary>
     Silent = 0,
 
-    /// <summary>Heard, but it does not hear us.</summary>
+    /// <summary>The node's messages arrive, but it does not receive ours.</summary>
     Heard,
 
-    /// <summary>Heard, and hears us.</summary>
+    /// <summary>Messages arrive in both directions.</summary>
     Alive,
 }
 
 /// <summary>
-/// An idle group sends nothing: its leader stops the heartbeats, its followers trust the life of the leader's node in
-/// place of them (after CockroachDB's quiescence and store liveness).
+/// Silences idle groups: the leader stops its heartbeats, and followers rely on the liveness of the leader's node
+/// instead (after CockroachDB's quiescence and store liveness).
 /// </summary>
 /// <remarks>
-/// A question of liveness alone. Terms, votes, logs and certificates know nothing of it: a follower that trusts wrongly
-/// campaigns too late, one that mistrusts wrongly campaigns in vain.
-/// A leader rests when all its log is committed and every member whose node is alive has agreed to hold all of it. A
-/// follower that trusts is set free when the leader's node falls silent or begins another life, and when the leader
-/// says that it leads no more: it says so by asking for votes itself, or by <see cref="QuiesceKind.Wake"/>, again and
-/// again while it knows no leader. What is lost on the way costs a timeout: a follower that has not agreed keeps its
-/// timer, and its campaign wakes the leader. A member whose node was silent may lag: the leader wakes when that node
-/// comes back.
+/// Only liveness depends on this: a mistaken follower campaigns late or needlessly.
+/// A leader quiesces once its whole log is committed and every member on a live node has agreed that it has the whole
+/// log. A follower wakes if the leader's node falls silent or restarts, or if the former leader requests votes or sends
+/// <see cref="QuiesceKind.Wake"/>, which it repeats while it knows no leader. A lost message costs one timeout: a
+/// follower that has not agreed keeps its timer, and its campaign wakes the leader. The leader also wakes when a silent
+/// node returns, because that member may lag.
 /// </remarks>
 internal static class Quiescence
 {
-    /// <summary>Leader: true while it rests. When something came up that no other rule has told of, it wakes; at the
-    /// time of a heartbeat it begins to rest, if it may.</summary>
+    /// <summary>
+    /// Leader: wakes if no longer idle, or quiesces if a heartbeat is due and all have agreed. Returns whether the
+    /// group is now quiescent.
+    /// </summary>
     internal static bool Rests(RaftState state)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -49,11 +49,12 @@ internal static class Quiescence
         return state.IsQuiescent;
     }
 
-    /// <summary>Leader, at the time of a heartbeat: has the group been idle for long, asks the followers to let it
-    /// rest, every other time.</summary>
-    /// <remarks>Never beside a heartbeat, which would wake the follower that it reaches later; and never always, since
-    /// a follower that has not heard of the last commit cannot agree.</remarks>
-    /// <returns>False when it is time for a heartbeat.</returns>
+    /// <summary>Leader: replaces every other heartbeat of a long-idle group with a quiesce request.</summary>
+    /// <remarks>
+    /// A heartbeat sent with the request could arrive later and wake the follower. Heartbeats cannot stop entirely
+    /// either, because a follower that missed the last commit cannot agree.
+    /// </remarks>
+    /// <returns>False if a heartbeat must be sent.</returns>
     internal static bool TryAsk(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -76,12 +77,13 @@ internal static class Quiescence
         return true;
     }
 
-    /// <summary>True for a follower that has agreed to rest: a heartbeat would wake it.</summary>
+    /// <summary>Whether the follower has agreed to quiesce. A heartbeat would wake it.</summary>
     internal static bool HasAgreed(RaftState state, Progress peer) =>
         peer.AgreedAt != 0 && peer.AgreedAt == state.LastIndex;
 
-    /// <summary>Something is asked of the group: a leader goes on with its heartbeats, a follower with its
-    /// timer.</summary>
+    /// <summary>
+    /// Records activity. A quiescent leader resumes its heartbeats, and a follower its election timer.
+    /// </summary>
     internal static void Touch(RaftState state)
     {
         state.QuietSinceNs = state.NowNs;
@@ -99,7 +101,7 @@ internal static class Quiescence
             return;
         }
 
-        // Nobody was asked for an answer: their silence begins now.
+        // No replies were expected while quiescent, so count silence from now.
         Forget(state);
         state.HeartbeatDeadlineNs = state.NowNs;
         foreach (Progress peer in state.Peers)
@@ -109,7 +111,7 @@ internal static class Quiescence
         }
     }
 
-    /// <summary>Something is to be sent after all: a leader at rest wakes.</summary>
+    /// <summary>Wakes a quiescent leader that has something to send.</summary>
     internal static void TouchLeader(RaftState state)
     {
         if (state.Role == Role.Leader && state.IsQuiescent)
@@ -118,7 +120,7 @@ internal static class Quiescence
         }
     }
 
-    /// <summary>A message is about to be taken: some of them wake us.</summary>
+    /// <summary>Wakes the group if an incoming message requires it. Called before the message is handled.</summary>
     internal static void Hear(RaftState state, int place, in MessageHeader header)
     {
         if (state.Role == Role.Leader)
@@ -131,12 +133,11 @@ internal static class Quiescence
         }
         else if (Trusts(state, header.From) && header.Type is MessageType.PreVoteRequest or MessageType.VoteRequest)
         {
-            // Whom we trust to lead asks for votes.
+            // The leader that we rely on is campaigning, so it has stepped down.
             LoseLeader(state);
         }
     }
 
-    /// <summary>A Quiesce message, of any kind.</summary>
     internal static ReceiveResult OnQuiesce(RaftState state, int place, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
@@ -166,11 +167,8 @@ internal static class Quiescence
         }
     }
 
-    /// <summary>What is known of a member's node has changed.</summary>
-    /// <param name="state">The replica's.</param>
-    /// <param name="peer">The member.</param>
-    /// <param name="level">What is known now.</param>
-    /// <param name="wasLost">It was silent in between, or has begun another life.</param>
+    /// <summary>Handles a change in the liveness of a member's node.</summary>
+    /// <param name="wasLost">Whether the node was silent or restarted since the last report.</param>
     internal static void OnPeerChanged(RaftState state, uint peer, PeerLiveness level, bool wasLost)
     {
         int place = state.Quorum.PlaceOf(peer);
@@ -201,7 +199,7 @@ internal static class Quiescence
         }
     }
 
-    /// <summary>We know no leader and cannot campaign: nobody may go on trusting us.</summary>
+    /// <summary>Wakes followers that may still rely on this former leader, which cannot campaign.</summary>
     internal static void SendWakes(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role != Role.Leader);
@@ -217,7 +215,7 @@ internal static class Quiescence
     private static ReceiveResult OnOtherTerm(
         RaftState state, in MessageHeader header, in QuiesceBody body, Outputs outputs)
     {
-        // Who led an older term leads no more, whatever its term is now.
+        // A Wake means that the sender has stepped down, whatever its term is now.
         if (Trusts(state, header.From) && body.Kind == QuiesceKind.Wake)
         {
             LoseLeader(state);
@@ -227,7 +225,7 @@ internal static class Quiescence
         {
             if (body.Kind == QuiesceKind.Ask)
             {
-                // It rests in a term that has passed: our term tells it.
+                // The sender leads an old term. Our term in the reply makes it step down.
                 Send(state, header.From, QuiesceKind.Wake, 0, outputs);
             }
 
@@ -239,7 +237,7 @@ internal static class Quiescence
             Election.AdoptTerm(state, header.Term, 0, outputs);
         }
 
-        // A newer leader's entries are still to come.
+        // Otherwise wait for the newer leader's appends.
         return ReceiveResult.Accepted;
     }
 
@@ -259,7 +257,7 @@ internal static class Quiescence
             && !Claims.IsDamaged(state)
             && state.Frontiers.Durable == state.LastIndex;
 
-        // Of a node that is silent already nothing more will be told: a question that was long on its way binds nobody.
+        // Ignore a delayed request from a node that is already silent: no liveness change would wake us.
         bool canBeTrusted = place >= 0 && !state.Peers[place].IsNodeSilent;
         if (hasAll && canBeTrusted && state.Options.QuiesceAfterNs > 0 && state.Asked.Count == 0)
         {
@@ -284,7 +282,7 @@ internal static class Quiescence
             return ReceiveResult.Stranger;
         }
 
-        // A late one may tell of an idle time before this one.
+        // A delayed agreement may belong to an earlier idle period.
         bool isIdle = IsIdle(state) && header.Sequence == state.LastIndex
             && state.NowNs - state.QuietSinceNs >= state.Options.QuiesceAfterNs;
         if (!isIdle)
@@ -311,7 +309,7 @@ internal static class Quiescence
             Forget(state);
         }
 
-        // On a busy shard a group may look idle only because its callers wait in other groups. Resting and waking
+        // On a busy shard a group may look idle only because its callers wait in other groups. Quiescing and waking
         // cost several writes' worth of messages, which would make them wait longer still.
         int stretch = state.BusyNoticeDelayNs > 0 ? SlowHeartbeats.Factor : 1;
         return (state.NowNs - state.QuietSinceNs) / stretch >= state.Options.QuiesceAfterNs;
@@ -339,8 +337,9 @@ internal static class Quiescence
     private static bool Trusts(RaftState state, uint replica) =>
         (state.IsQuiescent || state.TrustsLeaderNode) && state.Role != Role.Leader && replica == state.Leader;
 
-    /// <summary>The leader that we trusted is gone: campaigns begin as if we had listened to heartbeats, spread over
-    /// the same time.</summary>
+    /// <summary>
+    /// Wakes a follower whose leader is gone. Campaigns are spread as widely as after missed heartbeats.
+    /// </summary>
     private static void LoseLeader(RaftState state)
     {
         Invariant.Holds(state.Role != Role.Leader);
@@ -351,8 +350,7 @@ internal static class Quiescence
         state.ElectionDeadlineNs = state.NowNs + state.Chance.Between(0, spread);
     }
 
-    /// <summary>Leader: nothing is under way, and whoever is alive has everything and knows that it is
-    /// committed.</summary>
+    /// <summary>Leader: nothing is in flight, and every live member has the whole log and the commit index.</summary>
     private static bool IsIdle(RaftState state)
     {
         bool isDone = state.IsAnchored
@@ -374,7 +372,7 @@ internal static class Quiescence
         return isDone;
     }
 
-    /// <summary>Some other rule wants to be ticked: for repair, a transfer, leases, time to be closed.</summary>
+    /// <summary>Whether repair, a transfer, a lease or closed timestamps need ticks.</summary>
     private static bool IsTimed(RaftState state) => Claims.IsDamaged(state)
         || LeaderTransfer.Deadline(state) != long.MaxValue
         || Lease.Deadline(state) != long.MaxValue

@@ -9,32 +9,30 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>One replica of one Raft group. Dispatch only: each case is one call into the file named after its
-/// rule.</summary>
+/// <summary>One replica of one Raft group. Dispatches each event to the class that implements its rule.</summary>
 /// <remarks>Owned by the shard's thread. The same events give the same outputs.</remarks>
 internal sealed class RaftCore : IRaftCore
 {
     private readonly RaftState _state;
     private LogTime _time;
 
-    /// <param name="options">Verified here.</param>
-    /// <param name="recovered">What the medium holds; the log belongs to the core from now on.</param>
+    /// <param name="recovered">The state read from disk. The core takes ownership of its log.</param>
     internal RaftCore(RaftOptions options, in RaftRecovery recovered) => _state = new RaftState(options, recovered);
 
-    /// <summary>The log's end: the loop gathers entries here, and says by <see cref="LogSuffix.ReleaseThrough"/> what
-    /// it has staged.</summary>
+    /// <summary>
+    /// The in-memory log. The loop copies entries from it, then calls <see cref="LogSuffix.ReleaseThrough"/>.
+    /// </summary>
     internal LogSuffix Log => _state.Log;
 
-    /// <summary>E, D, A, C, T.</summary>
     internal Frontiers Frontiers => _state.Frontiers;
 
-    /// <summary>Proves C; default before the first commit is known.</summary>
+    /// <summary>The certificate for the commit index; default until the first commit is known.</summary>
     internal CommitCertificate CommitProof => _state.CommitProof;
 
     /// <summary>Proves that this replica leads; default when it does not.</summary>
     internal AuthorityCertificate Authority => _state.Authority;
 
-    /// <summary>The variables, for tests and the simulator's checkers.</summary>
+    /// <summary>For tests and the simulator's checkers.</summary>
     internal RaftState State => _state;
 
     /// <inheritdoc/>
@@ -85,7 +83,7 @@ internal sealed class RaftCore : IRaftCore
             Election.RestartTimer(_state);
             if (_state.IsAlone)
             {
-                // Nobody else could lead: no reason to wait.
+                // The only voter need not wait for a timeout.
                 _state.ElectionDeadlineNs = monotonicNs;
             }
         }
@@ -140,7 +138,7 @@ internal sealed class RaftCore : IRaftCore
             return ReceiveResult.Stranger;
         }
 
-        // Who asks for a vote or leads may be a member that we have not heard of yet; an answer counts by its place.
+        // A candidate or leader may be a member that we do not know yet. Replies need a member index.
         if (place < 0 && !ConfigurationRule.IsHeardFromAnybody(message.Header.Type))
         {
             return ReceiveResult.Stranger;
@@ -151,13 +149,13 @@ internal sealed class RaftCore : IRaftCore
             return ReceiveResult.Stranger;
         }
 
-        // An empty founder promises nothing before it knows with whom.
+        // Before bootstrap completes, a replica makes no promises.
         if (Founding.IsOpen(_state) && message.Header.Type is not (MessageType.FoundRequest or MessageType.FoundReply))
         {
             return ReceiveResult.Stranger;
         }
 
-        // Every term comes from one before it; one at the end of the range could not be followed by an election.
+        // Reject terms so large that later elections could overflow.
         if (message.Header.Term is 0 or > long.MaxValue)
         {
             return ReceiveResult.Malformed;
@@ -165,7 +163,7 @@ internal sealed class RaftCore : IRaftCore
 
         ProgressFacts.Heard(_state, place);
 
-        // Who may have voted in a term that he has forgotten obeys nobody before that term is bounded.
+        // A replica that may have lost its vote handles only repair until it has an upper bound on that term.
         bool isRepair = message.Header.Type is MessageType.RepairRequest or MessageType.RepairReply;
         if ((_state.Repair.Doubt & StateLoss.Vote) != 0 && !isRepair)
         {
@@ -262,7 +260,7 @@ internal sealed class RaftCore : IRaftCore
         }
         else if (place >= 0)
         {
-            // At rest it is for one whose node was silent: what was read is sent.
+            // If the group has quiesced meanwhile, wake it to send the entries.
             Quiescence.TouchLeader(_state);
             Replication.OnLoaded(_state, place, first, last, outputs);
         }

@@ -5,33 +5,35 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>What a Raft core is told once. Times are nanoseconds.</summary>
+/// <summary>The settings of a Raft core. Times are in nanoseconds.</summary>
 internal sealed record RaftOptions
 {
     private const long NsPerMs = 1_000_000;
 
-    /// <summary>The group's number.</summary>
     internal required uint Group { get; init; }
 
-    /// <summary>This replica.</summary>
+    /// <summary>This replica's ID.</summary>
     internal required uint Replica { get; init; }
 
-    /// <summary>The group's first configuration, where the log holds no newer one; <see cref="Configuration.None"/>
-    /// for who waits to hear of it.</summary>
+    /// <summary>
+    /// The configuration to use if the log has none; <see cref="Configuration.None"/> if not yet known.
+    /// </summary>
     internal required Configuration First { get; init; }
 
-    /// <summary>What the first configuration is to be, without incarnations, where <see cref="First"/> is None: this
-    /// replica founds the group together with the others named. Null: it waits until it is added.</summary>
+    /// <summary>
+    /// The initial members, without incarnations, with which this replica bootstraps the group if <see cref="First"/>
+    /// is None. If null, the replica waits to be added.
+    /// </summary>
     internal Configuration? Founders { get; set; }
 
     /// <summary>Identifies the backup that this replica was restored from, or 0. All initial members must agree.
     /// </summary>
     internal ulong Backup { get; init; }
 
-    /// <summary>The newest formats that this replica speaks: <see cref="FeatureLevels"/>.</summary>
+    /// <summary>The highest of the <see cref="FeatureLevels"/> that this replica supports.</summary>
     internal int Level { get; init; } = FeatureLevels.Newest;
 
-    /// <summary>Of the random timeouts. Must differ between replicas and between starts of one replica.</summary>
+    /// <summary>Seeds the random timeouts. Must differ between replicas and between starts of one replica.</summary>
     internal required ulong Seed { get; init; }
 
     /// <summary>Fingerprint of the contract under which quorums are counted; not 0, the same on all replicas.</summary>
@@ -46,33 +48,35 @@ internal sealed record RaftOptions
 
     internal long ElectionMaxNs { get; init; } = 600 * NsPerMs;
 
-    /// <summary>After this a leader whose medium completes nothing, or has no room, gives way. At least
-    /// <see cref="ElectionMaxNs"/>; 0, the default, stands for twice that.</summary>
+    /// <summary>
+    /// A leader steps down if its disk is stalled or full for this long. At least <see cref="ElectionMaxNs"/>; 0, the
+    /// default, means twice that.
+    /// </summary>
     internal long StallNs
     {
         get => field == 0 ? 2 * ElectionMaxNs : field;
         init;
     }
 
-    /// <summary>A leader whose writes take so many times longer than its peers' gives way; 0: speed is neither measured
-    /// nor told.</summary>
+    /// <summary>
+    /// A leader whose fsync is this many times slower than its peers' transfers leadership. 0 turns the measurement
+    /// off.
+    /// </summary>
     internal int SlowFlushFactor { get; init; } = 100;
 
-    /// <summary>How long a risen C may wait for entries that tell it to the followers, before an empty message does.
-    /// 0: the next tick.</summary>
+    /// <summary>How long a new commit index may wait for an append to carry it; 0 sends it at the next tick.</summary>
     internal long NoticeDelayNs { get; init; }
 
-    /// <summary>How long an entry serves as a lease; 0: there are none. The same on all replicas: it is part of the
-    /// contract.</summary>
+    /// <summary>The lease duration; 0 disables leases. Part of the contract, so the same on all replicas.</summary>
     internal long LeaseNs { get; init; }
 
-    /// <summary>How far clocks may be wrong about a lease's duration. Part of the contract.</summary>
+    /// <summary>The clock error that leases tolerate. Part of the contract.</summary>
     internal ClockBound Clock { get; init; } = ClockBound.Default;
 
-    /// <summary>After this an idle leader appends an empty entry, to close time; 0: never.</summary>
+    /// <summary>An idle leader appends a no-op entry after this long, to close a timestamp; 0 for never.</summary>
     internal long CloseTargetNs { get; init; }
 
-    /// <summary>A group in which nothing happens for so long sends no more heartbeats; 0, the default, never.</summary>
+    /// <summary>An idle group quiesces after this long; 0, the default, for never.</summary>
     internal long QuiesceAfterNs { get; init; }
 
     internal int UncommittedBytesMax { get; init; } = Limits.UncommittedBytesMax;
@@ -87,10 +91,10 @@ internal sealed record RaftOptions
 
     internal int AppendBytesMax { get; init; } = Limits.AppendBytesMax;
 
-    /// <summary>Linearizable reads that may wait at a time: own ones, and as leader those of others.</summary>
+    /// <summary>The most linearizable reads that may wait in one queue, including forwarded ones.</summary>
     internal int ReadsMax { get; init; } = 16 * 1024;
 
-    /// <summary>Asserts what the values must satisfy together. Called once, when a core is made.</summary>
+    /// <summary>Asserts that the values are consistent. Called when a core is created.</summary>
     internal void Verify()
     {
         Invariant.Holds(Replica != 0);
@@ -116,16 +120,15 @@ internal sealed record RaftOptions
     }
 }
 
-/// <summary>What a replica once promised, as recovery read it from the log.</summary>
-/// <param name="Term">Of the last hard state record; 0 for a new group.</param>
-/// <param name="Vote">Whom it voted for in that term; 0 for nobody.</param>
-/// <param name="Commit">The commit index in that record: a floor that no leader may truncate.</param>
-/// <param name="Log">Filled with every entry on the medium, truncations done.</param>
-/// <param name="Doubt">What damage has hidden.</param>
+/// <summary>The persistent state that recovery read from disk.</summary>
+/// <param name="Term">The term of the last hard state record; 0 for a new group.</param>
+/// <param name="Vote">The vote in that term; 0 for none.</param>
+/// <param name="Commit">The commit index in that record. No leader may truncate entries up to it.</param>
+/// <param name="Log">Every entry on disk, with truncations applied.</param>
+/// <param name="Doubt">The state that corruption may have destroyed.</param>
 internal readonly record struct RaftRecovery(
     ulong Term, uint Vote, ulong Commit, LogSuffix Log, StateLoss Doubt = StateLoss.None)
 {
-    /// <summary>Proves the snapshot that the log stands on, and names the log's base; default when there is
-    /// none.</summary>
+    /// <summary>The certificate of the snapshot at the log's base; default if there is none.</summary>
     internal TrimCertificate Base { get; init; }
 }

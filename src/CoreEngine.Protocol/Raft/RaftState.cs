@@ -6,171 +6,197 @@ using CoreEngine.Protocol.Time;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>The variables of one replica of one group, by the paper's names (Raft paper, figure 2). Rules move
-/// them.</summary>
+/// <summary>One replica's state for one Raft group (Raft paper, figure 2). The rule classes update it.</summary>
+/// <remarks>
+/// A turn is one pass of the shard's loop and starts with a tick. Times are monotonic nanoseconds unless stated
+/// otherwise. Arrays and bit masks of members use the member index in <see cref="Configuration"/>.
+/// </remarks>
 internal sealed class RaftState
 {
     internal readonly RaftOptions Options;
+
+    /// <summary>Seeded from the options, so that a run is repeatable.</summary>
     internal readonly Prng Chance;
+
+    /// <summary>The appended, durable, applied, committed and trimmed log indexes.</summary>
     internal readonly Frontiers Frontiers = new();
 
-    /// <summary>The log: terms of all of it, records of its end.</summary>
+    /// <summary>The in-memory log: the terms of all entries and the records of the newest.</summary>
     internal readonly LogSuffix Log;
 
+    /// <summary>Maps each entry write in flight to the last log index that it makes durable.</summary>
     internal readonly AppendTickets Appends = new();
 
-    /// <summary>Leader: reads that wait for a round. In the order of their rounds.</summary>
+    /// <summary>Leader: reads that wait for a heartbeat round, in round order.</summary>
     internal readonly ReadQueue Reads;
 
-    /// <summary>Follower: own reads that wait for the leader's answer. In the order of their requests.</summary>
+    /// <summary>Follower: local reads that wait for the leader's read index, in request order.</summary>
     internal readonly ReadQueue Asked;
 
-    /// <summary>Leader: reads of one key that wait for a round and not for the anchor.</summary>
+    /// <summary>Leader: single-key reads, which wait for a round but not for the no-op entry to commit.</summary>
     internal ReadQueue KeyReads = ReadQueue.None;
 
-    /// <summary>Leases, ours and those of predecessors.</summary>
+    /// <summary>The lease of this replica and of earlier leaders. A shared empty object if unused.</summary>
     internal readonly LeaseState Lease;
 
-    /// <summary>What the medium has lost, and what is done about it.</summary>
+    /// <summary>Possible state loss and the progress of log repair.</summary>
     internal readonly RepairState Repair;
 
+    /// <summary>Timestamps new entries. Never behind the timestamp of the last entry in the log.</summary>
     internal HybridClock Clock;
 
-    /// <summary>currentTerm. Never falls.</summary>
+    /// <summary>currentTerm. Never decreases.</summary>
     internal ulong Term;
 
-    /// <summary>votedFor in <see cref="Term"/>; 0 for nobody. Changes once per term.</summary>
+    /// <summary>votedFor in <see cref="Term"/>, or 0. Set at most once per term.</summary>
     internal uint Vote;
 
+    /// <summary>Becomes Leader only from Candidate, with an election quorum in <see cref="Grants"/>.</summary>
     internal Role Role;
 
-    /// <summary>Whom we follow or, when we lead, ourselves; 0 when nobody is known to be alive.</summary>
+    /// <summary>The ID of the current leader, which may be this replica; 0 if no live leader is known.</summary>
     internal uint Leader;
 
-    /// <summary>Who was ever seen leading <see cref="Term"/>; another one contradicts election safety.</summary>
+    /// <summary>The leader seen in <see cref="Term"/>, or 0. A second one violates election safety.</summary>
     internal uint LeaderOfTerm;
 
-    /// <summary>Some leader was seen since the start.</summary>
+    /// <summary>Whether any leader has been known since this core was created.</summary>
     internal bool WasLed;
 
-    /// <summary>Proves C; default until the first commit is known.</summary>
+    /// <summary>The certificate for the commit index; default until the first commit is known.</summary>
     internal CommitCertificate CommitProof;
 
-    /// <summary>Follower: the highest certificate of this term's leader that came before the entries it covers.
-    /// </summary>
+    /// <summary>Follower: the leader's highest certificate in this term that arrived before its entries.</summary>
     internal CommitCertificate EarlyProof;
 
-    /// <summary>Proves that we lead; default when we do not.</summary>
+    /// <summary>Proves this replica's leadership; default unless it leads.</summary>
     internal AuthorityCertificate Authority;
 
-    /// <summary>What an earlier life knew committed, as far as the log still holds it. Not C: it carries no
-    /// certificate. 0 where the log is in doubt: what is left of it may have been replaced before the commit, by what
-    /// is lost.</summary>
+    /// <summary>
+    /// The commit index recovered from disk, capped at the log's end. No leader may truncate up to it, but it has no
+    /// certificate. 0 if log entries may be lost: the remaining ones may have been overwritten by the lost ones.
+    /// </summary>
     internal readonly ulong CommitFloor;
 
-    /// <summary>Time of this turn, monotonic and wall.</summary>
+    /// <summary>The time of this turn. Never decreases.</summary>
     internal long NowNs;
+
+    /// <summary>The wall time for new entries in this turn; see <see cref="LogTime"/>.</summary>
     internal long WallNs;
 
-    /// <summary>Counts turns.</summary>
+    /// <summary>The number of ticks so far.</summary>
     internal ulong Turn;
 
+    /// <summary>Drawn at random from the configured range whenever the election timer restarts.</summary>
     internal long ElectionTimeoutNs;
+
+    /// <summary>When a replica that is neither leader nor quiescent starts a pre-vote.</summary>
     internal long ElectionDeadlineNs;
 
-    /// <summary>What our priority adds to every timeout.</summary>
+    /// <summary>Added to the election timeout; see <see cref="ElectionPriority"/>.</summary>
     internal long PriorityDelayNs;
 
-    /// <summary>When the leader was last heard, or we left leadership.</summary>
+    /// <summary>When the leader was last heard from, or this replica stepped down.</summary>
     internal long LeaderHeardNs;
+
+    /// <summary>Leader: the earliest time of the next periodic heartbeat.</summary>
     internal long HeartbeatDeadlineNs;
 
-    /// <summary>Candidate: who has granted, by place. Our own bit only once our vote is durable.</summary>
+    /// <summary>The members that granted the vote or pre-vote. Our own vote counts only once it is durable.</summary>
     internal ulong Grants;
 
-    /// <summary>Numbers the pre-vote rounds, so that grants of an old one do not count.</summary>
+    /// <summary>Counts pre-vote rounds, so that grants from an earlier round are ignored.</summary>
     internal ulong Campaign;
 
-    /// <summary>The next ticket; all below were given out.</summary>
+    /// <summary>The ticket for the next disk write. Tickets increase by one, in write order.</summary>
     internal ulong NextTicket = 1;
 
-    /// <summary>Everything up to this ticket is on the medium.</summary>
+    /// <summary>All writes up to this ticket are fsynced. Less than <see cref="NextTicket"/>.</summary>
     internal ulong DurableTicket;
 
-    /// <summary>The newest write of term and vote.</summary>
+    /// <summary>The ticket of the latest write of term and vote.</summary>
     internal ulong HardStateTicket;
 
-    /// <summary>Follower: up to here our log is known to match that of this term's leader.</summary>
+    /// <summary>Follower: the log matches this term's leader up to this index. Reset in each term.</summary>
     internal ulong Matched;
 
-    /// <summary>Follower: what we acknowledged last to this term's leader.</summary>
+    /// <summary>Follower: the durable index last acknowledged to this term's leader.</summary>
     internal ulong Acknowledged;
 
-    /// <summary>Follower: the newest read round seen of this term's leader.</summary>
+    /// <summary>Follower: the highest read round received from this term's leader.</summary>
     internal ulong RoundSeen;
 
-    /// <summary>Leader: the newest read round started in this term, and the turn in which it was.</summary>
+    /// <summary>Leader: the latest read round started in this term, and the turn that started it.</summary>
     internal ulong Round;
     internal ulong RoundTurn;
 
-    /// <summary>Follower: the newest read request sent, and the turn in which it was. Random start: an earlier life's
-    /// replies must not fit.</summary>
+    /// <summary>
+    /// Follower: the sequence number of the latest read request, and the turn that sent it. Starts at random, so that
+    /// replies to requests from before a restart do not match.
+    /// </summary>
     internal ulong Request;
     internal ulong RequestTurn;
 
-    /// <summary>When the medium last completed something, or had nothing to write.</summary>
+    /// <summary>When the disk last completed a write or had none pending.</summary>
     internal long MediumMovedNs;
 
-    /// <summary>The medium can take more entries, as the loop says.</summary>
+    /// <summary>Whether the disk has space for more entries, as reported by the loop.</summary>
     internal bool HasRoom = true;
 
-    /// <summary>No room: since when, or since when we lead without it.</summary>
+    /// <summary>When the disk became full or this replica was elected, whichever is later.</summary>
     internal long FullSinceNs;
 
-    /// <summary>How long we lead without room; doubles each time that it ended a leadership.</summary>
+    /// <summary>How long a leader with a full disk stays. Doubles with each such step-down.</summary>
     internal long FullPatienceNs;
 
-    /// <summary>The change of leaders that is under way, if one is.</summary>
+    /// <summary>The leadership transfer in progress, if any.</summary>
     internal readonly TransferState Transfer = new();
 
-    /// <summary>How fast our medium is.</summary>
+    /// <summary>This replica's write and fsync latency.</summary>
     internal readonly FlushMeter Flush = new();
 
-    /// <summary>Leader: since when our medium is far slower than the peers', 0 when it is not; how many writes were
-    /// measured by then; how long we bear it.</summary>
+    /// <summary>
+    /// Leader: when its disk became much slower than its peers' (0 if it is not), the number of latency samples at that
+    /// time, and how long it waits before transferring leadership.
+    /// </summary>
     internal long SlowSinceNs;
     internal long SlowSinceCount;
     internal long SlowPatienceNs;
 
-    /// <summary>Leader: C rose, and followers were not told yet. The next tick tells those who wait for it, and all at
-    /// <see cref="NoticeDeadlineNs"/>, if no entries did before.</summary>
+    /// <summary>
+    /// Leader: followers may not know the new commit index. The next tick notifies those with waiting callers; the
+    /// others learn it from the next append, or at <see cref="NoticeDeadlineNs"/>.
+    /// </summary>
     internal bool IsNoticeOwed;
     internal long NoticeDeadlineNs;
 
-    /// <summary>The group rests: as leader we send no heartbeats, as follower we trust the life of the leader's node.
-    /// Moved by <see cref="Quiescence"/>.</summary>
+    /// <summary>
+    /// The leader sends no heartbeats and followers run no election timer; see <see cref="Quiescence"/>.
+    /// </summary>
     internal bool IsQuiescent;
 
-    /// <summary>We led and asked to be trusted, and have followed nobody since: some follower may trust us
-    /// still.</summary>
+    /// <summary>
+    /// As leader this replica offered quiescence or slow heartbeats, and it has followed no leader since. Some follower
+    /// may therefore still rely on its node's heartbeats.
+    /// </summary>
     internal bool MayBeTrusted;
 
     /// <summary>The shard leads so many active groups that it offers <see cref="SlowHeartbeats"/>.</summary>
     internal bool IsCrowded;
 
-    /// <summary>Follower: has accepted them, and stretched its election timeout.</summary>
+    /// <summary>Follower: has accepted slow heartbeats and stretched its election timeout.</summary>
     internal bool TrustsLeaderNode;
 
     /// <summary>Replaces <see cref="RaftOptions.NoticeDelayNs"/> if it is longer. 0 unless the shard is busy.</summary>
     internal long BusyNoticeDelayNs;
 
-    /// <summary>Leader: the last heartbeat was a question whether the group may rest.</summary>
+    /// <summary>Leader: the last heartbeat interval sent a quiesce request in place of a heartbeat.</summary>
     internal bool WasAsked;
 
-    /// <summary>Leader: since when nothing happened in the group.</summary>
+    /// <summary>Leader: when the group was last active.</summary>
     internal long QuietSinceNs;
 
-    /// <summary>Leader: some follower waits for the notice; see <see cref="Progress.Awaited"/>.</summary>
+    /// <summary>Leader: a follower waits for the commit notice; see <see cref="Progress.Awaited"/>.</summary>
     internal bool IsNoticeAwaited;
 
     internal RaftState(RaftOptions options, in RaftRecovery recovered)
@@ -190,7 +216,7 @@ internal sealed class RaftState
 
         Request = Chance.Next() >> 1;
 
-        // Another number of the same life; drawing one more would move every timeout.
+        // Derived from Request: another draw from the main generator would change every seeded timeout.
         Repair = new RepairState(recovered.Doubt, new Prng(Request).Next() >> 1);
         Configuration = Configuration.None;
         Quorum = new QuorumSystem(Configuration);
@@ -228,71 +254,76 @@ internal sealed class RaftState
         Invariant.Holds(Log.LastTerm <= Term);
     }
 
-    /// <summary>The configuration in effect: the newest in the log. Moved by <see cref="ConfigurationRule"/>.</summary>
+    /// <summary>The latest configuration in the log, committed or not; see <see cref="ConfigurationRule"/>.</summary>
     internal Configuration Configuration { get; private set; }
 
-    /// <summary>Counts by <see cref="Configuration"/>.</summary>
+    /// <summary>The quorums of <see cref="Configuration"/>.</summary>
     internal QuorumSystem Quorum { get; private set; }
 
-    /// <summary>Our place among the members; -1 when we are none.</summary>
+    /// <summary>This replica's member index; -1 if it is not a member.</summary>
     internal int Self { get; private set; }
 
-    /// <summary>By place; ours is not used. Means something while we lead.</summary>
+    /// <summary>One per member; this replica's is unused. Replication fields are valid only on the leader.</summary>
     internal Progress[] Peers { get; private set; }
 
     internal ulong ConfigEpoch => Configuration.Epoch;
 
-    /// <summary>The life under which our word counts.</summary>
+    /// <summary>The incarnation under which this replica votes and acknowledges.</summary>
     internal ulong Incarnation => ForcedRecovery.IncarnationOf(this);
 
-    /// <summary>We vote, and nobody else does: nobody else could lead.</summary>
+    /// <summary>Whether this replica is the only voter, so that no other can lead.</summary>
     internal bool IsAlone => Quorum.VoterCount == 1 && Quorum.IsVoter(Self);
 
-    /// <summary>Incarnations of the founders heard so far, by place in the plan, 0 for none yet; null unless this
-    /// replica has yet to bootstrap the group.</summary>
+    /// <summary>
+    /// The incarnation of each planned initial member, 0 if unknown. Null unless this replica has yet to bootstrap the
+    /// group.
+    /// </summary>
     internal ulong[]? Founders;
 
-    /// <summary>Digest of the lives that each of them has heard of, by place, 0 while it lacks some.</summary>
+    /// <summary>Each initial member's digest of the incarnations that it knows; 0 until it knows all.</summary>
     internal uint[]? FounderTables;
 
-    /// <summary>Bytes of entries that may be under way to one follower now, below the options' bound.</summary>
+    /// <summary>The current limit on entry bytes in flight per follower, in addition to the configured one.</summary>
     internal int InflightCreditBytes = int.MaxValue;
 
-    /// <summary>Somebody has founded the group: only the rows of such count.</summary>
+    /// <summary>Another member has completed bootstrap, so only incarnations from such members count.</summary>
     internal bool IsFounded;
 
-    /// <summary>The group has begun without us, or gone on since: we wait to hear of it from its leader.</summary>
+    /// <summary>The group formed without this replica or has changed since. The replica waits for a leader.</summary>
     internal bool IsFoundedElsewhere;
+
+    /// <summary>When bootstrap requests are next sent.</summary>
     internal long FoundingDeadlineNs;
 
-    /// <summary>Nanoseconds between the last two times.</summary>
+    /// <summary>The current retry interval for bootstrap requests.</summary>
     internal long FoundingPauseNs;
 
     /// <summary>The term at which the group's history is to begin: the highest that an initial member has proposed, or
     /// the group's own once it has bootstrapped elsewhere. Zero before the first bootstrap message.</summary>
     internal ulong FoundingTerm;
 
-    /// <summary>Of the first configuration that we were told; 0 while nobody asked.</summary>
+    /// <summary>The digest of the planned first configuration; 0 until first needed.</summary>
     internal ulong PlanDigest;
 
     /// <summary>The highest feature level to which this replica raises the group as its leader.</summary>
     internal int WantedLevel = FeatureLevels.Newest;
 
-    /// <summary>A configuration without us, as a member told; means something while it is newer than ours.</summary>
+    /// <summary>The epoch of a configuration that excludes this replica, as reported by a member, or 0.</summary>
     internal ulong RemovedAt;
 
     internal ulong LastIndex => Log.LastIndex;
 
     internal ulong CommitIndex => Frontiers.Committed;
 
-    /// <summary>An entry of our own term is committed: only then is the commit index known to be the newest (Raft
-    /// paper, 8).</summary>
+    /// <summary>
+    /// Whether an entry of this term is committed. Only then is the commit index current (Raft paper, 8).
+    /// </summary>
     internal bool IsAnchored => CommitProof.IsValid && Log.TermAt(CommitIndex) == Term;
 
-    /// <summary>Our own bit in a bitmap of members; none when we are no member.</summary>
+    /// <summary>This replica's bit in a member mask; 0 if it is not a member.</summary>
     internal ulong SelfBit => Self < 0 ? 0 : 1UL << Self;
 
-    /// <summary>Nothing is under way: memory that was needed for that is given back.</summary>
+    /// <summary>Frees the buffers of empty queues.</summary>
     internal void Rest()
     {
         foreach (Progress peer in Peers)
@@ -307,7 +338,7 @@ internal sealed class RaftState
         Asked.Rest();
     }
 
-    /// <summary>Another configuration is in effect: tables go by its places.</summary>
+    /// <summary>Switches to a new configuration. <paramref name="peers"/> must use its member indexes.</summary>
     internal void Adopt(Configuration configuration, QuorumSystem quorum, Progress[] peers)
     {
         Invariant.Holds(peers.Length == quorum.Count);
@@ -318,11 +349,11 @@ internal sealed class RaftState
         PriorityDelayNs = ElectionPriority.DelayNs(this);
     }
 
-    /// <summary>A header from us to the member at a place, in our term.</summary>
+    /// <summary>A header in the current term, addressed by member index.</summary>
     internal MessageHeader HeaderTo(MessageType type, int place, ulong sequence = 0, ulong correlation = 0) =>
         HeaderTo(type, Quorum.VoterAt(place), sequence, correlation);
 
-    /// <summary>A header from us to a replica, member or not, in our term.</summary>
+    /// <summary>A header in the current term, addressed by replica ID. The replica need not be a member.</summary>
     internal MessageHeader HeaderTo(MessageType type, uint replica, ulong sequence = 0, ulong correlation = 0) =>
         new(type, Options.Group, Options.Replica, replica, Term, sequence, correlation);
 }

@@ -2,35 +2,33 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>A linearizable read that waits.</summary>
-/// <param name="ReadId">The asker's number for it.</param>
-/// <param name="From">The replica that asked; 0 for our own host.</param>
-/// <param name="Sequence">Request number: as leader the asker's, as follower ours.</param>
-/// <param name="Index">C when it arrived; 0 when the leader had no anchor yet.</param>
-/// <param name="Round">The first round that may confirm it.</param>
-/// <param name="DeadlineNs">Refused when not answered by then.</param>
+/// <summary>A linearizable read that has not completed.</summary>
+/// <param name="ReadId">The requester's ID for the read.</param>
+/// <param name="From">The requesting replica; 0 for a local caller.</param>
+/// <param name="Sequence">The sequence number of the follower's request.</param>
+/// <param name="Index">The commit index on arrival; 0 if the leader had not yet committed in its term.</param>
+/// <param name="Round">The first heartbeat round that may confirm the read.</param>
+/// <param name="DeadlineNs">When the read times out.</param>
 internal readonly record struct PendingRead(
     ulong ReadId, uint From, ulong Sequence, ulong Index, ulong Round, long DeadlineNs);
 
-/// <summary>Waiting reads in the order of their arrival; grows to its bound and stays there.</summary>
+/// <summary>A bounded FIFO queue of reads, whose buffer grows on demand.</summary>
 internal sealed class ReadQueue(int readsMax)
 {
-    /// <summary>Holds nothing, ever.</summary>
+    /// <summary>A queue with no capacity.</summary>
     internal static ReadQueue None { get; } = new(0);
 
     private PendingRead[] _ring = [];
     private int _head;
 
-    /// <summary>How many wait.</summary>
     internal int Count { get; private set; }
 
-    /// <summary>The one that has waited longest. There is one.</summary>
+    /// <summary>The queue must not be empty.</summary>
     internal ref readonly PendingRead Oldest => ref _ring[_head];
 
-    /// <summary>The one that came last. There is one.</summary>
+    /// <summary>The queue must not be empty.</summary>
     internal ref readonly PendingRead Newest => ref _ring[(_head + Count - 1) % _ring.Length];
 
-    /// <summary>False when as many wait as may.</summary>
     internal bool TryAdd(in PendingRead read)
     {
         if (Count == readsMax)
@@ -48,7 +46,6 @@ internal sealed class ReadQueue(int readsMax)
         return true;
     }
 
-    /// <summary>Takes the one that has waited longest.</summary>
     internal PendingRead Take()
     {
         Invariant.Holds(Count > 0);
@@ -58,7 +55,7 @@ internal sealed class ReadQueue(int readsMax)
         return read;
     }
 
-    /// <summary>Gives its memory back when nothing waits.</summary>
+    /// <summary>Frees the buffer if the queue is empty.</summary>
     internal void Rest()
     {
         if (Count == 0)

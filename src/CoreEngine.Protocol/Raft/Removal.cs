@@ -3,14 +3,18 @@ using CoreEngine.Protocol.Membership;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>How a replica learns that it was removed: nobody sends it entries any more, so it asks for votes, and a
-/// member tells it (Raft S29).</summary>
+/// <summary>
+/// Notifies a replica of its removal (Raft S29). It no longer receives appends, so it requests pre-votes, and a member
+/// replies with a notice.
+/// </summary>
 internal static class Removal
 {
     private const int NoticeBytes = 8;
 
-    /// <summary>Tells an asker whose log is behind ours that it is no member, when a committed configuration says so.
-    /// One whose log is not behind may know more than we do (Raft S11).</summary>
+    /// <summary>
+    /// Sends the notice if a committed configuration excludes the candidate. Call it only if the candidate's log is
+    /// behind ours; otherwise it may know a newer configuration (Raft S11).
+    /// </summary>
     internal static void TellIfRemoved(RaftState state, uint replica, ulong incarnation, Outputs outputs)
     {
         Configuration configuration = state.Configuration;
@@ -27,15 +31,16 @@ internal static class Removal
         message.BodyLength = NoticeBytes;
     }
 
-    /// <summary>The committed configuration by which we are no member any more, from our own log or by a member's word;
-    /// 0: there is none.</summary>
+    /// <summary>The epoch of the committed configuration that removed this replica, or 0.</summary>
     internal static ulong EpochOf(RaftState state) =>
         state.RemovedAt > state.ConfigEpoch ? state.RemovedAt
         : state.Self < 0 && state.ConfigEpoch <= ulong.Max(state.CommitIndex, state.RemovedAt) ? state.ConfigEpoch
         : 0;
 
-    /// <summary>We are told that a configuration newer than ours is without us, or that ours is committed, which is: no
-    /// more campaigns, until a newer one still names us again.</summary>
+    /// <summary>
+    /// Handles a notice that a committed configuration excludes this replica. It stops campaigning until a newer
+    /// configuration includes it.
+    /// </summary>
     internal static ReceiveResult OnNotice(RaftState state, in Message message)
     {
         if (message.Body.Length != NoticeBytes)

@@ -6,12 +6,12 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// Gets lost entries back from any peer by index and term, and ends doubt (Protocol-Aware Recovery, FAST'18, section
-/// 3.4). The leader is not needed for it: two damaged replicas may make each other whole, and then elect one.
+/// Fetches corrupt entries from any peer by index and term, and recovers from state loss (Protocol-Aware Recovery,
+/// FAST'18, section 3.4). Entries need no leader: two corrupt replicas can repair each other, then hold an election.
 /// </summary>
 internal static class RepairAsking
 {
-    /// <summary>Time moves: asks, and asks somebody else when no answer came.</summary>
+    /// <summary>Sends the repair requests that are due. Each retry for entries goes to the next peer.</summary>
     internal static void Tick(RaftState state, Outputs outputs)
     {
         if (!Claims.IsDamaged(state) || state.NowNs < state.Repair.DeadlineNs)
@@ -39,7 +39,6 @@ internal static class RepairAsking
         }
     }
 
-    /// <summary>A peer answered.</summary>
     internal static ReceiveResult OnReply(RaftState state, int place, in Message message, Outputs outputs)
     {
         if (!RepairReplyBody.TryRead(message.Body, out RepairReplyBody body, out ReadOnlySpan<byte> records))
@@ -66,7 +65,7 @@ internal static class RepairAsking
         RepairVerdict verdict = body.Verdict;
         if (verdict == RepairVerdict.Have && !TryTake(state, records, body.Count, outputs))
         {
-            // It holds other bytes under the same name: whoever is wrong, these are not taken.
+            // The peer's records do not match the lost entries. Whichever side is wrong, reject them.
             verdict = RepairVerdict.Damaged;
             result = ReceiveResult.Malformed;
         }
@@ -81,7 +80,7 @@ internal static class RepairAsking
         return result;
     }
 
-    /// <summary>Something is durable: copies that were written can be read from now on.</summary>
+    /// <summary>Fills the hole once its copies are fsynced.</summary>
     internal static void OnPersisted(RaftState state)
     {
         RepairState repair = state.Repair;
@@ -99,7 +98,7 @@ internal static class RepairAsking
         repair.ForgetAnswers();
     }
 
-    /// <summary>Another configuration is in effect: what was noted by place may belong to another member.</summary>
+    /// <summary>Discards state kept by member index, after a configuration change.</summary>
     internal static void ForgetPlaces(RaftState state)
     {
         RepairState repair = state.Repair;
@@ -109,11 +108,11 @@ internal static class RepairAsking
         repair.Served = (-1, 0, 0, 0, 0);
     }
 
-    /// <summary>Ends the doubt about the log when the leader's was copied as far as it went when we asked.</summary>
+    /// <summary>Ends possible log loss once the log durably matches the leader's, up to its reported end.</summary>
     /// <remarks>
-    /// What we acknowledged to earlier leaders and is committed stands in this leader's log (leader completeness:
-    /// it was elected without us, or when our log was whole); what we acknowledged to this leader stands there too. So
-    /// nothing that we forgot is missing here any more, and nothing that we say from now on contradicts it.
+    /// The leader has every committed entry that we acknowledged to earlier leaders (leader completeness: it was
+    /// elected without our vote, or while our log was intact), and every entry that we acknowledged to it. So nothing
+    /// that we lost is still missing.
     /// </remarks>
     internal static void SettleIfWhole(RaftState state, Outputs outputs)
     {
@@ -137,11 +136,11 @@ internal static class RepairAsking
         return header with { Term = ulong.Max(1, header.Term) };
     }
 
-    /// <summary>Copies and the marker before them go to the log in one piece.</summary>
+    /// <summary>The size limit for copies, which must fit into one write together with their marker.</summary>
     internal static int CopyBytesMax(RaftState state) =>
         int.Max(1, int.Min(state.Options.AppendBytesMax, Limits.AppendBytesMax - RecordHeader.Bytes));
 
-    /// <summary>Everybody was asked for the hole, and nobody has it.</summary>
+    /// <summary>Whether every peer has replied that it cannot supply the hole.</summary>
     internal static bool IsExhausted(RaftState state)
     {
         for (int place = 0; place < state.Quorum.Count; place++)
@@ -155,8 +154,7 @@ internal static class RepairAsking
         return true;
     }
 
-    /// <summary>Everybody was asked for the hole: somebody has refused, and who has not does not answer.
-    /// </summary>
+    /// <summary>Whether some peer cannot supply the hole and all the others either cannot or do not reply.</summary>
     internal static bool IsGivenUp(RaftState state)
     {
         bool isRefused = false;
@@ -233,8 +231,8 @@ internal static class RepairAsking
     }
 
     /// <summary>
-    /// A candidate's term is durable at the candidate before it asks for a vote. So once every other voter has told its
-    /// term, the greatest of them bounds the term of the vote that was forgotten; in that term no other vote is given.
+    /// Ends possible vote loss. A candidate fsyncs its term before requesting votes, so the highest term of all other
+    /// members bounds the term of the lost vote. This replica grants no new vote in that term.
     /// </summary>
     private static void EndVoteDoubt(RaftState state, Outputs outputs)
     {
@@ -258,7 +256,7 @@ internal static class RepairAsking
     }
 
     /// <summary>Checks every record by group, index, term and checksum, and writes copies of them.</summary>
-    /// <returns>False when they are not the entries that were lost.</returns>
+    /// <returns>False if the records are not the lost entries.</returns>
     private static bool TryTake(RaftState state, ReadOnlySpan<byte> records, int count, Outputs outputs)
     {
         Hole hole = state.Log.Holes.Wanted(state.Frontiers.Applied);

@@ -16,7 +16,7 @@ internal static class RepairReport
         RepairState repair = state.Repair;
         Hole hole = state.Log.Holes.Count > 0 ? state.Log.Holes.Wanted(state.Frontiers.Applied) : default;
 
-        // What was said of another hole tells nothing of this one.
+        // Replies about another hole do not apply to this one.
         bool isAsked = hole.First != 0 && hole.First == repair.Wanted;
         return new RepairStatus(
             hole.First,

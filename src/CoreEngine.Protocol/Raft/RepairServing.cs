@@ -3,10 +3,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>Gives entries to a replica that has lost them: any peer may, since index and term name an entry.</summary>
+/// <summary>Sends entries to a replica that lost them. Any peer can, since index and term identify an entry.</summary>
 internal static class RepairServing
 {
-    /// <summary>A peer asks for entries, or for what we know of the group.</summary>
+    /// <summary>Handles a request for entries or, if its first index is 0, for this replica's term and role.</summary>
     internal static ReceiveResult OnRequest(RaftState state, int place, in Message message, Outputs outputs)
     {
         if (!RepairRequestBody.TryRead(message.Body, out RepairRequestBody body))
@@ -50,7 +50,7 @@ internal static class RepairServing
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>The loop has read entries for the request that waits.</summary>
+    /// <summary>Replies to the pending request after the loop has read its entries from disk.</summary>
     internal static void OnLoaded(RaftState state, ulong first, ulong last, Outputs outputs)
     {
         (int place, ulong wanted, ulong wantedLast, ulong term, ulong round) = state.Repair.Served;
@@ -60,7 +60,7 @@ internal static class RepairServing
             return;
         }
 
-        // Truncated, or found damaged, while it was being read.
+        // The entries may have been truncated or found corrupt during the read.
         RepairVerdict verdict = Judge(state, wanted, wantedLast, term);
         if (verdict == RepairVerdict.Have && first == wanted && last >= first)
         {
@@ -100,7 +100,7 @@ internal static class RepairServing
     private static void Give(
         RaftState state, int place, ulong round, ulong first, int count, EntrySource source, Outputs outputs)
     {
-        // Entries are gathered at the end of this turn: the message cannot wait for a write. It vouches for nothing.
+        // Entries are copied out in this turn, so the message cannot wait for fsync. It promises nothing.
         ref OutboundMessage message = ref outputs.Send();
         Fill(state, ref message, place, round, first, RepairVerdict.Have, count);
         message.Source = source;

@@ -4,10 +4,12 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>What a leader does with entries (Raft paper, 5.3): appends, sends, hears what became of them.</summary>
+/// <summary>The leader's side of log replication (Raft paper, 5.3).</summary>
 internal static class Replication
 {
-    /// <summary>Takes in as many proposals as its bounds allow, and sends them beside the own write.</summary>
+    /// <summary>
+    /// Appends as many proposals as the limits allow, and sends them in parallel with the local fsync.
+    /// </summary>
     internal static ProposeResult Propose(RaftState state, ProposalReader proposals, Outputs outputs)
     {
         if (state.Role != Role.Leader)
@@ -39,7 +41,7 @@ internal static class Replication
         return new ProposeResult(accepted, first, state.Term, refusal);
     }
 
-    /// <summary>Appends as many as the bounds of what is not committed allow.</summary>
+    /// <summary>Appends proposals up to the limits on uncommitted entries and bytes.</summary>
     private static int AppendAll(RaftState state, ref ProposalReader proposals, out Refusal refusal)
     {
         ulong entries = state.LastIndex - state.CommitIndex;
@@ -64,7 +66,7 @@ internal static class Replication
             bytes += size;
             entries++;
 
-            // Those behind it that are alike, at the same moment.
+            // Fast path: append the following commands of the same kind in bulk.
             int count = state.Log.AppendCommands(
                 ref proposals, ref state.Clock, (int)(entriesMax - entries), bytesMax - bytes, out int more);
             accepted += 1 + count;
@@ -75,7 +77,6 @@ internal static class Replication
         return accepted;
     }
 
-    /// <summary>Sends every follower what it may be sent now.</summary>
     internal static void PumpAll(RaftState state, Outputs outputs)
     {
         for (int i = 0; i < state.Peers.Length; i++)
@@ -87,7 +88,7 @@ internal static class Replication
         }
     }
 
-    /// <summary>Sends one follower what it may be sent now: one probe, or entries while the window is open.</summary>
+    /// <summary>Sends a follower one probe, or entries until its window is full.</summary>
     internal static void Pump(RaftState state, int place, Outputs outputs)
     {
         Progress peer = state.Peers[place];
@@ -118,8 +119,7 @@ internal static class Replication
         }
     }
 
-    /// <summary>The heartbeat: to all, with the newest round and certificate, and the moment to notice what was
-    /// lost.</summary>
+    /// <summary>Sends heartbeats with the latest read round and commit certificate, and detects lost appends.</summary>
     internal static void Heartbeat(RaftState state, Outputs outputs)
     {
         for (int i = 0; i < state.Peers.Length; i++)
@@ -130,7 +130,7 @@ internal static class Replication
                 continue;
             }
 
-            // A message that a full link dropped leaves no trace but silence: start again where the follower stands.
+            // A full link drops messages silently. If the follower makes no progress, probe from its last position.
             bool isStuck = peer.State == ProgressState.Replicate
                 && peer.Received + 1 < peer.Next
                 && state.NowNs - peer.ReceivedMovedNs >= state.Options.ElectionMinNs;
@@ -143,12 +143,13 @@ internal static class Replication
         }
     }
 
-    /// <summary>Tells followers of a risen C, where no entries have done it since: at once those whose hosts wait for
-    /// it,
-    /// the others when nothing came for a while.</summary>
-    /// <remarks>Under load the next entries carry the certificate anyway; a message of its own per commit, with its
-    /// answer,
-    /// doubled the traffic and stood in the way of the next proposal.</remarks>
+    /// <summary>
+    /// Sends the commit index to followers that lack it: at once if a caller there waits, otherwise after a delay.
+    /// </summary>
+    /// <remarks>
+    /// Under load the next append carries the certificate anyway. A separate message and reply per commit would double
+    /// the traffic and delay the next proposal.
+    /// </remarks>
     internal static void SendNotices(RaftState state, Outputs outputs)
     {
         bool isDue = state.NowNs >= state.NoticeDeadlineNs;
@@ -165,7 +166,6 @@ internal static class Replication
         state.IsNoticeAwaited = false;
     }
 
-    /// <summary>A follower's answer to AppendEntries.</summary>
     internal static ReceiveResult OnAppendReply(RaftState state, int place, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
@@ -180,7 +180,7 @@ internal static class Replication
             return ReceiveResult.Accepted;
         }
 
-        // OldTerm in our own term: it answers what we sent when we led an earlier one.
+        // An OldTerm verdict in the current term replies to an append from our earlier leadership.
         if (header.Term < state.Term || state.Role != Role.Leader || body.Verdict == AppendVerdict.OldTerm)
         {
             return ReceiveResult.Stale;
@@ -222,7 +222,7 @@ internal static class Replication
 
         if (!state.IsQuiescent)
         {
-            // At rest this is a late word of a node that is not heard: if it lives, its beats wake the group.
+            // While quiescent, this is a late reply from a silent node. If it is alive, its heartbeats wake us.
             Pump(state, place, outputs);
         }
 
@@ -231,7 +231,7 @@ internal static class Replication
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>How far a follower has come with a snapshot. The loop sends on; here it is a sign of life.</summary>
+    /// <summary>Counts a snapshot reply as contact with the follower. The loop sends the next chunk.</summary>
     internal static ReceiveResult OnInstallReply(RaftState state, int place, in Message message, Outputs outputs)
     {
         if (!InstallReplyBody.TryRead(message.Body, out InstallReplyBody body))
@@ -262,8 +262,9 @@ internal static class Replication
         return ReceiveResult.Accepted;
     }
 
-    /// <summary>The message fitted: a probe has found where the logs agree; a follower that holds what our log begins
-    /// with needs no snapshot any more.</summary>
+    /// <summary>
+    /// After an accepted append, ends probing, or ends the snapshot if the follower has the log's base.
+    /// </summary>
     private static void Advance(RaftState state, Progress peer, ulong received)
     {
         ulong held = ulong.Max(peer.Match, received);
@@ -277,7 +278,7 @@ internal static class Replication
         }
     }
 
-    /// <summary>Moves C when a quorum allows it, and lets waiting reads know.</summary>
+    /// <summary>Advances the commit index if a quorum allows it, and completes the reads that waited for it.</summary>
     internal static void AdvanceCommit(RaftState state, Outputs outputs)
     {
         if (CommitRule.TryAdvance(state, outputs))
@@ -288,7 +289,7 @@ internal static class Replication
         }
     }
 
-    /// <summary>An entry that a follower handed on: its host waits for that follower's C.</summary>
+    /// <summary>Records a forwarded proposal, whose caller waits until that follower learns of the commit.</summary>
     private static void NoteAwaited(RaftState state, in EntryOrigin origin)
     {
         int place = origin.Replica == 0 ? -1 : state.Quorum.PlaceOf(origin.Replica);
@@ -308,7 +309,7 @@ internal static class Replication
         }
     }
 
-    /// <summary>The loop read entries for a follower into its window.</summary>
+    /// <summary>Sends the entries that the loop has read from disk for a follower.</summary>
     internal static void OnLoaded(RaftState state, int place, ulong first, ulong last, Outputs outputs)
     {
         Progress peer = state.Peers[place];
@@ -344,7 +345,7 @@ internal static class Replication
         Pump(state, place, outputs);
     }
 
-    /// <summary>What was in flight on a link may be lost.</summary>
+    /// <summary>Probes again after a link change, because appends in flight may be lost.</summary>
     internal static void OnLinkChanged(RaftState state, int place, bool connected, Outputs outputs)
     {
         Progress peer = state.Peers[place];
@@ -353,12 +354,12 @@ internal static class Replication
             return;
         }
 
-        // Another build may answer when it comes back.
+        // The peer may reconnect with a different build.
         peer.Level = connected ? peer.Level : 0;
         SlowHeartbeats.End(state, peer, state.NowNs);
 
-        // Of a member that has not answered in this term nothing is known: it is asked at the log's beginning before it
-        // is taken for one that needs a snapshot (the cliff theorem).
+        // A member that has not replied in this term has Match 0. Probe at the log's base before concluding that it
+        // needs a snapshot (the cliff theorem).
         peer.BecomeProbe(ulong.Max(peer.Match, state.Log.BaseIndex) + 1, state.NowNs);
         if (connected)
         {
@@ -368,7 +369,7 @@ internal static class Replication
 
     private static void Repair(RaftState state, Progress peer, in AppendReplyBody body)
     {
-        // Late answers: below Match we know better, and a probe waits for the answer to itself.
+        // Ignore stale rejections: those outside (Match, Next), and those for an earlier probe.
         bool isLate = body.RejectedPrev <= peer.Match
             || body.RejectedPrev >= peer.Next
             || (peer.State == ProgressState.Probe && body.RejectedPrev != peer.Next - 1);
@@ -377,8 +378,7 @@ internal static class Replication
             return;
         }
 
-        // Our last entry at or before the hint whose term is not above the follower's: everything between surely
-        // differs.
+        // Skip to our last entry at or before the hint whose term is not above the follower's. Later ones conflict.
         ulong agreed = state.Log.LastAtMost(ulong.Min(body.HintIndex, body.RejectedPrev - 1), body.HintTerm);
         peer.BecomeProbe(ulong.Max(peer.Match, agreed) + 1, state.NowNs);
     }
@@ -415,14 +415,15 @@ internal static class Replication
         return true;
     }
 
-    /// <summary>Without entries: overtakes those on their way, so it must fit whatever the follower holds of
-    /// them.</summary>
+    /// <summary>
+    /// Sends an append without entries. It can overtake appends in flight, so it must not depend on them.
+    /// </summary>
     private static void SendEmpty(RaftState state, int place, Outputs outputs)
     {
         Progress peer = state.Peers[place];
         ulong next = peer.State == ProgressState.Probe ? peer.Next : peer.Match + 1;
 
-        // Of what lies before the log's beginning nothing is known but that everybody has its very start.
+        // Terms before the log's base are unknown, but index 0 matches every log.
         next = next - 1 < state.Log.BaseIndex ? 1 : next;
         SendAppend(state, place, next, 0, EntrySource.None, outputs);
     }

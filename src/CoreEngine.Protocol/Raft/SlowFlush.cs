@@ -4,20 +4,19 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>
-/// A leader whose medium works, but far slower than its peers', hands leadership over: a gray failure that no timeout
-/// sees (Raft S20; Huang and others, Gray Failure, 2017).
+/// Transfers leadership away from a leader whose fsync is much slower than its peers', a gray failure that no timeout
+/// detects (Raft S20; Huang and others, Gray Failure, 2017).
 /// </summary>
 /// <remarks>
-/// Followers say in their acknowledgements how long their writes take. The leader compares itself with the slower half
-/// of them, so that it stays when its place would not be better filled: with two slow replicas of three every commit
-/// waits for a slow one, whoever leads. Patience doubles with every attempt and is new when the medium has recovered:
-/// no ping-pong.
+/// Followers report their latency in acknowledgements. The leader compares itself with the slower half, because with
+/// two slow replicas of three every commit waits for a slow one, whichever leads. To avoid flapping, the timeout
+/// doubles with each attempt until the disk recovers.
 /// </remarks>
 internal static class SlowFlush
 {
     private const int PatienceFactorMax = 64;
 
-    /// <summary>Looks, and begins to hand over when the medium was too slow for too long.</summary>
+    /// <summary>Starts a transfer if the disk has been too slow for too long.</summary>
     internal static void TryYield(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
@@ -41,7 +40,7 @@ internal static class SlowFlush
         }
         else if (own < bound / 2 || peers == 0)
         {
-            // Twice as fast before it counts as well: a medium on the verge does not begin anew each time.
+            // Hysteresis: reset only at half the threshold, so that a borderline disk does not restart the timer.
             state.SlowSinceNs = 0;
             state.SlowPatienceNs = state.Options.StallNs;
         }
@@ -74,8 +73,9 @@ internal static class SlowFlush
         }
     }
 
-    /// <summary>The fastest of the slower half of the peers; 0 unless most of them are heard and have said
-    /// it.</summary>
+    /// <summary>
+    /// The lowest latency in the slower half of the peers; 0 unless most are in contact and report one.
+    /// </summary>
     private static ulong SlowerHalfMicros(RaftState state)
     {
         Span<uint> known = stackalloc uint[Limits.ReplicasMax];

@@ -45,7 +45,7 @@ internal static class SlowHeartbeats
         }
     }
 
-    /// <summary>Leader: the follower gets every heartbeat again, and its silence counts from the given time.</summary>
+    /// <summary>Leader: resumes normal heartbeats to the follower and counts its silence from the given time.</summary>
     internal static void End(RaftState state, Progress peer, long heardNs)
     {
         if (IsCovered(state, peer))

@@ -7,11 +7,10 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>What snapshots do to a replica's log (Raft paper, 7): the beginning is given up, or the whole is
-/// replaced.</summary>
+/// <summary>Trims or replaces the log after a snapshot (Raft paper, 7).</summary>
 internal static class SnapshotRule
 {
-    /// <summary>Gives up the beginning of the log.</summary>
+    /// <summary>Deletes the log prefix that the certificate covers.</summary>
     internal static void Trim(RaftState state, in TrimCertificate proof, Outputs outputs)
     {
         Invariant.Holds(proof.Commit.Contract == state.Options.Contract);
@@ -23,9 +22,8 @@ internal static class SnapshotRule
         Write(state, PersistKind.Trim, proof.Index, term, outputs);
     }
 
-    /// <summary>The log holds the snapshot's last entry: what comes before it is the same, so it is committed (Raft
-    /// S40).</summary>
-    /// <returns>False when the log ends before it or has another entry there.</returns>
+    /// <summary>Commits up to a snapshot whose last entry is in the log, so the prefix matches (Raft S40).</summary>
+    /// <returns>False if the log is shorter or has a different entry at that index.</returns>
     internal static bool TryFastForward(RaftState state, in TrimCertificate proof, Outputs outputs)
     {
         ulong index = proof.SnapshotIndex;
@@ -47,8 +45,10 @@ internal static class SnapshotRule
         return true;
     }
 
-    /// <summary>The machine stands at the snapshot. A log that ends before it, or contradicts it, is replaced
-    /// (Raft S38).</summary>
+    /// <summary>
+    /// Updates the log after the state machine was restored from a snapshot. A shorter or conflicting log is replaced
+    /// (Raft S38).
+    /// </summary>
     internal static bool Install(
         RaftState state, in TrimCertificate proof, ReadOnlyMemory<byte> section, Outputs outputs)
     {
@@ -70,7 +70,7 @@ internal static class SnapshotRule
             ulong covered = ulong.Min(index, state.Frontiers.Durable);
             if (state.Log.Holes.Touches(1, covered))
             {
-                // What cannot be read stands in the snapshot: nobody needs to be asked for it any more.
+                // The snapshot covers corrupt entries, so trim them instead of repairing them.
                 Trim(state, proof with { Index = covered }, outputs);
             }
 
@@ -94,7 +94,7 @@ internal static class SnapshotRule
         Write(state, PersistKind.Trim, index, proof.SnapshotTerm, outputs);
         if (state.Role == Role.Follower && state.Leader != 0)
         {
-            // What is committed is in every leader's log.
+            // Committed entries match every leader's log.
             state.Matched = ulong.Max(state.Matched, index);
             Following.AcknowledgeDurable(state, outputs);
         }
@@ -102,7 +102,7 @@ internal static class SnapshotRule
         return true;
     }
 
-    /// <summary>What every member, as far as a leader heard, holds durably; 0 for who does not lead.</summary>
+    /// <summary>The highest index that is durable on every member; 0 unless this replica leads.</summary>
     internal static ulong SlowestNeed(RaftState state)
     {
         if (state.Role != Role.Leader)
@@ -119,13 +119,13 @@ internal static class SnapshotRule
         return slowest;
     }
 
-    /// <summary>The entry before the next one that a follower needs is gone: only a snapshot helps.</summary>
+    /// <summary>Whether the follower needs a snapshot because the next entry that it needs was trimmed.</summary>
     internal static bool IsBelowCliff(RaftState state, Progress peer) =>
         TrimBoundary.Judge(peer.Next - 1, state.Log.BaseIndex).Code != RefusalCode.None;
 
-    /// <summary>A member cannot read entries that our log has given up: as its leader we send it a snapshot, whatever
-    /// it acknowledged before.</summary>
-    /// <param name="first">The first of them.</param>
+    /// <summary>
+    /// Leader: sends a snapshot to a member that lost entries which are trimmed here, whatever it acknowledged before.
+    /// </summary>
     internal static void NoteLostBelowBase(RaftState state, int place, ulong first)
     {
         if (state.Role != Role.Leader)
@@ -141,7 +141,7 @@ internal static class SnapshotRule
         }
     }
 
-    /// <summary>Members that wait for a snapshot, by place.</summary>
+    /// <summary>A mask, by member index, of the members that need a snapshot.</summary>
     internal static ulong Waiting(RaftState state)
     {
         ulong waiting = 0;

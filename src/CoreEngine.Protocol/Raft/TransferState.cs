@@ -1,44 +1,46 @@
 namespace CoreEngine.Protocol.Raft;
 
-/// <summary>A change of leaders that was asked for and has not ended; at most one at a replica.</summary>
+/// <summary>A leadership transfer in progress. A replica has at most one.</summary>
 internal sealed class TransferState
 {
-    /// <summary>One is under way. The other fields mean something only then, but for the barrier's.</summary>
+    /// <summary>Whether a transfer is in progress. Otherwise only the barrier fields are meaningful.</summary>
     internal bool IsOpen;
 
-    /// <summary>By what our host knows it; 0 when another replica asked, or we ourselves.</summary>
+    /// <summary>The local caller's transfer ID; 0 if another replica or the leader itself started it.</summary>
     internal ulong Id;
 
-    /// <summary>Which replica asked, and by what it knows it; 0: our host.</summary>
+    /// <summary>The replica that forwarded the request and its transfer ID; 0 for a local request.</summary>
     internal uint Asker;
     internal ulong AskerId;
 
-    /// <summary>Who was asked for; 0: anybody else.</summary>
+    /// <summary>The requested leader; 0 for any other member.</summary>
     internal uint Wanted;
 
-    /// <summary>Leader: whom we try to make lead.</summary>
+    /// <summary>Leader: the chosen successor.</summary>
     internal uint Target;
 
-    /// <summary>Who led when it was asked, and in which term.</summary>
+    /// <summary>The leader and the term at the time of the request.</summary>
     internal uint From;
     internal ulong Term;
 
-    /// <summary>Then it ends without success.</summary>
+    /// <summary>When the transfer times out, and the timeout's length.</summary>
     internal long DeadlineNs;
     internal long WithinNs;
 
-    /// <summary>Leader: then proposals wait at the latest, so that a target under load can catch up.</summary>
+    /// <summary>Leader: proposals are held from this time at the latest, so that the target can catch up.</summary>
     internal long HoldNs;
 
-    /// <summary>Leader: nothing new enters the log.</summary>
+    /// <summary>Leader: proposals are refused.</summary>
     internal bool IsHolding;
 
-    /// <summary>Leader: TimeoutNow left, and is repeated from then on.</summary>
+    /// <summary>Leader: whether TimeoutNow was sent, and when it is next repeated.</summary>
     internal bool IsSent;
     internal long ResendNs;
 
-    /// <summary>TimeoutNow left in this term with the log's end here: until an entry behind it is committed, its
-    /// receiver may win without anybody's patience. 0: never.</summary>
+    /// <summary>
+    /// The last index and term when TimeoutNow was sent, or 0. Until a later entry commits, the target can win an
+    /// election without waiting for a timeout.
+    /// </summary>
     internal ulong BarrierIndex;
     internal ulong BarrierTerm;
 }

@@ -6,145 +6,121 @@ using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Protocol;
 
-/// <summary>
-/// What became of a batch of proposals: a prefix is accepted at consecutive indexes, the rest is refused.
-/// </summary>
-/// <param name="Accepted">How many proposals, from the first on, are in the log now.</param>
-/// <param name="FirstIndex">Index of the first accepted one.</param>
-/// <param name="Term">Leader epoch of the accepted ones.</param>
-/// <param name="Refusal">Why the rest was not accepted; NotLeader asks the loop to forward.</param>
+/// <summary>The result of a batch of proposals: a prefix is appended and the rest is refused.</summary>
+/// <param name="Accepted">The length of the appended prefix.</param>
+/// <param name="FirstIndex">The index of its first entry.</param>
+/// <param name="Refusal">Why the rest was refused. On NotLeader the loop forwards it.</param>
 internal readonly record struct ProposeResult(int Accepted, ulong FirstIndex, ulong Term, Refusal Refusal);
 
-/// <summary>
-/// How a received message was judged. Anything but Accepted is counted; nothing from outside is ever asserted or
-/// thrown.
-/// </summary>
+/// <summary>The result of handling a message. Rejections are counted; bad input never asserts or throws.</summary>
 internal enum ReceiveResult : byte
 {
     Accepted,
 
-    /// <summary>Well formed, of an older term or round: without effect.</summary>
+    /// <summary>Well formed, but from an older term or round, and ignored.</summary>
     Stale,
 
-    /// <summary>From a replica that is no member, or for another one.</summary>
+    /// <summary>From a non-member, or addressed to another replica.</summary>
     Stranger,
 
-    /// <summary>The body does not parse, or contradicts itself.</summary>
+    /// <summary>The body does not parse or is inconsistent.</summary>
     Malformed,
 
-    /// <summary>
-    /// Contradicts what is proven (a committed entry would change, two leaders in one term): the group must stop.
-    /// </summary>
+    /// <summary>Would change a committed entry or shows two leaders in one term. The group must stop.</summary>
     Contradiction,
 
-    /// <summary>The group has gone on to formats that this build does not speak: it must stop here, and go on with a
-    /// newer build (Raft S57).</summary>
+    /// <summary>The group's feature level is too new for this build, so this replica must stop (Raft S57).</summary>
     NewerLevel,
 }
 
 /// <summary>
-/// The narrow waist: a protocol as a state machine without clock, thread, randomness of its own or I/O. Events go in,
-/// <see cref="Outputs"/> come out;
-/// the same events give the same outputs, byte for byte.
+/// A protocol as a deterministic state machine, with no clock, thread or I/O of its own. The same events produce the
+/// same <see cref="Outputs"/>, byte for byte.
 /// </summary>
 /// <remarks>
-/// One thread calls it. <see cref="Tick"/> comes first in every turn and sets the time for the calls that follow. The
-/// loop honours
-/// the outputs at the end of the turn, in the order in which <see cref="Outputs"/> lists them, and then clears them.
+/// Single-threaded. Each turn, one pass of the shard's loop, starts with <see cref="Tick"/>, which sets the time for
+/// the calls that follow. At the end of the turn the loop carries out the outputs in order and clears them.
 /// </remarks>
 internal interface IProtocolCore
 {
-    /// <summary>When the core wants to be ticked next, in monotonic nanoseconds.</summary>
+    /// <summary>When the next tick is needed, in monotonic nanoseconds.</summary>
     long Deadline { get; }
 
-    /// <summary>What the loop, operators and metrics may see.</summary>
     CoreStatus Status { get; }
 
-    /// <summary>What progress rests on, for whoever explains why there is none.</summary>
+    /// <summary>Figures for diagnosing a group that makes no progress.</summary>
     CoreProgress Progress { get; }
 
-    /// <summary>Time moves: elections, heartbeats, step-down.</summary>
+    /// <summary>Advances time, which drives elections, heartbeats and step-downs.</summary>
     void Tick(long monotonicNs, long wallNs, Outputs outputs);
 
-    /// <summary>
-    /// Everything that was asked to persist up to and including <paramref name="ticket"/> is on the medium.
-    /// </summary>
+    /// <summary>Reports that all writes up to and including <paramref name="ticket"/> are fsynced.</summary>
     void Persisted(ulong ticket, Outputs outputs);
 
-    /// <summary>Whether the medium can take more entries. May be said again and again; comes after the turn's
-    /// <see cref="Tick"/>.</summary>
+    /// <summary>
+    /// Reports whether the disk has space for more entries. Call it after the tick; it may be repeated.
+    /// </summary>
     void RoomNoted(bool hasRoom);
 
-    /// <summary>How many bytes of entries may be under way to one follower, below the core's own bound: other groups
-    /// use the links too. May be said again and again.</summary>
+    /// <summary>Lowers the limit on entry bytes in flight per follower, because other groups share the links.</summary>
     void CreditNoted(int inflightBytes);
 
-    /// <summary>The state machine has taken in everything up to <paramref name="index"/>.</summary>
+    /// <summary>Reports that the state machine has applied all entries up to <paramref name="index"/>.</summary>
     void Applied(ulong index, Outputs outputs);
 
-    /// <summary>Asks for a read point; the answer is a <see cref="ReadOutcome"/> with the same id.</summary>
+    /// <summary>Requests a read index. The result is a <see cref="ReadOutcome"/> with the same ID.</summary>
     void Read(ulong readId, Outputs outputs, ReadKind kind = ReadKind.Barrier);
 
-    /// <summary>
-    /// The loop has read entries for a peer from the log, as <see cref="Outputs.Loads"/> asked: they lie in the
-    /// peer's window.
-    /// </summary>
-    /// <param name="last">Last entry in the window; below <paramref name="first"/> when nothing could be read.</param>
+    /// <summary>Reports that a request in <see cref="Outputs.Loads"/> was read into the peer's buffer.</summary>
+    /// <param name="last">The last entry read; less than <paramref name="first"/> if none could be read.</param>
     void Loaded(uint peer, ulong first, ulong last, Outputs outputs);
 
-    /// <summary>The loop cannot read an entry back that should be in the log; comes before
-    /// <see cref="Loaded"/>.</summary>
-    /// <param name="last">Last of the entries that were to be read with it.</param>
-    /// <returns>False when no peer can give it back: the group must stop.</returns>
+    /// <summary>Reports a corrupt entry on disk, before <see cref="Loaded"/>.</summary>
+    /// <param name="last">The last entry of the failed read.</param>
+    /// <returns>False if no peer can supply the entry, so the group must stop.</returns>
     bool Unreadable(ulong first, ulong last, Outputs outputs);
 
-    /// <summary>The configuration in effect at an applied index, as a section of a snapshot.</summary>
-    /// <returns>False when it is not known any more: the index must be newer.</returns>
+    /// <summary>Encodes the configuration at an applied index as a snapshot section.</summary>
+    /// <returns>False if that configuration is not known; try a later index.</returns>
     bool TryConfigurationAt(ulong index, out ReadOnlyMemory<byte> section);
 
-    /// <summary>A durable snapshot allows to give up the log's beginning. Comes when the turn's messages have been
-    /// gathered.</summary>
+    /// <summary>
+    /// Deletes a log prefix covered by a durable snapshot. Call it after the turn's messages are sent.
+    /// </summary>
     void Trim(in TrimCertificate proof, Outputs outputs);
 
-    /// <summary>The machine holds a snapshot's state: A stands there, and when the log ends before it, or differs, E,
-    /// D, C and T stand there too.</summary>
-    /// <param name="proof">Of the snapshot.</param>
-    /// <param name="configuration">The section that the snapshot carries.</param>
-    /// <param name="outputs">Takes what is to be written.</param>
-    /// <returns>False when the configuration makes no sense.</returns>
+    /// <summary>
+    /// Reports that the state machine was restored from a snapshot. The applied index moves to it, and so do all other
+    /// frontiers if the log is shorter or conflicts.
+    /// </summary>
+    /// <param name="configuration">The snapshot's configuration section.</param>
+    /// <returns>False if the configuration is invalid.</returns>
     bool Install(in TrimCertificate proof, ReadOnlyMemory<byte> configuration, Outputs outputs);
 
-    /// <summary>The link to a peer came up or went down: what was in flight on it may be lost.</summary>
+    /// <summary>Reports that the link to a peer came up or went down. Messages in flight may be lost.</summary>
     void LinkChanged(uint peer, bool connected, Outputs outputs);
 }
 
-/// <summary>What is known of the group at this replica.</summary>
-/// <param name="Role">The replica's part.</param>
-/// <param name="Term">Current term.</param>
-/// <param name="Leader">The leader of that term, 0 when unknown.</param>
-/// <param name="Mode">The consensus domain's mode.</param>
-/// <param name="RemovedAt">The configuration by which this replica is no member any more, as far as it has heard; 0: it
-/// has not.</param>
-/// <param name="Repair">What the medium has lost and is asked of the others; default when it is whole.</param>
+/// <summary>This replica's view of its group.</summary>
+/// <param name="Leader">The leader of the current term; 0 if unknown.</param>
+/// <param name="RemovedAt">The epoch of the configuration that removed this replica, or 0.</param>
+/// <param name="Repair">The progress of log repair; default if the log is intact.</param>
 internal readonly record struct CoreStatus(
     Role Role, ulong Term, uint Leader, Mode Mode, ulong RemovedAt = 0, RepairStatus Repair = default)
 {
     internal bool IsRemoved => RemovedAt != 0;
 }
 
-/// <summary>What progress rests on, in monotonic nanoseconds.</summary>
-/// <param name="QuorumHeardNs">When a quorum, ourselves included, was last heard.</param>
-/// <param name="MediumWaitsSinceNs">Since when the medium completes nothing of what it was asked to write; 0: nothing
-/// waits.</param>
-/// <param name="Elections">Campaigns of this replica so far.</param>
-/// <param name="ReadRounds">Rounds of confirmed authority in the term that it leads.</param>
-/// <param name="LagMax">Leader: entries that the slowest voter misses.</param>
-/// <param name="ClosedStamp">The newest closed timestamp: that of the last entry known committed; 0: none.</param>
-/// <param name="IsLeased">Leader: it holds a lease now.</param>
-/// <param name="IsResting">Nothing happens in the group, and nobody is to be heard: see <see
-/// cref="Raft.Quiescence"/>.</param>
-/// <param name="MissingInitialMembers">The initial members that bootstrap is waiting for, one bit each in the order of
-/// their IDs.</param>
+/// <summary>Figures for diagnosing a group's progress. Times are monotonic nanoseconds.</summary>
+/// <param name="QuorumHeardNs">When a quorum, including this replica, was last heard from.</param>
+/// <param name="MediumWaitsSinceNs">When the disk last made progress; 0 if no write is pending.</param>
+/// <param name="Elections">The number of this replica's campaigns.</param>
+/// <param name="ReadRounds">Leader: the read rounds started in this term.</param>
+/// <param name="LagMax">Leader: the number of entries that the slowest voter lacks.</param>
+/// <param name="ClosedStamp">The timestamp of the last entry known to be committed, or 0.</param>
+/// <param name="IsLeased">Whether this replica holds a lease.</param>
+/// <param name="IsResting">Whether silence is expected; see <see cref="Raft.Quiescence"/>.</param>
+/// <param name="MissingInitialMembers">The initial members that bootstrap waits for, one bit each in ID order.</param>
 internal readonly record struct CoreProgress(
     long QuorumHeardNs,
     long MediumWaitsSinceNs,
@@ -156,7 +132,7 @@ internal readonly record struct CoreProgress(
     bool IsResting = false,
     ulong MissingInitialMembers = 0);
 
-/// <summary>A replica's part in its group.</summary>
+/// <summary>A replica's role in its group.</summary>
 internal enum Role : byte
 {
     Follower = 0,
@@ -165,15 +141,15 @@ internal enum Role : byte
     Leader,
 }
 
-/// <summary>What kind of read point is asked for.</summary>
+/// <summary>How a read index is confirmed.</summary>
 internal enum ReadKind : byte
 {
-    /// <summary>A quorum confirms after the call.</summary>
+    /// <summary>By a quorum, after the request.</summary>
     Barrier = 0,
 
     /// <summary>By the leader's lease.</summary>
     Lease,
 
-    /// <summary>A quorum confirms after the call; of one key, so that a leader without an anchor may answer.</summary>
+    /// <summary>Like Barrier, but for one key, so the leader need not have committed in its term.</summary>
     Key,
 }

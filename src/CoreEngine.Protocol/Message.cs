@@ -3,19 +3,15 @@ using System.Runtime.CompilerServices;
 
 namespace CoreEngine.Protocol;
 
-/// <summary>The part that every message has; it travels in the frame header.</summary>
-/// <param name="Type">What the body is.</param>
-/// <param name="Group">The group that is spoken of.</param>
-/// <param name="From">Sending replica.</param>
-/// <param name="To">Receiving replica.</param>
-/// <param name="Term">The sender's term (for a pre-vote: the term that it would campaign in).</param>
-/// <param name="Sequence">Round or message number, by type.</param>
-/// <param name="Correlation">Ties a reply to its request, by type.</param>
-/// <param name="Flags">By type. Receivers ignore those that they do not know.</param>
+/// <summary>The fields of every message, carried in the frame header.</summary>
+/// <param name="Term">The sender's term or, for a pre-vote, the term that it would campaign in.</param>
+/// <param name="Sequence">A round or message number, depending on the type.</param>
+/// <param name="Correlation">Matches a reply to its request, depending on the type.</param>
+/// <param name="Flags">Depend on the type. Receivers ignore unknown flags.</param>
 internal readonly record struct MessageHeader(
     MessageType Type, uint Group, uint From, uint To, ulong Term, ulong Sequence, ulong Correlation, ushort Flags = 0);
 
-/// <summary>A message from another replica: checked for damage by the transport, not yet for sense.</summary>
+/// <summary>A received message. The transport has verified its checksum, but not its contents.</summary>
 internal readonly ref struct Message(in MessageHeader header, ReadOnlySpan<byte> body)
 {
     public readonly MessageHeader Header = header;
@@ -24,7 +20,7 @@ internal readonly ref struct Message(in MessageHeader header, ReadOnlySpan<byte>
     public readonly ReadOnlySpan<byte> Body = body;
 }
 
-/// <summary>Room for the fixed part of any message body.</summary>
+/// <summary>Inline storage for the fixed part of any message body.</summary>
 [InlineArray(Length)]
 internal struct MessageBody
 {
@@ -33,7 +29,7 @@ internal struct MessageBody
     private byte _first;
 }
 
-/// <summary>Where the entries of an outbound message are to be taken from.</summary>
+/// <summary>The location of an outbound message's entries.</summary>
 internal enum EntrySource : byte
 {
     None = 0,
@@ -41,14 +37,14 @@ internal enum EntrySource : byte
     /// <summary>The log suffix in memory.</summary>
     Suffix,
 
-    /// <summary>The window that the loop has read from the log for the receiving peer.</summary>
+    /// <summary>The receiving peer's buffer, which the loop has filled from disk.</summary>
     Window,
 
-    /// <summary>The window that the loop has read from the log for us: for a peer that has lost entries.</summary>
+    /// <summary>This replica's own buffer, which the loop has filled from disk for a repair request.</summary>
     OwnWindow,
 }
 
-/// <summary>A message to send. Entries are named, not copied: the loop gathers their bytes when it sends.</summary>
+/// <summary>A message to send. It refers to entries by index; the loop copies their bytes when it sends.</summary>
 internal struct OutboundMessage
 {
     public MessageHeader Header;
@@ -59,9 +55,9 @@ internal struct OutboundMessage
 
     public EntrySource Source;
 
-    /// <summary>First entry to gather.</summary>
+    /// <summary>The index of the first entry to send.</summary>
     public ulong FirstEntry;
 
-    /// <summary>How many entries; they lie in one piece.</summary>
+    /// <summary>The number of entries, which are contiguous in memory.</summary>
     public int EntryCount;
 }

@@ -1,6 +1,6 @@
 namespace CoreEngine.Protocol;
 
-/// <summary>What a frame carries; the byte on the wire. Values below 16 belong to the transport.</summary>
+/// <summary>The type byte of a frame. Values below 16 belong to the transport.</summary>
 internal enum MessageType : byte
 {
     PreVoteRequest = 16,
@@ -16,17 +16,16 @@ internal enum MessageType : byte
     Quiesce = 28,
     NodeBeat = 29,
 
-    /// <summary>The leader holds what was handed on, at the level that the proposal asked for: not committed.</summary>
+    /// <summary>A forwarded proposal has reached the durability that it asked for, but is not committed.</summary>
     ForwardAnswer = 48,
 
-    /// <summary>What was handed on comes back whole: another leader is to have it.</summary>
+    /// <summary>Returns a forwarded proposal, so that it can be sent to another leader.</summary>
     ForwardReturn = 51,
 
-    /// <summary>A member to who is none any more: the configuration without it.</summary>
+    /// <summary>Tells a replica the epoch of the configuration that removed it.</summary>
     Removed = 42,
 
-    /// <summary>The leader to a member that has refused what follows its last acknowledgement: up to where that went.
-    /// </summary>
+    /// <summary>Tells a follower that it has lost acknowledged entries; see <see cref="Raft.Forgetting"/>.</summary>
     Forgotten = 53,
 
     /// <summary>The sender means something else by this group ID; the body is its identity.</summary>
@@ -35,16 +34,16 @@ internal enum MessageType : byte
     /// <summary>An application's request or reply; see <see cref="Wire.CallBody"/>.</summary>
     Call = 56,
 
-    /// <summary>A founder asks the others which life of theirs takes part.</summary>
+    /// <summary>An initial member requests the other initial members' incarnations.</summary>
     FoundRequest = 43,
 
-    /// <summary>A row of the answer.</summary>
+    /// <summary>Names the incarnation of one member.</summary>
     FoundReply = 44,
 
     /// <summary>The leader tells a follower that holds all of its log to campaign at once.</summary>
     TimeoutNow = 26,
 
-    /// <summary>A follower asks the leader to hand over; or the leader says why it did not.</summary>
+    /// <summary>A follower's request for a leadership transfer, or the leader's refusal.</summary>
     Transfer = 27,
 
     RepairRequest = 34,
@@ -53,25 +52,25 @@ internal enum MessageType : byte
     /// <summary>The digest of the sender's state at an index.</summary>
     DigestNotice = 36,
 
-    /// <summary>A host's change of members, handed to the leader.</summary>
+    /// <summary>A membership change, forwarded to the leader.</summary>
     MemberRequest = 45,
 
-    /// <summary>Which entry it became there.</summary>
+    /// <summary>The log entry that the change became.</summary>
     MemberReply = 46,
 
-    /// <summary>A life of a replica was refused: does a group that you know count on it?</summary>
+    /// <summary>Asks whether any group's configuration contains an incarnation that the sender rejected.</summary>
     LifeRequest = 49,
 
-    /// <summary>A committed configuration of the group names that life.</summary>
+    /// <summary>Confirms that a committed configuration of the group contains that incarnation.</summary>
     LifeReply = 50,
 
-    /// <summary>Of a document: the sequence says what, see <see cref="Crdt.Sync.SyncMessage"/>.</summary>
+    /// <summary>A document message. The sequence field holds its <see cref="Crdt.Sync.SyncMessage"/> type.</summary>
     Document = 52,
 
-    /// <summary>A piece of a snapshot, from a leader whose log no longer holds what the member needs.</summary>
+    /// <summary>A snapshot chunk, for a member that needs entries which the leader has trimmed.</summary>
     InstallSnapshot = 30,
 
-    /// <summary>How far the member has come with it.</summary>
+    /// <summary>The snapshot offset that the member needs next.</summary>
     InstallReply = 31,
 
     HotStuffProposal = 64,

@@ -4,7 +4,7 @@ using CoreEngine.Model.Certificates;
 
 namespace CoreEngine.Protocol;
 
-/// <summary>What is to be written to the log, in this order.</summary>
+/// <summary>The kind of a write to the log.</summary>
 internal enum PersistKind : byte
 {
     /// <summary>Term, vote and commit index.</summary>
@@ -13,22 +13,22 @@ internal enum PersistKind : byte
     /// <summary>Entries <c>First..Last</c>, to be taken from the log suffix.</summary>
     Entries,
 
-    /// <summary>Everything above <c>Last</c> is void.</summary>
+    /// <summary>Discards the entries after <c>Last</c>.</summary>
     Truncate,
 
-    /// <summary>The group's first configuration: the base of those in the log.</summary>
+    /// <summary>The group's first configuration, which has no log entry.</summary>
     Founding,
 
     /// <summary>Copies of the lost entries <c>First..Last</c>: <see cref="Log.LogSuffix.Copies"/>.</summary>
     Copies,
 
-    /// <summary>Nothing that was lost before is missing any more.</summary>
+    /// <summary>Marks the end of possible state loss.</summary>
     Settled,
 
-    /// <summary>The whole log is void: it goes on behind <c>Last</c>, which has <c>Term</c>.</summary>
+    /// <summary>Discards the whole log, which continues after index <c>Last</c> of term <c>Term</c>.</summary>
     Snapshot,
 
-    /// <summary>Entries up to <c>Last</c>, which has <c>Term</c>, may be gone.</summary>
+    /// <summary>Allows deleting the entries up to index <c>Last</c>, whose term is <c>Term</c>.</summary>
     Trim,
 
     /// <summary>A record that the group's driver encodes. The driver defines the item's other fields.</summary>
@@ -36,50 +36,54 @@ internal enum PersistKind : byte
 }
 
 /// <summary>
-/// One thing to write. The core is told by <see cref="IProtocolCore.Persisted"/> with the same ticket; tickets rise
-/// by one.
+/// One log write. After its fsync, the loop passes the ticket to <see cref="IProtocolCore.Persisted"/>.
 /// </summary>
 internal readonly record struct PersistItem(
     PersistKind Kind, ulong Ticket, ulong Term, uint Vote, ulong Commit, ulong First, ulong Last);
 
-/// <summary>The answer to a read request.</summary>
-/// <param name="ReadId">The request.</param>
-/// <param name="Index">Reflects everything up to here; the read waits until this is applied.</param>
-/// <param name="Proof">Default when refused.</param>
-/// <param name="Refusal">Why not.</param>
-/// <param name="LimboLast">Not 0: entries above <paramref name="Index"/> up to here may be committed or not; the answer
-/// holds for keys that none of them touches.</param>
+/// <summary>The result of a read request.</summary>
+/// <param name="Index">The read may run once this index is applied.</param>
+/// <param name="Proof">Default if the read was refused.</param>
+/// <param name="LimboLast">
+/// If not 0, the entries after <paramref name="Index"/> up to this one may or may not be committed, and the result is
+/// valid only for keys that they do not touch.
+/// </param>
 internal readonly record struct ReadOutcome(
     ulong ReadId, ulong Index, ReadCertificate Proof, Refusal Refusal, ulong LimboLast = 0);
 
-/// <summary>How a change of leaders ended that was asked for here.</summary>
-/// <param name="TransferId">Which.</param>
-/// <param name="Leader">Who leads now, as far as is known; 0: nobody.</param>
-/// <param name="Term">In this term.</param>
-/// <param name="Refusal">Why the wanted change did not happen; default when it did.</param>
+/// <summary>The result of a leadership transfer that was requested on this replica.</summary>
+/// <param name="Leader">The current leader; 0 if unknown.</param>
+/// <param name="Refusal">Why the transfer failed; default if it succeeded.</param>
 internal readonly record struct TransferOutcome(ulong TransferId, uint Leader, ulong Term, Refusal Refusal);
 
-/// <summary>Asks the loop to read entries from the log that are no longer in memory, for one peer.</summary>
+/// <summary>Asks the loop to read from disk, for one peer, entries that are no longer in memory.</summary>
 internal readonly record struct LoadRequest(uint Peer, ulong First, ulong Last, int BytesMax);
 
-/// <summary>What a turn asks for, in the order in which the loop must honour it (etcd's <c>Ready</c>).</summary>
+/// <summary>The actions that a core requests in one turn (etcd's <c>Ready</c>).</summary>
 /// <remarks>
-/// 1 <see cref="Persist"/> is staged in order. 2 <see cref="SendNow"/> leaves, beside our own write. 3
-/// <see cref="SendAfterDurable"/>
-/// leaves once its ticket is durable. 4 <see cref="CommitProof"/> lets the applier go on. 5 <see cref="Reads"/>,
-/// <see cref="Loads"/>, <see cref="Transfers"/>.
-/// Not thread-safe; reused every turn, grows to the high-water mark of a turn and stays there, bounded by the core's
-/// windows.
+/// The loop must stage <see cref="Persist"/> in order, send <see cref="SendNow"/> without waiting for fsync, hold
+/// <see cref="SendAfterDurable"/> until its tickets are fsynced, apply up to <see cref="CommitProof"/>, and then handle
+/// <see cref="Reads"/>, <see cref="Loads"/> and <see cref="Transfers"/>.
+/// Not thread-safe. The arrays are reused every turn and never shrink; the core's windows bound them.
 /// </remarks>
 internal sealed class Outputs
 {
+    // Each array is valid up to its count below, in the order of the requests. Writes are in ticket order.
     private PersistItem[] _persist = new PersistItem[16];
+
+    // Messages that do not wait for fsync. Only these may refer to entries.
     private OutboundMessage[] _now = new OutboundMessage[16];
+
+    // Messages that wait for fsync, and at the same position the ticket that releases each.
     private OutboundMessage[] _after = new OutboundMessage[4];
     private ulong[] _afterTickets = new ulong[4];
+
+    // Completed reads, disk reads to start, and completed transfers.
     private ReadOutcome[] _reads = new ReadOutcome[8];
     private LoadRequest[] _loads = new LoadRequest[2];
     private TransferOutcome[] _transfers = [];
+
+    // The used lengths, all 0 after Clear.
     private int _transferCount;
     private int _persistCount;
     private int _nowCount;
@@ -93,17 +97,16 @@ internal sealed class Outputs
 
     internal ReadOnlySpan<OutboundMessage> SendAfterDurable => _after.AsSpan(0, _afterCount);
 
-    /// <summary>The ticket that releases the message at the same place of <see cref="SendAfterDurable"/>.</summary>
+    /// <summary>The ticket that releases the message at the same position in <see cref="SendAfterDurable"/>.</summary>
     internal ReadOnlySpan<ulong> SendAfterDurableTickets => _afterTickets.AsSpan(0, _afterCount);
 
-    /// <summary>The newest commit proof of the turn; default when C did not move.</summary>
+    /// <summary>The turn's latest commit certificate; default if the commit index did not change.</summary>
     internal CommitCertificate CommitProof { get; private set; }
 
     internal ReadOnlySpan<ReadOutcome> Reads => _reads.AsSpan(0, _readCount);
 
     internal ReadOnlySpan<LoadRequest> Loads => _loads.AsSpan(0, _loadCount);
 
-    /// <summary>Nothing is asked for.</summary>
     internal bool IsEmpty =>
         _persistCount + _nowCount + _afterCount + _readCount + _loadCount + _transferCount == 0
         && !CommitProof.IsValid;
@@ -116,12 +119,7 @@ internal sealed class Outputs
         _persist[_persistCount++] = item;
     }
 
-    /// <summary>
-    /// Lets the last item reach further, when it names the entries just before: one write per contiguous append per
-    /// turn.
-    /// </summary>
-    /// <returns>True when the entries <paramref name="first"/> to <paramref name="last"/> are covered by the last
-    /// item's ticket.</returns>
+    /// <summary>Extends the last write if it ends just before these entries, so that they share its ticket.</summary>
     internal bool TryExtendEntries(ulong first, ulong last)
     {
         if (_persistCount == 0)
@@ -140,10 +138,8 @@ internal sealed class Outputs
     }
 
     /// <summary>
-    /// Cuts what this turn wanted to write down to <paramref name="index"/>. Must be called before the suffix is
-    /// truncated: the loop takes the
-    /// entries from there at the end of the turn, when other entries may stand at these indexes. Tickets stay as they
-    /// are.
+    /// Removes the entries after <paramref name="index"/> from this turn's writes, keeping the tickets. Call it before
+    /// truncating: the loop copies entries at the end of the turn, when these indexes may hold other entries.
     /// </summary>
     internal void VoidEntries(ulong index)
     {
@@ -160,7 +156,7 @@ internal sealed class Outputs
     }
 
     /// <summary>
-    /// Nothing that this turn wanted to write of the log is written: a snapshot replaces it. Tickets stay as they are.
+    /// Cancels this turn's appends and truncations, keeping the tickets. A snapshot replaces the log.
     /// </summary>
     internal void VoidLog()
     {
@@ -174,7 +170,7 @@ internal sealed class Outputs
         }
     }
 
-    /// <summary>Adds a message that may leave at once and returns its place, to be filled in.</summary>
+    /// <summary>Adds a message to be sent at once, and returns it for the caller to fill in.</summary>
     internal ref OutboundMessage Send()
     {
         Grow(ref _now, _nowCount);
@@ -183,10 +179,7 @@ internal sealed class Outputs
         return ref message;
     }
 
-    /// <summary>
-    /// Adds a message that must wait until <paramref name="ticket"/> is durable and returns its place, to be filled
-    /// in.
-    /// </summary>
+    /// <summary>Like <see cref="Send"/>, but holds the message until <paramref name="ticket"/> is fsynced.</summary>
     internal ref OutboundMessage SendAfter(ulong ticket)
     {
         Grow(ref _after, _afterCount);
@@ -227,9 +220,8 @@ internal sealed class Outputs
     }
 
     /// <summary>
-    /// Drops messages of this turn that name entries of the suffix. A replica that stops leading must call it before
-    /// it truncates:
-    /// the names would mean other entries by the time the loop gathers them.
+    /// Drops this turn's messages that refer to entries. A leader that steps down must call it before truncating, or
+    /// the loop would send other entries under those indexes.
     /// </summary>
     internal void CancelEntries()
     {

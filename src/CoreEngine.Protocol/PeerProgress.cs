@@ -1,6 +1,6 @@
 namespace CoreEngine.Protocol;
 
-/// <summary>How far another member has come, for status reports.</summary>
+/// <summary>Another member's replication progress, for status reports.</summary>
 /// <param name="ContactNs">When its last message arrived, in monotonic nanoseconds; 0 if unknown.</param>
 /// <param name="Match">The last index that it holds; null if unknown.</param>
 internal readonly record struct PeerProgress(long ContactNs, ulong? Match, bool NeedsSnapshot);

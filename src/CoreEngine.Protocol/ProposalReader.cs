@@ -5,52 +5,48 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol;
 
-/// <summary>
-/// Who proposed an entry, when it was not the leader itself: the origin finds its waiting caller by this when it
-/// applies the entry.
-/// </summary>
-/// <param name="Replica">The proposing replica; 0 means that the entry has no origin.</param>
-/// <param name="Life">Random at each start of that replica: a later life must not answer for an earlier one.</param>
-/// <param name="Correlation">The origin's own number for the proposal.</param>
+/// <summary>Identifies a forwarded proposal, so that its origin can complete the caller on applying it.</summary>
+/// <param name="Replica">The proposing replica; 0 if the entry has no origin.</param>
+/// <param name="Life">That replica's random boot ID, so that old entries complete no callers after a restart.</param>
+/// <param name="Correlation">The origin's ID for the proposal.</param>
 internal readonly record struct EntryOrigin(uint Replica, uint Life, ulong Correlation);
 
 /// <summary>One proposal of a batch.</summary>
 internal readonly ref struct Proposal(
     EntryOrigin origin, EntryFlags kind, Durability level, ReadOnlySpan<byte> payload)
 {
-    /// <summary>When it is acknowledged.</summary>
+    /// <summary>The durability at which the proposal is acknowledged.</summary>
     public readonly Durability Level = level;
 
-    /// <summary>Session, key or control, none of them for a plain command; and whether it is compressed.</summary>
+    /// <summary>The flags for session, key, control and compression; none for a plain command.</summary>
     public readonly EntryFlags Kind = kind;
 
     public readonly EntryOrigin Origin = origin;
 
-    /// <summary>The command, behind its identity when it has one.</summary>
+    /// <summary>The command, preceded by its identity if it has one.</summary>
     public readonly ReadOnlySpan<byte> Payload = payload;
 }
 
-/// <summary>Walks a batch of proposals in place: in a host's queue and in a Forward message alike.</summary>
+/// <summary>Reads a batch of proposals without copying, from a proposal queue or a Forward message.</summary>
 /// <remarks>
-/// Layout, little endian, 8-byte aligned: <c>u32 payloadLength | u32 originReplica | u32 originLife | u8 published |
-/// u8 kind | u8 level below quorum | u8 zero | u64 correlation | payload | padding</c>. The byte <c>published</c> is
-/// the queue's own, <see cref="NotedBit"/> too; the kind is of <see cref="EntryFlags"/>; with one, the payload begins
-/// with an <see cref="EntryIdentity"/>.
+/// Layout, little endian, 8-byte aligned: <c>u32 payloadLength | u32 originReplica | u32 originBootId | u8 published |
+/// u8 kind | u8 level below quorum | u8 zero | u64 correlation | payload | padding</c>. Only the queue uses the byte
+/// <c>published</c>. The kind holds <see cref="EntryFlags"/>; with a session or key flag, the payload begins with an
+/// <see cref="EntryIdentity"/>.
 /// </remarks>
 internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
 {
     internal const int HeaderBytes = 24;
 
-    /// <summary>Largest payload: a command behind an identity.</summary>
+    /// <summary>The largest command plus the largest identity.</summary>
     internal const int PayloadBytesMax = Limits.EntryBytesMax + EntryIdentity.BytesMax;
 
-    /// <summary>Where the queue marks a proposal as published.</summary>
+    /// <summary>The offset of the state word, by which the queue publishes a proposal.</summary>
     internal const int StateOffset = 12;
 
-    /// <summary>Published.</summary>
     internal const int PublishedBit = 1;
 
-    /// <summary>The shard has a note of its own of the proposal.</summary>
+    /// <summary>The shard tracks the proposal in a separate record.</summary>
     internal const int NotedBit = 2;
 
     private const int KindOffset = 13;
@@ -61,8 +57,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
     /// <summary>The level, in the word at <see cref="StateOffset"/>.</summary>
     private const uint LevelBits = 3 << LevelShift;
 
-    /// <summary>What a plain command may have set in that word: published, packed, and a level below a quorum.
-    /// </summary>
+    /// <summary>The state bits allowed on the fast path: published, compressed and the durability level.</summary>
     private const uint PlainBits = PublishedBit | ((uint)EntryFlags.Packed << 8) | LevelBits;
 
     private ReadOnlySpan<byte> _rest = batch;
@@ -89,13 +84,15 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         BinaryPrimitives.WriteUInt32LittleEndian(target[StateOffset..], StateOf(identity, level, isPacked));
     }
 
-    /// <summary>The word at <see cref="StateOffset"/>: what a proposal is, not published and without a note.</summary>
+    /// <summary>Builds the state word, with the published and tracked bits clear.</summary>
     internal static uint StateOf(in EntryIdentity identity, Durability level, bool isPacked) =>
         ((uint)(identity.Kind | (isPacked ? EntryFlags.Packed : EntryFlags.None)) << 8)
         | ((uint)(Durability.QuorumDurable - level) << LevelShift);
 
-    /// <summary>Leaves the word at <see cref="StateOffset"/> alone: who publishes a proposal by it writes it in one
-    /// piece, for the processor waits where it reads a word that was just written in parts.</summary>
+    /// <summary>
+    /// Writes all but the state word. The publisher stores that word at once, because the processor stalls when it
+    /// reads a word that was just written in parts.
+    /// </summary>
     internal static void WriteAllButState(
         Span<byte> target, in EntryOrigin origin, in EntryIdentity identity, ReadOnlySpan<byte> command)
     {
@@ -109,9 +106,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         target[(HeaderBytes + length)..].Clear();
     }
 
-    /// <summary>
-    /// The next proposal. False at the end, or when the bytes make no sense: then <see cref="IsSound"/> is false.
-    /// </summary>
+    /// <summary>Returns false at the end, or for malformed bytes, which also clear <see cref="IsSound"/>.</summary>
     internal bool TryRead(out Proposal proposal)
     {
         proposal = default;
@@ -146,9 +141,8 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         return true;
     }
 
-    /// <summary>The next proposal's command, when it is no more than that: made here, without identity, not
-    /// compressed. It is still the next one until <see cref="Pass"/>.</summary>
-    /// <returns>False also at the end, and for bytes that make no sense: <see cref="TryRead"/> says which.</returns>
+    /// <summary>Peeks at the next proposal if it is a local, uncompressed command without an identity.</summary>
+    /// <returns>False otherwise, also at the end or for malformed bytes; use <see cref="TryRead"/> then.</returns>
     internal readonly bool TryPeekCommand(out ReadOnlySpan<byte> command)
     {
         command = default;
@@ -157,7 +151,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
             return false;
         }
 
-        // The upper half is the origin's replica: none.
+        // The upper half is the origin replica, which must be 0.
         ulong start = BinaryPrimitives.ReadUInt64LittleEndian(_rest);
         uint state = BinaryPrimitives.ReadUInt32LittleEndian(_rest[StateOffset..]);
         if (start > PayloadBytesMax || (state & ~(PublishedBit | NotedBit | LevelBits)) != 0
@@ -170,14 +164,15 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         return true;
     }
 
-    /// <summary>Goes on behind a command that was peeked at.</summary>
+    /// <summary>Advances past the command that <see cref="TryPeekCommand"/> returned.</summary>
     internal void Pass(int commandLength) => _rest = _rest[SizeOf(commandLength)..];
 
-    /// <summary>Bytes that were not read yet.</summary>
+    /// <summary>The number of unread bytes.</summary>
     internal readonly int Left => _rest.Length;
 
-    /// <summary>Passes over the next proposal of a batch that is known to be sound and not at its end, when it is a
-    /// plain command: without identity, of which nobody has a note.</summary>
+    /// <summary>
+    /// Skips the next proposal if it is untracked and has no identity. The batch must be valid and not at its end.
+    /// </summary>
     internal bool TryPassPlain(out ulong correlation, out Durability level)
     {
         correlation = 0;

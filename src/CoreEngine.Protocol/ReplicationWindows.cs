@@ -2,7 +2,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol;
 
-/// <summary>How much a leader may have under way; see the options of the same names.</summary>
+/// <summary>Limits on a leader's uncommitted and in-flight entries; see the options of the same names.</summary>
 internal sealed record ReplicationWindows(
     int UncommittedBytesMax = Limits.UncommittedBytesMax,
     int UncommittedEntriesMax = Limits.UncommittedEntriesMax,

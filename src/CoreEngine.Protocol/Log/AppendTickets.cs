@@ -2,8 +2,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>Appends on their way to the medium: which ticket makes the log durable up to which index.</summary>
-/// <remarks>Bounded: when there are many, the newest two become one, which only makes D rise a little later.</remarks>
+/// <summary>Maps the tickets of appends that await fsync to the log indexes that they make durable.</summary>
+/// <remarks>If it is full, the newest two are merged, which only delays the durable index.</remarks>
 internal sealed class AppendTickets
 {
     private const int PendingMax = 32;
@@ -12,7 +12,7 @@ internal sealed class AppendTickets
     private int _head;
     private int _count;
 
-    /// <summary>The newest append ends at <paramref name="last"/>.</summary>
+    /// <summary>Records that the newest append ends at <paramref name="last"/>.</summary>
     internal void Add(ulong ticket, ulong last)
     {
         if (_count > 0)
@@ -35,8 +35,10 @@ internal sealed class AppendTickets
         Newest = new Pending(ticket, last);
     }
 
-    /// <summary>Everything above <paramref name="index"/> is void: a late completion must not vouch for what stands
-    /// there later (Raft S16).</summary>
+    /// <summary>
+    /// Caps pending appends after a truncation, so that a late fsync does not mark the replacement entries as durable
+    /// (Raft S16).
+    /// </summary>
     internal void CapTo(ulong index)
     {
         for (int i = 0; i < _count; i++)
@@ -46,8 +48,7 @@ internal sealed class AppendTickets
         }
     }
 
-    /// <summary>Everything up to <paramref name="ticket"/> is on the medium.</summary>
-    /// <returns>The index up to which that makes the log durable; 0 when it says nothing new.</returns>
+    /// <summary>Completes the appends up to a ticket. Returns their last index, or 0 if there are none.</summary>
     internal ulong Complete(ulong ticket)
     {
         ulong last = 0;

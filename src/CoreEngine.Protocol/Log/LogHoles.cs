@@ -4,23 +4,19 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>Entries of one term that this replica promised to keep and cannot read (CTRL, FAST'18).</summary>
-/// <param name="First">First of them.</param>
-/// <param name="Last">Last of them.</param>
-/// <param name="Term">Their term: with the index it names each entry for ever.</param>
-/// <param name="Checksum">Over the checksums of their records, in order.</param>
-/// <param name="IsChecked">The checksum is of exactly these entries.</param>
+/// <summary>A range of persisted entries of one term that can no longer be read (CTRL, FAST'18).</summary>
+/// <param name="Checksum">The checksum of their records' checksums, in order.</param>
+/// <param name="IsChecked">Whether the checksum covers exactly this range.</param>
 internal readonly record struct Hole(ulong First, ulong Last, ulong Term, uint Checksum, bool IsChecked);
 
-/// <summary>What cannot be read of a log, rising. Empty on a sound medium, and then it costs nothing.</summary>
+/// <summary>The unreadable ranges of a log, disjoint and in ascending order. Normally empty.</summary>
 internal sealed class LogHoles
 {
     private readonly List<Hole> _holes = [];
 
     internal int Count => _holes.Count;
 
-    /// <summary>The hole that is filled first: the lowest that the machine has not taken in, for it waits; else the
-    /// lowest.</summary>
+    /// <summary>The hole to repair first: the lowest that blocks the state machine, otherwise the lowest.</summary>
     internal Hole Wanted(ulong applied)
     {
         foreach (Hole hole in _holes)
@@ -36,11 +32,10 @@ internal sealed class LogHoles
 
     internal ReadOnlySpan<Hole> All => System.Runtime.InteropServices.CollectionsMarshal.AsSpan(_holes);
 
-    /// <summary>Everything up to here can be read: a replica acknowledges no further.</summary>
+    /// <summary>The index before the first hole. A replica acknowledges no further.</summary>
     internal ulong ReadableLast => _holes.Count == 0 ? ulong.MaxValue : _holes[0].First - 1;
 
-    /// <summary>Up to here the machine can be fed that has taken in everything up to an index: holes below that are
-    /// none to it.</summary>
+    /// <summary>The highest index that can be applied. Holes among applied entries do not matter.</summary>
     internal ulong ReadableBehind(ulong applied)
     {
         foreach (Hole hole in _holes)
@@ -54,7 +49,7 @@ internal sealed class LogHoles
         return ulong.MaxValue;
     }
 
-    /// <summary>True when some entry of a range cannot be read.</summary>
+    /// <summary>Whether any entry of the range is unreadable.</summary>
     internal bool Touches(ulong first, ulong last)
     {
         foreach (Hole hole in _holes)
@@ -68,7 +63,7 @@ internal sealed class LogHoles
         return false;
     }
 
-    /// <summary>Adds what cannot be read. What was known of it before stays as it is.</summary>
+    /// <summary>Adds a hole, which must not overlap another.</summary>
     internal void Add(in Hole hole)
     {
         Invariant.Holds(hole.First > 0);
@@ -83,7 +78,7 @@ internal sealed class LogHoles
         _holes.Insert(place, hole);
     }
 
-    /// <summary>The entries can be read again, or stand in a snapshot: they need not be asked for.</summary>
+    /// <summary>Removes a range that has been repaired or is covered by a snapshot.</summary>
     internal void Fill(ulong first, ulong last)
     {
         for (int i = _holes.Count - 1; i >= 0; i--)
@@ -107,7 +102,6 @@ internal sealed class LogHoles
         }
     }
 
-    /// <summary>Everything above is void, readable or not.</summary>
     internal void TruncateTo(ulong index)
     {
         if (_holes.Count > 0)

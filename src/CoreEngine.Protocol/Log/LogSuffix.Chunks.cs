@@ -4,7 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>Where records lie: chunks that are opened, filled, dropped and used again.</summary>
+/// <summary>Allocation and reuse of the chunks that hold records.</summary>
 internal sealed partial class LogSuffix
 {
     /// <summary>A chunk that fills in fewer turns is too small: its end splits a batch into two messages.</summary>
@@ -13,7 +13,7 @@ internal sealed partial class LogSuffix
     /// <summary>If this many chunks are in use, the next one is larger.</summary>
     private const int SmallChunksMax = 4;
 
-    /// <summary>Reads what the next append and apply will, to load it into the processor's cache.</summary>
+    /// <summary>Prefetches the memory that the next append and apply will read.</summary>
     /// <returns>A value without meaning, which keeps the compiler from removing the reads.</returns>
     internal int Touch()
     {
@@ -136,7 +136,7 @@ internal sealed partial class LogSuffix
     private bool IsOldestUnneeded() => _oldest < _newest && ChunkLast(_oldest) <= _unneeded
         && ChunkAt(_newest).Position + ChunkAt(_newest).Used - ChunkAt(_oldest + 1).Position >= _keptBytes;
 
-    /// <summary>A group with little load keeps small chunks, and a busy one soon has full ones.</summary>
+    /// <summary>Chunks stay small under light load and double under heavy load.</summary>
     private int SizeOfNextChunk(int size)
     {
         if (size > _chunkBytes)

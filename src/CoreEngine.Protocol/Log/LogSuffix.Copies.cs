@@ -5,18 +5,17 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>Entries that cannot be read, and the copies that peers give of them.</summary>
+/// <summary>Unreadable entries and the copies that repair them.</summary>
 internal sealed partial class LogSuffix
 {
+    // The repair marker and records of the latest batch of copies, valid up to _copiesLength.
     private byte[] _copies = [];
     private int _copiesLength;
 
-    /// <summary>Entries of the log that cannot be read; their terms are known all the same.</summary>
+    /// <summary>The unreadable entries. Their terms are still known.</summary>
     internal LogHoles Holes { get; } = new();
 
-    /// <summary>
-    /// Recovery: the next entries were promised and cannot be read. Memory holds one piece: what stands behind them.
-    /// </summary>
+    /// <summary>Recovery: appends unreadable entries. Cached records must be contiguous, so all are dropped.</summary>
     internal void AppendLost(in Hole hole)
     {
         Invariant.Holds(hole.First == LastIndex + 1);
@@ -46,7 +45,7 @@ internal sealed partial class LogSuffix
         Holes.Add(hole);
     }
 
-    /// <summary>Keeps copies of lost entries, with their marker before them, until they are written.</summary>
+    /// <summary>Buffers copies of lost entries, preceded by a repair marker, until they are written.</summary>
     internal void KeepCopies(ulong first, ulong last, ReadOnlySpan<byte> records)
     {
         int length = RecordHeader.Bytes + records.Length;
@@ -61,7 +60,7 @@ internal sealed partial class LogSuffix
         records.CopyTo(_copies.AsSpan(RecordHeader.Bytes));
     }
 
-    /// <summary>The copies are on the medium: what they stand for can be read again.</summary>
+    /// <summary>Fills the hole once the copies are durable.</summary>
     internal void FillFromCopies(ulong first, ulong last)
     {
         ReadOnlySpan<byte> rest = Copies[RecordHeader.Bytes..];
@@ -74,7 +73,7 @@ internal sealed partial class LogSuffix
         Holes.Fill(first, last);
     }
 
-    /// <summary>A copy may hold a configuration that was not known while it could not be read.</summary>
+    /// <summary>Adds the configuration that a repaired entry contains, if any.</summary>
     internal void AdoptFromCopy(in RecordHeader header, ReadOnlySpan<byte> record)
     {
         bool mayHoldOne = (header.Flags & (ushort)EntryFlags.Configuration) != 0
@@ -89,6 +88,6 @@ internal sealed partial class LogSuffix
         }
     }
 
-    /// <summary>What <see cref="KeepCopies"/> keeps: to be appended to the log in one piece.</summary>
+    /// <summary>The buffered marker and copies, which must be appended in one write.</summary>
     internal ReadOnlySpan<byte> Copies => _copies.AsSpan(0, _copiesLength);
 }

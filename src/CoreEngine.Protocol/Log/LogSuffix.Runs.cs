@@ -5,18 +5,15 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>Commands that are alike, taken in one go: what they have in common is looked up once.</summary>
+/// <summary>Fast paths that append runs of similar commands in bulk.</summary>
 internal sealed partial class LogSuffix
 {
-    /// <summary>Encodes the next proposals as long as they are plain commands of this replica's own hosts: as one call
-    /// of <see cref="Append"/> for each, with a stamp of its own.</summary>
-    /// <param name="proposals">What is left of them stays.</param>
-    /// <param name="clock">Has given this leader's last stamp in this turn.</param>
-    /// <param name="countMax">Takes no more.</param>
-    /// <param name="bytesMax">Of their records together.</param>
-    /// <param name="bytes">Of the records that were taken.</param>
-    /// <returns>How many were taken, behind an entry that was appended in the same term: as many as its chunk has room
-    /// for.</returns>
+    /// <summary>
+    /// Appends plain local commands while they fit into the current chunk, as <see cref="Append"/> would. Must follow
+    /// an append in the same term and turn. Returns the number appended.
+    /// </summary>
+    /// <param name="bytesMax">The limit on the total size of their records.</param>
+    /// <param name="bytes">The total size of the appended records.</param>
     internal int AppendCommands(
         ref ProposalReader proposals, ref HybridClock clock, int countMax, long bytesMax, out int bytes)
     {
@@ -51,11 +48,12 @@ internal sealed partial class LogSuffix
         return count;
     }
 
-    /// <summary>Takes over the commands that go on like the one taken last: as one call of <see cref="AppendRecord"/>
-    /// for each, after the same checks.</summary>
-    /// <param name="last">The header of the record taken last, a command: <see cref="EntryCodec.IsCommand"/>.</param>
-    /// <param name="records">From a leader's message, behind that record; then what is left of them.</param>
-    /// <returns>How many were taken: all that are alike, sound and without a gap, while their chunk has room.</returns>
+    /// <summary>
+    /// Validates and appends consecutive records like the last one while they fit into the current chunk, as
+    /// <see cref="AppendRecord"/> would. Returns the number appended.
+    /// </summary>
+    /// <param name="last">The last appended header, which satisfies <see cref="EntryCodec.IsCommand"/>.</param>
+    /// <param name="records">The records that follow it in the leader's message; on return, the remainder.</param>
     internal int AppendAlike(in RecordHeader last, ref ReadOnlySpan<byte> records)
     {
         Invariant.Holds(last.Index == LastIndex);

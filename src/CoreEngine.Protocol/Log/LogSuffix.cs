@@ -6,13 +6,14 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>The end of one group's log in memory: the terms of the whole log, and the encoded records of its recent
-/// entries, the same bytes that go to the disk and to the followers.</summary>
+/// <summary>
+/// A group's in-memory log: the terms of all entries, and the encoded records of recent ones. The same bytes go to disk
+/// and to followers.
+/// </summary>
 /// <remarks>
-/// Records lie in chunks and never straddle one. Chunks grow from 1 KiB as far as the load requires, and one whose
-/// entries nobody needs is reused: in steady state nothing is allocated. Memory is bounded: when it is used up,
-/// the oldest chunks are dropped, as far as their entries were released (the log still has them) and no message of
-/// this turn names them. Not thread-safe.
+/// Records are stored in chunks and never span two. Chunks grow from 1 KiB with the load and are reused, so the steady
+/// state allocates nothing. At the memory limit the oldest chunks are dropped, provided that their entries were
+/// released to the disk log and no message of this turn refers to them. Not thread-safe.
 /// </remarks>
 internal sealed partial class LogSuffix
 {
@@ -23,39 +24,53 @@ internal sealed partial class LogSuffix
     private const int StampOffset = RecordHeader.Bytes;
 
     private readonly uint _group;
+
+    // The hard memory limit and the current one. _chunkBytes <= _limitBytes <= _capacityBytes.
     private long _capacityBytes;
     private long _limitBytes;
+
+    /// <summary>The size of a full chunk. Only a chunk for a single larger record is bigger.</summary>
     private readonly int _chunkBytes;
+
+    /// <summary>The term of every index from the base to the last entry, cached or not.</summary>
     private readonly TermRuns _terms = new();
 
-    /// <summary>By serial modulo the length; live are _oldest to _newest, none when _oldest &gt; _newest.</summary>
+    /// <summary>A ring indexed by serial number. _oldest to _newest are live; none if _oldest &gt; _newest.</summary>
     private SuffixChunk[] _chunks = new SuffixChunk[1];
 
     // Serials are stored in 31 bits. They start just below the wrap, so that every run exercises it.
     private long _oldest = int.MaxValue;
     private long _newest = int.MaxValue - 1;
+
+    // Empty full-size chunks for reuse, valid up to _spareCount.
     private byte[][] _spares = [];
     private int _spareCount;
 
-    /// <summary>Bytes of all chunks, live and spare. Held &lt;= capacity.</summary>
+    /// <summary>The size of all chunks, live and spare. At most the capacity.</summary>
     private long _heldBytes;
 
-    /// <summary>Where each cached entry lies, by index modulo the length, which is a power of two.</summary>
+    /// <summary>The position of each cached entry, by index modulo the length, which is a power of two.</summary>
     private SuffixPosition[] _places = new SuffixPosition[FirstPlaces];
+
+    /// <summary>Entries up to this index were staged for the disk and may be evicted. At most LastIndex.</summary>
     private ulong _released;
+
+    /// <summary>This turn's messages refer to entries from this index on, so they must not be evicted.</summary>
     private ulong _pinned = ulong.MaxValue;
 
-    /// <summary>Chunks up to this entry are reused before the memory is full.</summary>
+    /// <summary>Chunks up to this index may be reused before the memory limit is reached.</summary>
     private ulong _unneeded;
+
+    /// <summary>The number of recent bytes that stay cached even if they are unneeded.</summary>
     private long _keptBytes = long.MaxValue;
 
-    /// <summary>Turns that appended to the newest chunk, and the last index when this turn began.</summary>
+    /// <summary>
+    /// The number of turns that appended to the newest chunk, and the last index when this turn began.
+    /// </summary>
     private int _fillTurns;
     private ulong _turnIndex;
 
-    /// <param name="group">The group whose records these are.</param>
-    /// <param name="capacityBytes">Bound of the memory for records.</param>
-    /// <param name="chunkBytes">Size of a full chunk.</param>
+    /// <param name="capacityBytes">The memory limit for records.</param>
     internal LogSuffix(uint group, int capacityBytes = DefaultCapacityBytes, int chunkBytes = DefaultChunkBytes)
     {
         Invariant.Holds(chunkBytes >= RecordHeader.SizeOf(EntryCodec.StampBytes));
@@ -66,7 +81,7 @@ internal sealed partial class LogSuffix
         _chunkBytes = chunkBytes;
     }
 
-    /// <summary>The configurations in this log: in effect at append, gone at truncation.</summary>
+    /// <summary>The configurations in this log. Each takes effect on append and is undone by truncation.</summary>
     internal ConfigurationLog Configurations { get; } = new();
 
     /// <summary>The index just before the log's first entry. Its term is known.</summary>
@@ -75,23 +90,22 @@ internal sealed partial class LogSuffix
     /// <summary>Last index of the log; the base when it is empty.</summary>
     internal ulong LastIndex => _terms.LastIndex;
 
-    /// <summary>Term of the last entry; 0 when the log is empty.</summary>
+    /// <summary>The term of the last entry, or of the base if the log is empty.</summary>
     internal ulong LastTerm => _terms.LastTerm;
 
-    /// <summary>First entry whose record is in memory; LastIndex + 1 when none is.</summary>
+    /// <summary>The records from this index to LastIndex are in memory. LastIndex + 1 if none are.</summary>
     internal ulong FirstCached { get; private set; } = 1;
 
-    /// <summary>Entries from here on are hosts' commands and nothing else: no session, no key, not compressed.
-    /// </summary>
+    /// <summary>All entries from this index on are uncompressed application commands without session or key.</summary>
     internal ulong PlainFrom { get; private set; } = 1;
 
     /// <summary>Bytes of memory held for records, never above the capacity.</summary>
     internal long HeldBytes => _heldBytes;
 
-    /// <summary>Bounds the memory below the capacity: what is held beyond goes with the next entries.</summary>
+    /// <summary>Lowers the memory limit. The excess is freed as later entries are appended.</summary>
     internal void Limit(long bytes) => _limitBytes = long.Clamp(bytes, _chunkBytes, _capacityBytes);
 
-    /// <summary>Of the entries that nobody needs, only this many bytes stay. By default all do.</summary>
+    /// <summary>Sets how many bytes of unneeded entries stay cached. By default all do.</summary>
     internal void Keep(long bytes) => _keptBytes = bytes;
 
     /// <summary>Lifts the limit, and raises the capacity to a minimum, for appends that must not fail.</summary>
@@ -100,13 +114,13 @@ internal sealed partial class LogSuffix
     /// <summary>The term of any index of the log, cached or not, and of its base. TermAt(0) is 0.</summary>
     internal ulong TermAt(ulong index) => _terms.TermAt(index);
 
-    /// <summary>True when an index has a term here. What was trimmed is committed, the same everywhere.</summary>
+    /// <summary>Whether the entry has this term. Trimmed entries are committed, so they always match.</summary>
     internal bool IsAt(ulong index, ulong term) => index < BaseIndex || TermAt(index) == term;
 
     /// <summary>See <see cref="TermRuns.LastAtMost"/>.</summary>
     internal ulong LastAtMost(ulong index, ulong term) => _terms.LastAtMost(index, term);
 
-    /// <summary>A new turn: what the messages of the last one named has been gathered.</summary>
+    /// <summary>Starts a turn and unpins the entries of the previous turn's messages.</summary>
     /// <param name="unneeded">No entry up to this index is expected to be read again.</param>
     internal void BeginTurn(ulong unneeded = 0)
     {
@@ -114,12 +128,10 @@ internal sealed partial class LogSuffix
         (_pinned, _unneeded, _turnIndex) = (ulong.MaxValue, unneeded, LastIndex);
     }
 
-    /// <summary>A message of this turn names entries from <paramref name="index"/> on: they stay in memory until the
-    /// next turn.</summary>
+    /// <summary>Keeps the entries from this index on in memory until the next turn, for an outgoing message.</summary>
     internal void Pin(ulong index) => _pinned = ulong.Min(_pinned, index);
 
-    /// <summary>Encodes the next entry in its place.</summary>
-    /// <returns>False when memory is full and nothing may be dropped.</returns>
+    /// <summary>Encodes and appends an entry. Returns false if memory is full and nothing can be evicted.</summary>
     internal bool Append(
         ulong term, ulong stamp, EntryFlags flags, in EntryOrigin origin, ReadOnlySpan<byte> payload)
     {
@@ -140,11 +152,12 @@ internal sealed partial class LogSuffix
         return true;
     }
 
-    /// <summary>Takes over a record that was checked: from a leader's message, or from the log at recovery.</summary>
-    /// <param name="header">Of <paramref name="record"/>: an entry of this group with the next index.</param>
-    /// <param name="record">Header, body and padding; copied. A configuration in it was checked by <see
-    /// cref="ConfigurationBody.TryRead"/>.</param>
-    /// <returns>False when memory is full and nothing may be dropped.</returns>
+    /// <summary>Copies in a validated record, from a leader's message or from disk during recovery.</summary>
+    /// <param name="record">
+    /// Header, body and padding of this group's next entry. A configuration in it must have passed
+    /// <see cref="ConfigurationBody.TryRead"/>.
+    /// </param>
+    /// <returns>False if memory is full and nothing can be evicted.</returns>
     internal bool AppendRecord(in RecordHeader header, ReadOnlySpan<byte> record)
     {
         Invariant.Holds(header.Type == RecordType.Entry);
@@ -168,8 +181,7 @@ internal sealed partial class LogSuffix
         return true;
     }
 
-    /// <summary>Recovery: the entry is on the medium and stays there; only its term is kept. Comes before any record
-    /// is taken in.</summary>
+    /// <summary>Recovery: records only the term of an entry on disk. No record may be cached yet.</summary>
     internal void AppendUncached(ulong index, ulong term)
     {
         Invariant.Holds(index == LastIndex + 1);
@@ -180,15 +192,14 @@ internal sealed partial class LogSuffix
         _released = index;
     }
 
-    /// <summary>Everything up to <paramref name="index"/> was staged to the log: it may be dropped from memory when
-    /// room is needed.</summary>
+    /// <summary>Allows evicting the entries up to an index, which have been staged for the disk.</summary>
     internal void ReleaseThrough(ulong index)
     {
         Invariant.Holds(index <= LastIndex);
         _released = ulong.Max(_released, index);
     }
 
-    /// <summary>Nothing is under way: gives back the memory of what was released, and of spare chunks.</summary>
+    /// <summary>Frees the spare chunks and those whose entries were released.</summary>
     internal void Rest()
     {
         while (TryDropOldest())
@@ -209,7 +220,7 @@ internal sealed partial class LogSuffix
         }
     }
 
-    /// <summary>Forgets everything above <paramref name="index"/>.</summary>
+    /// <summary>Removes the entries after <paramref name="index"/>.</summary>
     internal void TruncateTo(ulong index)
     {
         Invariant.Holds(index <= LastIndex);
@@ -224,7 +235,7 @@ internal sealed partial class LogSuffix
         }
         else if (index + 1 <= LastIndex)
         {
-            // The first entry to go marks where its chunk ends from now on; later chunks go as a whole.
+            // The first removed entry marks the new end of its chunk. Later chunks are dropped whole.
             SuffixPosition place = PlaceOf(index + 1);
             ChunkAt(place.Serial).Used = place.Offset;
         }
@@ -242,7 +253,7 @@ internal sealed partial class LogSuffix
         Invariant.Holds(FirstCached <= LastIndex + 1);
     }
 
-    // Once a turn's messages were gathered: up to the index, the new base, all is given up.
+    // Makes the index the new base. Call it only after the turn's messages have copied their entries.
     internal void TrimTo(ulong index)
     {
         _terms.TrimTo(index);
@@ -284,7 +295,7 @@ internal sealed partial class LogSuffix
         return ChunkAt(place.Serial).Bytes.AsSpan(place.Offset, EndOf(index, place.Serial) - place.Offset);
     }
 
-    /// <summary>The stamp of a cached entry.</summary>
+    /// <summary>The timestamp of a cached entry.</summary>
     internal ulong StampAt(ulong index)
     {
         SuffixPosition place = PlaceOf(index);
@@ -306,9 +317,10 @@ internal sealed partial class LogSuffix
         return newest.Position + newest.Used - ChunkAt(place.Serial).Position - place.Offset;
     }
 
-    /// <summary>The longest piece from <paramref name="from"/> on that lies in one chunk, within the bounds but at
-    /// least one entry.</summary>
-    /// <returns>False when <paramref name="from"/> is not in memory.</returns>
+    /// <summary>
+    /// Finds the longest range that starts at <paramref name="from"/>, lies in one chunk and fits the limits, but has
+    /// at least one entry. Returns false if that entry is not in memory.
+    /// </summary>
     internal bool TryRange(ulong from, ulong last, int entriesMax, int bytesMax, out SuffixRange range)
     {
         Invariant.Holds(entriesMax > 0);
@@ -334,7 +346,7 @@ internal sealed partial class LogSuffix
     internal ReadOnlySpan<byte> Bytes(scoped in SuffixRange range) =>
         ChunkAt(range.Serial).Bytes.AsSpan(range.Offset, range.Length);
 
-    /// <summary>The bytes of entries that an outbound message names; valid until the log changes.</summary>
+    /// <summary>The bytes of an outbound message's entries; valid until the log changes.</summary>
     internal ReadOnlySpan<byte> Bytes(ulong first, int count)
     {
         ulong last = first + (ulong)count - 1;

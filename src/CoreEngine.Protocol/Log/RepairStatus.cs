@@ -2,17 +2,15 @@ using System.Globalization;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>How a repair stands, for people.</summary>
-/// <param name="First">First entry that cannot be read; 0 when all can.</param>
-/// <param name="Last">Last of the same hole.</param>
-/// <param name="Term">Their term.</param>
-/// <param name="Holes">How many such ranges there are.</param>
-/// <param name="Doubt">What not even the names are known of.</param>
-/// <param name="Damaged">Peers that claim them too and cannot read them either.</param>
-/// <param name="NeverHad">Peers whose logs hold other entries there, or none.</param>
-/// <param name="Trimmed">Peers that have trimmed them: a snapshot holds what they did.</param>
-/// <param name="IsStuck">Every peer was asked, and none can give them.</param>
-/// <param name="IsGivenUp">The same of those that answer.</param>
+/// <summary>The progress of log repair, for status reports.</summary>
+/// <param name="First">The first index of the hole being repaired; 0 if there is none.</param>
+/// <param name="Holes">The number of unreadable ranges.</param>
+/// <param name="Doubt">The state that may have been lost without a trace.</param>
+/// <param name="Damaged">The number of peers whose copy of the hole is corrupt too.</param>
+/// <param name="NeverHad">The number of peers with other entries, or none, at those indexes.</param>
+/// <param name="Trimmed">The number of peers that have trimmed those entries.</param>
+/// <param name="IsStuck">Whether every peer has replied that it cannot supply them.</param>
+/// <param name="IsGivenUp">Like <paramref name="IsStuck"/>, but ignoring peers that do not reply.</param>
 internal readonly record struct RepairStatus(
     ulong First,
     ulong Last,
@@ -25,7 +23,6 @@ internal readonly record struct RepairStatus(
     bool IsStuck,
     bool IsGivenUp)
 {
-    /// <summary>Nothing is missing.</summary>
     internal bool IsWhole => First == 0 && Doubt == StateLoss.None;
 
     public override string ToString()

@@ -2,16 +2,16 @@ using System;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>What recovery could not find out.</summary>
+/// <summary>The persistent state that a replica may have lost.</summary>
 [Flags]
 internal enum StateLoss : byte
 {
     None = 0,
 
-    /// <summary>Entries may have been acknowledged of which not even the indexes are known.</summary>
+    /// <summary>It may have acknowledged entries whose indexes are unknown.</summary>
     Log = 1,
 
-    /// <summary>A vote may have been given in a term that is not known.</summary>
+    /// <summary>It may have voted in an unknown term.</summary>
     Vote = 2,
 
     All = Log | Vote,

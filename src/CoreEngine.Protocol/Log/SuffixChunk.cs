@@ -1,19 +1,12 @@
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>Entries that lie side by side in memory.</summary>
-/// <param name="First">First entry.</param>
-/// <param name="Count">How many, at least one.</param>
-/// <param name="Serial">Chunk that holds them.</param>
-/// <param name="Offset">Where in the chunk they start.</param>
-/// <param name="Length">Bytes of their records.</param>
+/// <summary>One or more entries that are contiguous in a chunk. Offset and length are in bytes.</summary>
 internal readonly record struct SuffixRange(ulong First, int Count, int Serial, int Offset, int Length);
 
-/// <summary>Where a cached entry lies.</summary>
-/// <param name="Serial">Chunk that holds it.</param>
-/// <param name="Offset">Where in the chunk it starts.</param>
+/// <summary>The chunk and byte offset of a cached entry.</summary>
 internal readonly record struct SuffixPosition(int Serial, int Offset);
 
-/// <summary>Entries' records one behind the other.</summary>
+/// <summary>A buffer of consecutive entry records.</summary>
 internal struct SuffixChunk
 {
     public byte[] Bytes;
@@ -24,6 +17,6 @@ internal struct SuffixChunk
     /// <summary>Index of the first entry in it.</summary>
     public ulong First;
 
-    /// <summary>Bytes used in all earlier chunks: makes sizes of ranges a subtraction.</summary>
+    /// <summary>The bytes used in all earlier chunks, so that the size of a range is a subtraction.</summary>
     public long Position;
 }

@@ -3,11 +3,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Log;
 
-/// <summary>The term of every index of a log, as runs: entries of one term stand side by side, so an election costs
-/// one run.</summary>
+/// <summary>The term of every log index, run-length encoded with one run per term.</summary>
 /// <remarks>
-/// Terms never fall along the log (Raft paper, 5.3). The base stands before the log: index 0 with term 0, or the last
-/// trimmed entry with its own. Of what lies below the base nothing is known.
+/// Terms never decrease along the log (Raft paper, 5.3). The base precedes the first entry: it is index 0 with term 0,
+/// or the last trimmed entry. Earlier terms are unknown.
 /// </remarks>
 internal sealed class TermRuns
 {
@@ -17,16 +16,14 @@ internal sealed class TermRuns
     /// <summary>The index just before the first one known.</summary>
     internal ulong BaseIndex { get; private set; }
 
-    /// <summary>Its term.</summary>
     internal ulong BaseTerm { get; private set; }
 
     /// <summary>Last index known; the base when the log is empty.</summary>
     internal ulong LastIndex { get; private set; }
 
-    /// <summary>Term of <see cref="LastIndex"/>.</summary>
     internal ulong LastTerm => _count == 0 ? BaseTerm : _runs[_count - 1].Term;
 
-    /// <summary>The term of 0, and of an index from the base to <see cref="LastIndex"/>.</summary>
+    /// <summary>The term of an index from the base to <see cref="LastIndex"/>; 0 for index 0.</summary>
     internal ulong TermAt(ulong index)
     {
         Invariant.Holds(index <= LastIndex);
@@ -40,10 +37,9 @@ internal sealed class TermRuns
     }
 
     /// <summary>
-    /// The largest index at or before <paramref name="index"/> whose term is at most <paramref name="term"/>; 0 when
-    /// there is none. Below the base nothing is known: an index there is its own answer, and the base is committed, so
-    /// both sides have it.
-    /// Both sides of a conflict use it, so that every round of repair skips whole terms (Raft paper, end of 5.3).
+    /// The highest index up to <paramref name="index"/> whose term is at most <paramref name="term"/>. The search stops
+    /// at the base, which is committed, and returns an index below the base unchanged. Leader and follower both use it
+    /// to skip whole terms after a conflict (Raft paper, end of 5.3).
     /// </summary>
     internal ulong LastAtMost(ulong index, ulong term)
     {
@@ -98,14 +94,14 @@ internal sealed class TermRuns
         (BaseIndex, BaseTerm) = (first - 1, 0);
     }
 
-    /// <summary>Adds further indexes of the last one's term.</summary>
+    /// <summary>Adds indexes in the last term.</summary>
     internal void Extend(int count)
     {
         Invariant.Holds(_count > 0);
         LastIndex += (ulong)count;
     }
 
-    /// <summary>Forgets everything above <paramref name="index"/>.</summary>
+    /// <summary>Removes the indexes after <paramref name="index"/>.</summary>
     internal void TruncateTo(ulong index)
     {
         Invariant.Holds(index <= LastIndex);
@@ -118,7 +114,7 @@ internal sealed class TermRuns
         LastIndex = index;
     }
 
-    /// <summary>Forgets everything before <paramref name="index"/>, which becomes the base.</summary>
+    /// <summary>Removes the indexes up to <paramref name="index"/>, which becomes the base.</summary>
     internal void TrimTo(ulong index)
     {
         BaseTerm = TermAt(index);
@@ -137,14 +133,14 @@ internal sealed class TermRuns
         }
     }
 
-    /// <summary>The term of the base was not known, and is now.</summary>
+    /// <summary>Sets the base's term, which must be unknown or equal.</summary>
     internal void SetBaseTerm(ulong term)
     {
         Invariant.Holds(BaseTerm == 0 || BaseTerm == term);
         BaseTerm = term;
     }
 
-    /// <summary>Forgets everything: the log begins anew behind an index with a term.</summary>
+    /// <summary>Empties the log and sets its base.</summary>
     internal void Reset(ulong index, ulong term)
     {
         _count = 0;
@@ -155,7 +151,7 @@ internal sealed class TermRuns
 
     private int Find(ulong index)
     {
-        // Nearly every question is about the current term: the last run.
+        // Most lookups are in the last run.
         int low = 0;
         int high = _count - 1;
         if (_runs[high].First <= index)

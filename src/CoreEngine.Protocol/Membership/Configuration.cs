@@ -3,19 +3,16 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
 
-/// <summary>Who takes part in a group and what counts as a quorum, from the entry at <see cref="Epoch"/> on (Raft
-/// thesis, 4; joint consensus: 4.3).</summary>
-/// <remarks>Immutable. A member's place is its rank among the sorted numbers of all members; bitmaps and tables of
-/// the core go by it.</remarks>
+/// <summary>A group's members and quorum sizes (Raft thesis, 4; joint consensus: 4.3). Immutable.</summary>
+/// <remarks>A member index is the member's position in ID order. The core's masks and arrays use it.</remarks>
 internal sealed class Configuration
 {
     internal const byte PriorityDefault = 100;
 
-    /// <summary>Epoch of the first configuration, which stands in no entry: the first entry of a log is an
-    /// anchor.</summary>
+    /// <summary>The epoch of the first configuration, which has no entry. Index 1 always holds a no-op entry.</summary>
     internal const ulong FirstEpoch = 1;
 
-    /// <summary>Nobody: what a replica knows before it has heard of its group. No quorum exists in it.</summary>
+    /// <summary>The empty configuration of a replica that does not know its group yet. It has no quorum.</summary>
     internal static readonly Configuration None = new(0, []);
 
     private readonly ConfigurationMember[] _members;
@@ -36,35 +33,32 @@ internal sealed class Configuration
         }
     }
 
-    /// <summary>The configuration id: index of the entry that brought it.</summary>
+    /// <summary>Identifies the configuration by the index of its entry.</summary>
     internal ulong Epoch { get; }
 
-    /// <summary>All members, sorted by number: incoming, outgoing and learners.</summary>
+    /// <summary>All members in ID order: incoming, outgoing and learners.</summary>
     internal ReadOnlySpan<ConfigurationMember> Members => _members;
 
-    /// <summary>Two halves decide together; the outgoing one ends with the next configuration.</summary>
+    /// <summary>Whether decisions need a quorum of both the incoming and the outgoing voters.</summary>
     internal bool IsJoint { get; }
 
-    /// <summary>Joint: the leader ends it by itself as soon as it is committed.</summary>
+    /// <summary>Whether the leader leaves this joint configuration as soon as it is committed.</summary>
     internal bool IsAutomatic { get; init; }
 
-    /// <summary>The formats that the group uses: every member speaks them (Raft S57).</summary>
+    /// <summary>The group's feature level, which every member supports (Raft S57).</summary>
     internal int Level { get; init; } = FeatureLevels.Newest;
 
-    /// <summary>Weight that elects; 0: more than half.</summary>
+    /// <summary>The weight needed to win an election; 0 for a majority.</summary>
     internal uint ElectionSize { get; init; }
 
-    /// <summary>Weight that commits and confirms; 0: more than half.</summary>
+    /// <summary>The weight needed to commit an entry or confirm a read; 0 for a majority.</summary>
     internal uint CommitSize { get; init; }
 
-    /// <summary>The configuration by which an operator has begun again with one survivor; 0: never. Later ones keep
-    /// it.</summary>
+    /// <summary>The epoch of the latest forced recovery, or 0. Later configurations inherit it.</summary>
     internal ulong ForcedEpoch { get; init; }
 
-    /// <summary>Of the outgoing half.</summary>
     internal uint OutgoingElectionSize { get; init; }
 
-    /// <summary>Of the outgoing half.</summary>
     internal uint OutgoingCommitSize { get; init; }
 
     /// <summary>The first configuration of a group of equal voters.</summary>
@@ -79,7 +73,7 @@ internal sealed class Configuration
         return new Configuration(FirstEpoch, members) { Level = level };
     }
 
-    /// <summary>The place of a replica; -1 when it is no member.</summary>
+    /// <summary>The replica's member index; -1 for a non-member.</summary>
     internal int PlaceOf(uint replica)
     {
         for (int i = 0; i < _members.Length; i++)
@@ -93,14 +87,13 @@ internal sealed class Configuration
         return -1;
     }
 
-    /// <summary>A replica's row; null when it is no member.</summary>
     internal ConfigurationMember? Find(uint replica)
     {
         int place = PlaceOf(replica);
         return place < 0 ? null : _members[place];
     }
 
-    /// <summary>The same members at another epoch, and a level not below the present one.</summary>
+    /// <summary>Copies the configuration to another epoch, optionally raising its feature level.</summary>
     internal Configuration At(ulong epoch, int level = 0) => new(epoch, _members)
     {
         Level = int.Max(level, Level),

@@ -2,16 +2,17 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
 
-/// <summary>What a configuration must satisfy before anybody counts by it: asked when a group opens and at every
-/// change.</summary>
+/// <summary>Validates a configuration when a group opens and at every change.</summary>
 internal static class ConfigurationCheck
 {
-    /// <summary>So that no sum of weights comes near the end of its range.</summary>
+    /// <summary>Keeps sums of weights from overflowing.</summary>
     internal const uint WeightMax = 1_000_000;
 
-    /// <summary>Its quorums meet, they can be reached, by voters with data alone too, and none lies inside one declared
-    /// failure domain.</summary>
-    /// <returns>The refusal with its witness, places as bits; none when the configuration is sound.</returns>
+    /// <summary>
+    /// Checks that quorums are reachable and intersect, that voters with data can elect a leader by themselves, and
+    /// that no quorum lies within one failure domain.
+    /// </summary>
+    /// <returns>A refusal with a counterexample, in which members are bit masks; default if valid.</returns>
     internal static Refusal Judge(Configuration configuration)
     {
         VoterSet voters = QuorumSystem.IncomingOf(configuration);
@@ -30,8 +31,10 @@ internal static class ConfigurationCheck
         return refusal.Code == RefusalCode.None ? JudgeDomains(configuration, voters) : refusal;
     }
 
-    /// <summary>A leader sends beside its own write: witnesses may hold an entry that no voter with data kept. Where
-    /// one of them is needed to elect, nobody would lead again, all members up and sound.</summary>
+    /// <summary>
+    /// The leader sends entries before its own fsync, so witnesses may have an entry that no data voter kept. If an
+    /// election needed a witness, nobody could then win, even with all members healthy.
+    /// </summary>
     private static Refusal JudgeWitnesses(Configuration configuration, VoterSet voters)
     {
         ulong data = 0;
@@ -46,7 +49,6 @@ internal static class ConfigurationCheck
             : new Refusal(RefusalCode.WitnessesNeeded, weight, voters.ElectionSize);
     }
 
-    /// <summary>A member can be like that.</summary>
     internal static bool IsSound(ConfigurationMember member) =>
         member.Replica != 0
         && member.Kind is MemberKind.Voter or MemberKind.Learner or MemberKind.Witness

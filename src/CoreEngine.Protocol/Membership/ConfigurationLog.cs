@@ -3,25 +3,25 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
 
-/// <summary>The configurations that a log holds: each is in effect from its append on, committed or not, and goes when
-/// its entry is truncated (Raft thesis, 4.1; Raft S27).</summary>
-/// <remarks>Belongs to the log, which tells it of every append and truncation. Never empty; short, because older ones
-/// are forgotten when a newer one is committed.</remarks>
+/// <summary>
+/// The configurations in a log. Each takes effect when it is appended, committed or not, and is undone if its entry is
+/// truncated (Raft thesis, 4.1; Raft S27).
+/// </summary>
+/// <remarks>Never empty. Older configurations are dropped once a newer one is committed.</remarks>
 internal sealed class ConfigurationLog
 {
     private Configuration[] _items = [Configuration.None];
 
-    /// <summary>The one in effect: the newest in the log.</summary>
+    /// <summary>The configuration in effect.</summary>
     internal Configuration Latest => _items[^1];
 
-    /// <summary>The oldest that is remembered: committed, or the first of the group.</summary>
+    /// <summary>The oldest one kept, which is committed or the group's first.</summary>
     internal Configuration Base => _items[0];
 
-    /// <summary>All that are remembered, oldest first.</summary>
+    /// <summary>Oldest first.</summary>
     internal ReadOnlySpan<Configuration> All => _items;
 
-    /// <summary>Everything before <see cref="Base"/> is replaced: the group's first one, or that of a
-    /// snapshot.</summary>
+    /// <summary>Makes the group's first configuration, or a snapshot's, the base. Keeps only newer ones.</summary>
     internal void SetBase(Configuration configuration)
     {
         int newer = 0;
@@ -33,15 +33,14 @@ internal sealed class ConfigurationLog
         _items = [configuration, .. _items.AsSpan(newer)];
     }
 
-    /// <summary>The line begins anew: nobody is known.</summary>
+    /// <summary>Discards all configurations.</summary>
     internal void Forget() => _items = [Configuration.None];
 
-    /// <summary>The entry of a configuration was appended.</summary>
     internal void Append(Configuration configuration)
     {
         if (_items.Length == 1 && configuration.Epoch <= Base.Epoch)
         {
-            // What is committed was known before a log that had lost its snapshot is written anew.
+            // The base is already newer if a log that lost its snapshot is being rewritten.
             return;
         }
 
@@ -49,7 +48,7 @@ internal sealed class ConfigurationLog
         _items = [.. _items, configuration];
     }
 
-    /// <summary>The entry of a configuration can be read again that could not (Raft S18).</summary>
+    /// <summary>Adds the configuration of a repaired entry (Raft S18).</summary>
     internal void Insert(Configuration configuration)
     {
         int place = 0;
@@ -65,11 +64,10 @@ internal sealed class ConfigurationLog
         }
     }
 
-    /// <summary>The newest one that was truncated with its entry, for who judges afterwards what was counted by it;
-    /// null for none.</summary>
+    /// <summary>The last configuration undone by truncation, or null. Lets checkers verify earlier quorums.</summary>
     internal Configuration? GivenUp { get; private set; }
 
-    /// <summary>Everything above <paramref name="index"/> is void.</summary>
+    /// <summary>Removes the configurations after <paramref name="index"/>, except the base.</summary>
     internal void TruncateTo(ulong index)
     {
         int kept = _items.Length;
@@ -82,8 +80,7 @@ internal sealed class ConfigurationLog
         Keep(0, kept);
     }
 
-    /// <summary>Everything up to <paramref name="index"/> is committed: what came before the newest configuration
-    /// there is forgotten.</summary>
+    /// <summary>Drops the configurations before the latest one committed at <paramref name="index"/>.</summary>
     internal void Commit(ulong index)
     {
         int forgotten = 0;
@@ -107,7 +104,7 @@ internal sealed class ConfigurationLog
         return _items[place];
     }
 
-    /// <summary>The configuration with an epoch; null when it is not known (any more).</summary>
+    /// <summary>The configuration with this epoch; null if it is unknown or was dropped.</summary>
     internal Configuration? Find(ulong epoch)
     {
         foreach (Configuration item in _items)

@@ -2,51 +2,49 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
 
-/// <summary>One row of a configuration: a replica's part in it and, while it is joint, in the one before.</summary>
+/// <summary>A replica's role in a configuration and, if that is joint, in its outgoing half.</summary>
 internal sealed record ConfigurationMember
 {
-    /// <summary>Its number; not 0.</summary>
+    /// <summary>The replica ID; not 0.</summary>
     internal required uint Replica { get; init; }
 
-    /// <summary>The life of the data directory whose word counts (Raft S31); 0: any, for cores without
-    /// media.</summary>
+    /// <summary>
+    /// Identifies the data directory whose votes count (Raft S31). 0 accepts any, for diskless cores.
+    /// </summary>
     internal ulong Incarnation { get; init; }
 
-    /// <summary>Its part; None when it leaves with the end of the joint configuration.</summary>
+    /// <summary>None if the member leaves when the joint configuration ends.</summary>
     internal MemberKind Kind { get; init; } = MemberKind.Voter;
 
-    /// <summary>Its part in the outgoing half; None when not joint, or when it was no voter there.</summary>
+    /// <summary>None unless the member votes in the outgoing half of a joint configuration.</summary>
     internal MemberKind OutgoingKind { get; init; }
 
-    /// <summary>How much its vote counts; 0 for who does not vote.</summary>
+    /// <summary>The weight of its vote; 0 for a non-voter.</summary>
     internal uint Weight { get; init; } = 1;
 
-    /// <summary>How much its vote counts in the outgoing half.</summary>
     internal uint OutgoingWeight { get; init; }
 
-    /// <summary>Higher ones campaign sooner. 0: campaigns only when nobody else does.</summary>
+    /// <summary>Members with a higher priority campaign sooner.</summary>
     internal byte Priority { get; init; } = Configuration.PriorityDefault;
 
     /// <summary>The failure domain; 0: not declared.</summary>
     internal uint Domain { get; init; }
 
-    /// <summary>Where its engine listens for replicas, as host:port; empty when the host connects them
-    /// itself.</summary>
+    /// <summary>The replication endpoint as host:port; empty if the application connects the replicas itself.</summary>
     internal string Address { get; init; } = string.Empty;
 
-    /// <summary>Learner: becomes a voter of weight 1 by itself, once it has caught up.</summary>
+    /// <summary>Whether this learner automatically becomes a voter of weight 1 once it has caught up.</summary>
     internal bool IsPromoted { get; init; }
 
     /// <summary>Its key in a HotStuff group. Not part of the encoded configuration.</summary>
     internal Model.Signing.MemberKey? Key { get; init; }
 
-    /// <summary>It votes in the incoming half.</summary>
+    /// <summary>Whether it votes in the incoming half.</summary>
     internal bool IsVoter => Kind is MemberKind.Voter or MemberKind.Witness;
 
-    /// <summary>It votes in the outgoing half.</summary>
     internal bool IsOutgoingVoter => OutgoingKind is MemberKind.Voter or MemberKind.Witness;
 
-    /// <summary>It holds data and votes in some half: it may lead.</summary>
+    /// <summary>Whether it holds data and votes in either half.</summary>
     internal bool MayLead => Kind == MemberKind.Voter
         || (OutgoingKind == MemberKind.Voter && Kind != MemberKind.Witness);
 }

@@ -3,28 +3,29 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
 
-/// <summary>Two sets of members without a common one, each of which would decide.</summary>
-/// <param name="First">Bit i: the member at place i.</param>
-/// <param name="Second">The other set.</param>
+/// <summary>Two quorums with no common member, as masks by member index.</summary>
 internal readonly record struct DisjointQuorums(ulong First, ulong Second);
 
-/// <summary>Whether the quorums of a configuration meet, by trying them all (Flexible Paxos, section 4: elections must
-/// meet elections and commits; commits need not meet each other).</summary>
+/// <summary>
+/// Checks exhaustively that quorums intersect. Election quorums must intersect each other and all commit quorums;
+/// commit quorums need not intersect each other (Flexible Paxos, section 4).
+/// </summary>
 internal static class QuorumCheck
 {
-    /// <summary>Up to here every set of voters is tried, a million at most; beyond it weights alone must prove
-    /// it.</summary>
+    /// <summary>
+    /// Up to this many voters, all subsets (about a million) are tried. Beyond it, only weights count.
+    /// </summary>
     internal const int VotersTriedMax = 20;
 
-    /// <summary>Elections meet elections and commits.</summary>
-    /// <returns>False with two disjoint quorums as the witness.</returns>
+    /// <summary>Returns false, with a counterexample, if the required quorums do not intersect.</summary>
     internal static bool Meet(VoterSet set, out DisjointQuorums witness) =>
         Meet(set, set.ElectionSize, set, set.ElectionSize, out witness)
         && Meet(set, set.ElectionSize, set, set.CommitSize, out witness);
 
-    /// <summary>A step from one configuration to the next needs no joint one between them: at any moment some replicas
-    /// count by the one and some by the other, and still elections meet elections and commits (Raft thesis,
-    /// 4.1).</summary>
+    /// <summary>
+    /// Whether the quorums of two configurations intersect, so that replicas may use either during a change and no
+    /// joint configuration is needed (Raft thesis, 4.1).
+    /// </summary>
     internal static bool MeetAcross(VoterSet before, VoterSet after) =>
         Meet(before, before.ElectionSize, after, after.ElectionSize, out _)
         && Meet(before, before.ElectionSize, after, after.CommitSize, out _)
@@ -40,7 +41,7 @@ internal static class QuorumCheck
             return IsProvenByWeight(left, leftSize, right, rightSize, out witness);
         }
 
-        // Every subset of the voters, by the usual walk; the other side may take all that is left.
+        // Enumerate every subset of the voters, and give all the rest to the other quorum.
         for (ulong chosen = voters; ; chosen = (chosen - 1) & voters)
         {
             ulong rest = voters & ~chosen;
@@ -57,8 +58,10 @@ internal static class QuorumCheck
         }
     }
 
-    /// <summary>Too many to try: two quorums of one set whose weights exceed the total surely meet. Anything else is
-    /// refused, with the lightest first voters against the rest.</summary>
+    /// <summary>
+    /// Two quorums of one voter set intersect if their sizes exceed its total weight. Anything else is refused, and the
+    /// reported sets are just the first voters and the rest.
+    /// </summary>
     private static bool IsProvenByWeight(
         VoterSet left, ulong leftSize, VoterSet right, ulong rightSize, out DisjointQuorums witness)
     {

@@ -4,16 +4,16 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Membership;
 
-/// <summary>The voters of one half of a configuration, with the weight that each brings.</summary>
-/// <remarks>Immutable; places are those of the whole table of members.</remarks>
+/// <summary>The weighted voters of one half of a configuration. Immutable.</summary>
+/// <remarks>Masks and arrays use the member indexes of the whole configuration.</remarks>
 internal sealed class VoterSet
 {
     private readonly uint[] _weights;
     private readonly bool _isUniform;
 
-    /// <param name="weights">By place; 0 for who does not vote here.</param>
-    /// <param name="electionSize">Weight that elects; 0: more than half.</param>
-    /// <param name="commitSize">Weight that commits; 0: more than half.</param>
+    /// <param name="weights">0 for a member that does not vote in this half.</param>
+    /// <param name="electionSize">0 for a majority.</param>
+    /// <param name="commitSize">0 for a majority.</param>
     internal VoterSet(ReadOnlySpan<uint> weights, uint electionSize = 0, uint commitSize = 0)
     {
         Invariant.Holds(weights.Length <= Limits.ReplicasMax);
@@ -30,19 +30,18 @@ internal sealed class VoterSet
         CommitSize = commitSize != 0 ? commitSize : (Total / 2) + 1;
     }
 
-    /// <summary>Bit i: the member at place i votes here.</summary>
+    /// <summary>The mask of members that vote in this half.</summary>
     internal ulong Voters { get; }
 
     /// <summary>Sum of all weights.</summary>
     internal ulong Total { get; }
 
-    /// <summary>Weight that elects. More than <see cref="Total"/> when nobody votes.</summary>
+    /// <summary>The weight needed to elect a leader. Exceeds <see cref="Total"/> if there are no voters.</summary>
     internal ulong ElectionSize { get; }
 
-    /// <summary>Weight that commits and confirms.</summary>
+    /// <summary>The weight needed to commit an entry or confirm a read.</summary>
     internal ulong CommitSize { get; }
 
-    /// <summary>What the voters among a set of places bring together.</summary>
     internal ulong WeightOf(ulong bitmap)
     {
         bitmap &= Voters;
@@ -60,13 +59,12 @@ internal sealed class VoterSet
         return weight;
     }
 
-    /// <summary>The highest value that voters of the commit size have reached.</summary>
-    /// <param name="values">By place; missing ones at the end count as zero.</param>
+    /// <summary>The highest value that a commit quorum has reached. Values missing at the end count as zero.</summary>
     internal ulong Reached(ReadOnlySpan<ulong> values)
     {
         Invariant.Holds(values.Length <= _weights.Length);
 
-        // Every value is a candidate, and there are three or five of them.
+        // Quadratic, but there are usually only three or five voters.
         ulong best = 0;
         for (int i = 0; i < values.Length; i++)
         {

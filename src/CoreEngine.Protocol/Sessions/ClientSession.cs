@@ -3,16 +3,16 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Sessions;
 
-/// <summary>One client's session: the newest sequences with what became of each, and the replies that are still
-/// held.</summary>
+/// <summary>A client session: the outcomes of its most recent sequence numbers and their cached replies.</summary>
 internal sealed class ClientSession(ulong number, uint timeoutMs)
 {
+    /// <summary>Indexed by sequence modulo the length. Holds only sequences within the window.</summary>
     private readonly TakenSequence[] _window = new TakenSequence[Limits.SessionWindow];
 
-    /// <summary>Index of the entry that opened it.</summary>
+    /// <summary>The session ID, which is the index of the entry that opened it.</summary>
     internal ulong Number => number;
 
-    /// <summary>Without an entry for so long, by stamps, it may be expired.</summary>
+    /// <summary>The session may expire after this long without an entry, measured by log timestamps.</summary>
     internal uint TimeoutMs => timeoutMs;
 
     /// <summary>The member that opened it in a HotStuff group; otherwise 0.</summary>
@@ -21,10 +21,10 @@ internal sealed class ClientSession(ulong number, uint timeoutMs)
     /// <summary>Only <see cref="Signer"/> may use it.</summary>
     internal bool IsPinned { get; init; }
 
-    /// <summary>Stamp of its newest entry.</summary>
+    /// <summary>The timestamp of the session's newest entry.</summary>
     internal ulong LastStamp { get; set; }
 
-    /// <summary>The highest sequence taken or settled; what lies a window below is forgotten.</summary>
+    /// <summary>The highest sequence applied or voided. The window ends here.</summary>
     internal ulong Highest { get; private set; }
 
     internal ReplyRing Replies { get; } = new(Limits.SessionReplyBytesMax);
@@ -35,11 +35,11 @@ internal sealed class ClientSession(ulong number, uint timeoutMs)
         StateHash.Of(Number, TimeoutMs, LastStamp, Highest, Replies.Tail),
         StateHash.Of(Number, TimeoutMs, LastStamp, Highest, 0));
 
-    /// <summary>Too far below the newest one to be remembered.</summary>
+    /// <summary>Whether the sequence is 0 or below the window.</summary>
     internal bool IsForgotten(ulong sequence) =>
         sequence == 0 || (sequence < Highest && Highest - sequence >= Limits.SessionWindow);
 
-    /// <summary>The place of a sequence; empty when it was not taken.</summary>
+    /// <summary>The sequence's slot in the window, which may be empty or hold another sequence.</summary>
     internal ref TakenSequence At(ulong sequence) => ref _window[sequence & (Limits.SessionWindow - 1)];
 
     internal void Take(in TakenSequence taken)
@@ -50,10 +50,9 @@ internal sealed class ClientSession(ulong number, uint timeoutMs)
         Highest = ulong.Max(Highest, taken.Sequence);
     }
 
-    /// <summary>As it was written elsewhere.</summary>
+    /// <summary>Restores a slot from a snapshot.</summary>
     internal void Restore(in TakenSequence taken) => At(taken.Sequence) = taken;
 
-    /// <summary>As it was written elsewhere.</summary>
     internal void Restore(ulong highest, ulong tail)
     {
         Highest = highest;
@@ -61,13 +60,12 @@ internal sealed class ClientSession(ulong number, uint timeoutMs)
     }
 }
 
-/// <summary>What is remembered of one sequence.</summary>
-/// <param name="Sequence">0: the place is free.</param>
-/// <param name="Index">Of the entry that took it.</param>
-/// <param name="Term">Of that entry; 0 when it was settled without a command.</param>
+/// <summary>The recorded outcome of one sequence number.</summary>
+/// <param name="Sequence">0 if the slot is free.</param>
+/// <param name="Index">The index of the entry that first used it.</param>
+/// <param name="Term">That entry's term; 0 if the sequence was voided.</param>
 /// <param name="Checksum">CRC-32C of the command.</param>
-/// <param name="ReplyLength">Bytes of the machine's reply.</param>
-/// <param name="ReplyPosition">Where they are in the ring.</param>
+/// <param name="ReplyPosition">The reply's position in the <see cref="ReplyRing"/>.</param>
 /// <param name="ReplyChecksum">CRC-32C of the reply.</param>
 internal readonly record struct TakenSequence(
     ulong Sequence,
@@ -101,7 +99,7 @@ internal readonly record struct TableDigest(ulong Whole, ulong WithoutReplies)
         unchecked(new(left.Whole - right.Whole, left.WithoutReplies - right.WithoutReplies));
 }
 
-/// <summary>Hashes whose sum is a digest of a state: what is taken away is subtracted.</summary>
+/// <summary>Hashes that are summed into a digest, so that a removed item can be subtracted.</summary>
 internal static class StateHash
 {
     internal static ulong Of(ulong a, ulong b, ulong c, ulong d, ulong e) =>

@@ -3,12 +3,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Sessions;
 
-/// <summary>What is remembered of one idempotency key.</summary>
-/// <param name="High">Upper half of the key.</param>
-/// <param name="Taken">Its entry; the sequence is 1.</param>
-/// <param name="Low">Lower half.</param>
-/// <param name="ForgetIndex">From this index on it may be forgotten.</param>
-/// <param name="ForgetMs">And from this time on, by stamps.</param>
+/// <summary>A 128-bit idempotency key and its recorded outcome.</summary>
+/// <param name="Taken">The outcome. Its sequence is always 1.</param>
+/// <param name="ForgetIndex">The key expires once both this index and <paramref name="ForgetMs"/> are reached.</param>
+/// <param name="ForgetMs">Unix milliseconds, compared with log timestamps.</param>
 internal readonly record struct TakenKey(
     ulong High, ulong Low, ulong ForgetIndex, ulong ForgetMs, TakenSequence Taken, uint Signer = 0)
 {
@@ -21,8 +19,7 @@ internal readonly record struct TakenKey(
     internal bool IsExpired(ulong index, ulong nowMs) => ForgetIndex <= index && ForgetMs <= nowMs;
 }
 
-/// <summary>Keys that hosts chose, recognised for at least their retention and forgotten in the order of the
-/// log.</summary>
+/// <summary>The application's idempotency keys, kept for at least their retention and evicted in log order.</summary>
 /// <remarks>
 /// Bounded: a new key is refused while the table is full, so no retention is cut short. A key with a long retention
 /// holds back the expired keys after it until <see cref="Sweep"/> runs.
@@ -74,10 +71,10 @@ internal sealed class IdempotencyKeys
         return (double)live / Samples * (Count + Quota.FindLargest()) / KeyCapacity.Of(Scale);
     }
 
-    /// <summary>Forgets the oldest keys, as far as their retention is over.</summary>
+    /// <summary>Evicts the oldest keys, up to the first that has not expired.</summary>
     internal void Forget(ulong index, ulong nowMs)
     {
-        // The first write after a quiet time need not visit millions of keys.
+        // The first write after an idle period need not visit millions of keys.
         if (Count > Limits.IdempotencyKeysMax && !HasMixedRetentions && _keys[Count - 1].IsExpired(index, nowMs))
         {
             (_keys, Quota, Digest) = (new(), new(), default);
@@ -92,7 +89,7 @@ internal sealed class IdempotencyKeys
         Drop(expired);
     }
 
-    /// <summary>Forgets every expired key. The others keep their order.</summary>
+    /// <summary>Evicts every expired key. The others keep their order.</summary>
     /// <remarks>Follows <see cref="Forget"/>, which leaves none unless retentions are mixed.</remarks>
     internal void Sweep(ulong index, ulong nowMs)
     {
@@ -138,7 +135,7 @@ internal sealed class IdempotencyKeys
         return place >= 0;
     }
 
-    /// <returns>False when there is no room.</returns>
+    /// <returns>False if the table is full.</returns>
     internal bool TryAdd(in TakenKey key)
     {
         if (Free == 0 || !_keys.TryAdd(key))
@@ -154,7 +151,7 @@ internal sealed class IdempotencyKeys
         return true;
     }
 
-    /// <summary>The machine has answered the entry that took the key.</summary>
+    /// <summary>Caches the state machine's reply to the entry that added the key.</summary>
     internal void Answer(ulong high, ulong low, ulong index, ReadOnlySpan<byte> reply)
     {
         ulong position = Replies.Add(reply);
@@ -199,7 +196,7 @@ internal sealed class IdempotencyKeys
         _keys.Unlink(place);
     }
 
-    /// <summary>Replies lie in the order of their keys, so those before the oldest key's are not needed.</summary>
+    /// <summary>Replies are stored in key order, so those before the oldest key's are not needed.</summary>
     private void Drop(int count)
     {
         _keys.Drop(count);

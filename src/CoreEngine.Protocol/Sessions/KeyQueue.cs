@@ -6,8 +6,10 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Sessions;
 
 /// <summary>Idempotency keys in the order of the log, with a hash index, in under 80 bytes each.</summary>
-/// <remarks>The index uses linear hashing (Litwin, 1980): it gains or loses one bucket at a time, so it is never
-/// rebuilt. A key is addressed by its place, from 0 for the oldest.</remarks>
+/// <remarks>
+/// The index uses linear hashing (Litwin, 1980): it gains or loses one bucket at a time, so it is never rebuilt. A key
+/// is addressed by its position, from 0 for the oldest.
+/// </remarks>
 internal sealed class KeyQueue
 {
     private const int BucketShift = 8;
@@ -40,7 +42,7 @@ internal sealed class KeyQueue
         }
     }
 
-    /// <returns>The key's place, or -1.</returns>
+    /// <returns>The key's position, or -1.</returns>
     internal int Find(ulong high, ulong low)
     {
         for (int link = Count == 0 ? 0 : BucketOf(high, low); link != 0;)
@@ -57,7 +59,7 @@ internal sealed class KeyQueue
         return -1;
     }
 
-    /// <returns>False if the key would bring one signer too many.</returns>
+    /// <returns>False if the key's signer would exceed the limit on distinct signers.</returns>
     internal bool TryAdd(in TakenKey key)
     {
         if (!_signers.Contains(key.Signer))
@@ -82,7 +84,7 @@ internal sealed class KeyQueue
         return true;
     }
 
-    /// <summary>Overwrites a place, without changing the index.</summary>
+    /// <summary>Overwrites a position, without changing the hash index.</summary>
     internal void Set(int place, in TakenKey key)
     {
         ref Slot slot = ref _slots.Edit(_head + place)[0];
@@ -94,7 +96,7 @@ internal sealed class KeyQueue
         slot.SignerAndLength = ((uint)_signers.IndexOf(key.Signer) << LengthBits) | (uint)taken.ReplyLength;
     }
 
-    /// <summary>Adds a place to the index.</summary>
+    /// <summary>Adds a position to the hash index.</summary>
     internal void Link(int place)
     {
         ref Slot slot = ref At(place);
@@ -102,7 +104,7 @@ internal sealed class KeyQueue
         (slot.Next, first) = (first, (int)((_head + place) & LinkMask) + 1);
     }
 
-    /// <summary>Removes a place from the index.</summary>
+    /// <summary>Removes a position from the hash index.</summary>
     internal void Unlink(int place)
     {
         ref Slot slot = ref At(place);
@@ -116,7 +118,7 @@ internal sealed class KeyQueue
         link = slot.Next;
     }
 
-    /// <summary>Drops the oldest places, which must be unlinked, and frees their memory.</summary>
+    /// <summary>Drops the oldest keys, which must be unlinked, and frees their memory.</summary>
     internal void Drop(int count)
     {
         _slots.Release(_head, _head + count);
@@ -129,7 +131,7 @@ internal sealed class KeyQueue
         }
     }
 
-    /// <summary>A copy without an index, which another thread may read by place while this queue changes.</summary>
+    /// <summary>A copy without a hash index, which another thread may read while this queue changes.</summary>
     internal KeyQueue Share() =>
         new() { _slots = _slots.Share(), _signers = _signers[..], _head = _head, Count = Count };
 

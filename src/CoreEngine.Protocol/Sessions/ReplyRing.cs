@@ -3,10 +3,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Sessions;
 
-/// <summary>The newest bytes of replies, in the order of the log: what is older than its capacity is gone.</summary>
+/// <summary>A ring buffer of cached replies in log order, which overwrites the oldest.</summary>
 /// <remarks>
-/// A reply is named by its position in the stream of all replies ever kept. Whether it is still held follows from the
-/// position alone, so it is the same on every replica. Only pages with replies in use take memory.
+/// A reply is identified by its offset in the stream of all replies. That position alone decides whether it is still
+/// cached, so all replicas agree. Only pages with replies in use take memory.
 /// </remarks>
 internal sealed class ReplyRing(int capacity)
 {
@@ -21,10 +21,10 @@ internal sealed class ReplyRing(int capacity)
 
     internal int Capacity { get; set; } = capacity;
 
-    /// <summary>Bytes ever taken in.</summary>
+    /// <summary>The total number of bytes ever added.</summary>
     internal ulong Tail { get; private set; }
 
-    /// <summary>Takes a reply in and returns its position.</summary>
+    /// <summary>Adds a reply and returns its position.</summary>
     internal ulong Add(ReadOnlySpan<byte> reply)
     {
         if (reply.Length > Capacity)
@@ -39,7 +39,7 @@ internal sealed class ReplyRing(int capacity)
         return position;
     }
 
-    /// <summary>The reply's bytes have not been overwritten.</summary>
+    /// <summary>Whether the reply has not been overwritten.</summary>
     internal bool Holds(ulong position) => position != NotKept && Tail - position <= (ulong)Capacity;
 
     /// <summary>Copies a reply that is held.</summary>
@@ -64,7 +64,7 @@ internal sealed class ReplyRing(int capacity)
     /// <inheritdoc cref="PagedArray{T}.Share"/>
     internal ReplyRing Share() => new(Capacity) { _bytes = _bytes.Share(), Tail = Tail };
 
-    /// <summary>A ring that was written elsewhere: its replies are put back one by one.</summary>
+    /// <summary>Starts restoring the ring from a snapshot. The replies follow one by one.</summary>
     internal void Restore(ulong tail)
     {
         Invariant.Holds(Tail == 0);

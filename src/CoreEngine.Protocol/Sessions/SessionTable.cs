@@ -7,11 +7,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Protocol.Sessions;
 
-/// <summary>An entry as the table sees it.</summary>
-/// <param name="Index">Where it stands.</param>
-/// <param name="Term">Of which term.</param>
-/// <param name="Stamp">The leader's clock.</param>
-/// <param name="Identity">Its session, key or control.</param>
+/// <summary>The fields of a log entry that the session table needs.</summary>
 /// <param name="Checksum">CRC-32C of its command.</param>
 /// <param name="Signer">The member that signed it in a HotStuff group; otherwise 0.</param>
 /// <param name="Fingerprint">With a signer, this and the checksum are 96 bits of the command's SHA-256.</param>
@@ -27,22 +23,28 @@ internal readonly record struct SessionEntry(
 }
 
 /// <summary>
-/// The client sessions of a group: replicated state beside the host's machine, moved by committed entries alone (Raft
-/// thesis, 6.3). Whatever arrives twice under one sequence or key takes effect once.
+/// Deduplicates commands by session sequence number or idempotency key (Raft thesis, 6.3). The table is replicated
+/// state next to the application's state machine, and only committed entries change it.
 /// </summary>
 /// <remarks>
-/// <para>The same entries in the same order give the same table, byte for byte, on every replica. No clock: a session
-/// expires by an entry, and the stamps of the log decide.</para>
-/// <para>Entries of a batch are first all judged (<see cref="Take"/>) and, after the machine took in the fresh ones,
-/// all answered (<see cref="Answer"/>), each time in the order of the log. What is judged does not depend on the
-/// answers, and a control ends the batch, so it does not matter how the log is cut into batches.</para>
-/// <para>One thread at a time.</para>
+/// The same log gives the same table, byte for byte, on every replica. Sessions expire by log entries and their
+/// timestamps, never by a local clock. Not thread-safe.
+/// A batch is first classified (<see cref="Take"/>), then its fresh entries are applied and their replies recorded
+/// (<see cref="Answer"/>), each in log order. Classification does not depend on replies, and a control entry ends a
+/// batch, so batch boundaries do not affect the result.
 /// </remarks>
 internal sealed class SessionTable
 {
+    /// <summary>The open sessions by ID; at most <see cref="Limits.SessionsMax"/>.</summary>
     private readonly Dictionary<ulong, ClientSession> _sessions = [];
+
+    /// <summary>The same sessions in ascending ID order, which is their order in a snapshot.</summary>
     private readonly List<ClientSession> _ordered = [];
+
+    /// <summary>The number of open sessions per signer.</summary>
     private readonly SignerQuota _quota = new();
+
+    /// <summary>The sum of the hashes of all session headers and used window slots, updated on each change.</summary>
     private TableDigest _digest;
 
     /// <summary>Whether the table has seen a signed entry, and so belongs to a HotStuff group.</summary>
@@ -51,9 +53,10 @@ internal sealed class SessionTable
     /// <summary>When the keys of a signed or enlarged table were last swept, in Unix seconds.</summary>
     internal uint SweptAt { get; set; }
 
-    /// <summary>Sessions that are open.</summary>
+    /// <summary>The number of open sessions.</summary>
     internal int Count => _ordered.Count;
 
+    /// <summary>The idempotency keys, which belong to no session and have their own digest.</summary>
     internal IdempotencyKeys Keys { get; } = new();
 
     /// <summary>A digest of the whole table; equal tables have equal digests.</summary>
@@ -65,10 +68,10 @@ internal sealed class SessionTable
     internal ulong DigestWithoutReplies =>
         unchecked((_digest + Keys.Digest).WithoutReplies + StateHash.Of(0, (ulong)Keys.Scale, 0, 0, 0));
 
-    /// <summary>By number, rising.</summary>
+    /// <summary>The sessions in ascending ID order.</summary>
     internal ClientSession this[int place] => _ordered[place];
 
-    /// <summary>Judges the next entry that carries an identity, in the order of the log.</summary>
+    /// <summary>Classifies and records the next entry with an identity. Call it in log order.</summary>
     internal SessionDecision Take(in SessionEntry entry) => entry.Identity.Kind switch
     {
         _ when entry.Signer != 0 && RejectSigned(entry) is { } verdict => Verdict(verdict, entry),
@@ -77,7 +80,7 @@ internal sealed class SessionTable
         _ => TakeKey(entry),
     };
 
-    /// <summary>The machine has taken in an entry that was fresh.</summary>
+    /// <summary>Caches the state machine's reply to a fresh entry.</summary>
     internal void Answer(in SessionEntry entry, ReadOnlySpan<byte> reply)
     {
         EntryIdentity identity = entry.Identity;
@@ -110,7 +113,7 @@ internal sealed class SessionTable
         }
     }
 
-    /// <summary>The reply that is kept for a repeated entry, if it still is.</summary>
+    /// <summary>Finds the cached reply for a duplicate entry, unless it was evicted.</summary>
     internal bool TryFindReply(in EntryIdentity identity, out ReplyRing ring, out ulong position, out int length)
     {
         TakenSequence taken = default;
@@ -131,12 +134,11 @@ internal sealed class SessionTable
         return taken.Sequence != 0 && !taken.IsVoid && ring.Holds(position);
     }
 
-    /// <summary>From when on, in milliseconds by stamps, the session may expire.</summary>
+    /// <summary>The log time, in Unix milliseconds, from which the session may expire.</summary>
     internal static ulong IdleAt(ClientSession session) =>
         HybridClock.MillisecondsOf(session.LastStamp) + session.TimeoutMs;
 
-    /// <summary>A session as it was written elsewhere.</summary>
-    /// <returns>False when it does not follow the last one.</returns>
+    /// <summary>Adds a session from a snapshot. Returns false if its ID is not above the previous one.</summary>
     internal bool Restore(ClientSession session)
     {
         if (_ordered.Count > 0 && _ordered[^1].Number >= session.Number)
@@ -331,8 +333,7 @@ internal sealed class SessionTable
         return Verdict(SessionVerdict.Done, entry, session);
     }
 
-    /// <summary>The leader proposes it, the stamps decide: an entry of the session in between keeps it
-    /// open.</summary>
+    /// <summary>The leader proposes expiry, but timestamps decide: a newer entry keeps the session open.</summary>
     private SessionDecision Expire(ClientSession session, in SessionEntry entry)
     {
         if (HybridClock.MillisecondsOf(entry.Stamp) < IdleAt(session))
@@ -344,8 +345,7 @@ internal sealed class SessionTable
         return Verdict(SessionVerdict.Done, entry, session);
     }
 
-    /// <summary>What was taken is told; what was not is voided, so that a late copy of it finds its place
-    /// taken.</summary>
+    /// <summary>Reports a sequence's outcome, or voids an unused one so that a late copy has no effect.</summary>
     private SessionDecision Settle(ClientSession session, in SessionEntry entry)
     {
         ulong sequence = entry.Identity.Second;
@@ -373,7 +373,7 @@ internal sealed class SessionTable
 
     private void Replace(ClientSession session, in TakenSequence taken)
     {
-        // What the window passes over is gone at once: the table holds what its bytes hold, and no more.
+        // Clear the slots that leave the window at once, so that the table matches its encoded form.
         ulong highest = session.Highest;
         ulong advance = taken.Sequence > highest ? taken.Sequence - highest : 0;
         for (ulong i = 1; i <= ulong.Min(advance, Limits.SessionWindow); i++)

@@ -5,23 +5,13 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Sessions;
 
-/// <summary>A session table as bytes: canonical, so that equal tables are equal bytes on every replica.</summary>
-/// <remarks>
-/// Little endian: <c>u32 version (1) | u32 sessions | u32 keys | u32 zero | u64 keyTail</c>. A session: <c>u64 number
-/// | u64 timeoutMs | u64 lastStamp | u64 highest | u64 tail | u64 taken</c>, then what it has taken by rising
-/// sequence. Taken: <c>u64 sequence | u64 index | u64 term | u32 checksum | u32 replyChecksum | u64 position | u32
-/// replyLength | u32 held | reply</c>, the reply only when held is 1. A key: <c>u64 high | u64 low | u64 forgetIndex |
-/// u64 forgetMs</c>, then what it has taken; in the order of the log. Version 2, for HotStuff groups, has <c>u32
-/// sweptAt</c> in place of the zero. It puts <c>u32 signer | u32 pinned</c> before each session, <c>u32 signer | u32
-/// zero</c> before each key, and <c>u64 fingerprint</c> before each taken sequence. If the key table is enlarged,
-/// the second and third bytes of the version hold the scales of keys and replies, and <c>sweptAt</c> is present.
-/// </remarks>
+/// <summary>The canonical encoding of a session table: equal tables give equal bytes.</summary>
 internal static class SessionTableCodec
 {
     internal const uint Version = 1;
     internal const uint SignedVersion = 2;
 
-    /// <summary>Writes the whole table. Only between two batches.</summary>
+    /// <summary>Writes the whole table. Call it only between batches.</summary>
     internal static void Write(SessionTable table, IBufferWriter<byte> target)
     {
         for (var section = new SessionSection(table); !section.IsAtEnd;)
@@ -125,7 +115,7 @@ internal static class SessionTableCodec
         return table.Restore(session);
     }
 
-    /// <param name="position">Of the last held reply. Those of keys must not go back.</param>
+    /// <param name="position">The position of the last cached reply. Positions must not decrease.</param>
     private static bool TryReadKey(ref Fields reader, SessionTable table, ref ulong position)
     {
         ulong signer = reader.IfSigned();
@@ -180,7 +170,7 @@ internal static class SessionTableCodec
         return isSound;
     }
 
-    /// <summary>Reads fields one after the other; past the end they are zero and the reader is not sound.</summary>
+    /// <summary>Reads consecutive fields. Past the end it returns zeros and becomes invalid.</summary>
     private ref struct Fields(ReadOnlySequence<byte> source)
     {
         private SequenceReader<byte> _rest = new(source);

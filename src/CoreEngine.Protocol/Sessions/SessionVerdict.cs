@@ -1,45 +1,43 @@
 namespace CoreEngine.Protocol.Sessions;
 
-/// <summary>What the table makes of an entry that carries a session, a key or a control.</summary>
+/// <summary>The session table's classification of an entry with a session, key or control operation.</summary>
 internal enum SessionVerdict : byte
 {
-    /// <summary>Seen for the first time: the machine takes it in.</summary>
+    /// <summary>Seen for the first time. The state machine applies it.</summary>
     Fresh = 0,
 
-    /// <summary>Taken in before: answered from the table, not shown to the machine.</summary>
+    /// <summary>A duplicate. The reply comes from the table, and the state machine does not see it.</summary>
     Repeat,
 
-    /// <summary>A control that was done.</summary>
+    /// <summary>The control operation succeeded.</summary>
     Done,
 
-    /// <summary>There is no such session, or no longer.</summary>
+    /// <summary>The session does not exist, or no longer does.</summary>
     Expired,
 
-    /// <summary>The sequence has left the session's window: whether it was taken in is not known any more.</summary>
+    /// <summary>The sequence has left the session's window, so its outcome is unknown.</summary>
     TooOld,
 
-    /// <summary>The table holds as many as it may.</summary>
+    /// <summary>The table or the signer's quota is full.</summary>
     Full,
 
-    /// <summary>The sequence was settled before it came: it is without effect, for ever.</summary>
+    /// <summary>The sequence was voided before it arrived and will never take effect.</summary>
     Voided,
 
-    /// <summary>Another command was taken in under this sequence or key.</summary>
+    /// <summary>A different command was applied under this sequence or key.</summary>
     Differs,
 
-    /// <summary>A control that means nothing.</summary>
+    /// <summary>The control operation is invalid or premature, and has no effect.</summary>
     Senseless,
 
     /// <summary>The session is pinned to another replica than the one that signed the entry.</summary>
     Pinned,
 }
 
-/// <summary>An entry's verdict, with what the answer needs.</summary>
-/// <param name="Verdict">What the table made of it.</param>
-/// <param name="Index">Where the command took effect: this entry, or the first one of its sequence.</param>
+/// <summary>An entry's verdict and the details for its reply.</summary>
+/// <param name="Index">The entry at which the command took effect: this one or the original.</param>
 /// <param name="Term">The term of that entry.</param>
-/// <param name="Session">The session that was opened or asked about.</param>
-/// <param name="Highest">The highest sequence that it has taken.</param>
-/// <param name="RetentionSeconds">For how long repeats are recognised.</param>
+/// <param name="Highest">The session's highest sequence number.</param>
+/// <param name="RetentionSeconds">How long duplicates are recognised.</param>
 internal readonly record struct SessionDecision(
     SessionVerdict Verdict, ulong Index, ulong Term, ulong Session, ulong Highest, uint RetentionSeconds);

@@ -6,16 +6,11 @@ using CoreEngine.Model.Certificates;
 namespace CoreEngine.Protocol.Wire;
 
 /// <summary>
-/// Fixed part of AppendEntries: <c>u64 prevIndex | u64 prevTerm | u64 contract | u64 configEpoch | u64 proofTerm |
-/// u64 proofIndex |
-/// u64 proofVoters | u64 proofStamp | u32 entryCount | u32 zero</c>; the records of the entries follow as they are.
-/// The header's sequence is
-/// the leader's newest read round.
+/// Fixed part of AppendEntries: <c>u64 prevIndex | u64 prevTerm | u64 contract | u64 configEpoch | u64 proofTerm | u64
+/// proofIndex | u64 proofVoters | u64 proofStamp | u32 entryCount | u32 zero</c>, then the entries' records. The
+/// header's sequence is the leader's latest read round.
 /// </summary>
-/// <param name="PrevIndex">The entry just before the first one carried.</param>
-/// <param name="PrevTerm">Its term.</param>
-/// <param name="EntryCount">How many records follow.</param>
-/// <param name="Proof">The leader's newest commit certificate; its index is zero when it has none.</param>
+/// <param name="Proof">The leader's latest commit certificate; its index is 0 if there is none.</param>
 internal readonly record struct AppendEntriesBody(
     ulong PrevIndex, ulong PrevTerm, int EntryCount, CommitCertificate Proof)
 {
@@ -36,8 +31,7 @@ internal readonly record struct AppendEntriesBody(
         BinaryPrimitives.WriteUInt32LittleEndian(target[68..], 0);
     }
 
-    /// <summary>Reads the fixed part and hands out the rest, unread.</summary>
-    /// <returns>False when the bytes are short or the fields contradict each other.</returns>
+    /// <summary>Reads the fixed part, but not the records. False if it is truncated or inconsistent.</summary>
     internal static bool TryRead(
         ReadOnlySpan<byte> source, uint group, out AppendEntriesBody body, out ReadOnlySpan<byte> records)
     {
@@ -73,18 +67,15 @@ internal readonly record struct AppendEntriesBody(
 
 /// <summary>
 /// Body of AppendReply: <c>u64 incarnation | u64 durable | u64 received | u64 rejectedPrev | u64 hintIndex | u64
-/// hintTerm | u32 verdict |
-/// u32 flushMicros</c>. The header's sequence is the newest read round that the follower has seen of this leader, its
-/// correlation the newest formats that the follower speaks (<see cref="FeatureLevels"/>).
+/// hintTerm | u32 verdict | u32 flushMicros</c>. The header's sequence is the latest read round that the follower has
+/// received from this leader, and its correlation is the follower's highest feature level.
 /// </summary>
-/// <param name="Incarnation">The follower's.</param>
-/// <param name="Durable">Up to here the follower holds the leader's log on its medium.</param>
-/// <param name="Received">Up to here it holds it at all. Durable &lt;= Received.</param>
-/// <param name="Verdict">Whether the message fitted.</param>
-/// <param name="RejectedPrev">Rejected: the prevIndex that did not fit.</param>
-/// <param name="HintIndex">Rejected: the last entry at or before it whose term is not above the leader's.</param>
-/// <param name="HintTerm">Rejected: the term of that entry.</param>
-/// <param name="FlushMicros">How long the follower's writes take to become durable, typically; 0: not known.</param>
+/// <param name="Durable">The follower has fsynced the leader's log up to this index.</param>
+/// <param name="Received">It has the log up to this index, perhaps only in memory. Durable &lt;= Received.</param>
+/// <param name="RejectedPrev">If rejected: the prevIndex that did not match.</param>
+/// <param name="HintIndex">If rejected: the last entry up to it whose term is not above prevTerm.</param>
+/// <param name="HintTerm">If rejected: the term of that entry.</param>
+/// <param name="FlushMicros">The follower's median fsync latency; 0 if unknown.</param>
 internal readonly record struct AppendReplyBody(
     ulong Incarnation,
     ulong Durable,
@@ -138,13 +129,13 @@ internal readonly record struct AppendReplyBody(
     }
 }
 
-/// <summary>How a follower judged an AppendEntries message.</summary>
+/// <summary>A follower's response to AppendEntries.</summary>
 internal enum AppendVerdict : byte
 {
-    /// <summary>The previous entry was there; Durable and Received are claims.</summary>
+    /// <summary>The previous entry matched.</summary>
     Fits = 0,
 
-    /// <summary>The previous entry was not there; the hint says where to try next.</summary>
+    /// <summary>The previous entry did not match. The hint says where to try next.</summary>
     Rejected = 1,
 
     /// <summary>The leader's term is over; the header's term is the newer one.</summary>

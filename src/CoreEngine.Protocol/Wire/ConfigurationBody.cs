@@ -26,7 +26,7 @@ internal static class ConfigurationBody
     private const int FixedBytes = 40;
     private const int RowBytes = 32;
 
-    /// <summary>The encoded form. Allocates: changes of members are rare.</summary>
+    /// <summary>Allocates, because membership changes are rare.</summary>
     internal static byte[] ToBytes(Configuration configuration)
     {
         int length = FixedBytes;
@@ -57,8 +57,10 @@ internal static class ConfigurationBody
         return bytes;
     }
 
-    /// <summary>The level that a payload asks for, whether or not this build can read it; 0 when the bytes are too few
-    /// to tell. A version that is not known is of a level that is not known.</summary>
+    /// <summary>
+    /// The payload's feature level, even if this build cannot read it; 0 if it is too short. An unknown version counts
+    /// as an unsupported level.
+    /// </summary>
     internal static int LevelOf(ReadOnlySpan<byte> source)
     {
         if (source.Length < FixedBytes)
@@ -76,10 +78,8 @@ internal static class ConfigurationBody
         };
     }
 
-    /// <summary>Reads a payload.</summary>
-    /// <param name="epoch">Index of its entry.</param>
-    /// <returns>False when the bytes make no sense, are of a level that this build does not speak, or nobody would
-    /// vote.</returns>
+    /// <summary>Returns false if the payload is malformed, has an unsupported level or has no voter.</summary>
+    /// <param name="epoch">The index of its entry.</param>
     internal static bool TryRead(ReadOnlySpan<byte> source, ulong epoch, out Configuration configuration)
     {
         configuration = Configuration.None;
@@ -155,7 +155,7 @@ internal static class ConfigurationBody
             return false;
         }
 
-        // Characters in the place of others take more bytes: the address could be read, and never written again.
+        // Replacement characters are longer than invalid bytes, so the address might not fit when written again.
         ReadOnlySpan<byte> address = rest.Slice(RowBytes, rest[7]);
         if (!Utf8.IsValid(address))
         {

@@ -12,7 +12,7 @@ internal static class ConfigurationSection
     /// <summary>In place of the epoch, marks a section that only the group's protocol can read.</summary>
     internal static ReadOnlySpan<byte> OpaqueTag => [1, 255, 255, 255, 255, 255, 255, 255];
 
-    /// <summary>The configuration at an index: <c>u64 epoch</c>, then the body of its entry.</summary>
+    /// <summary>Encodes the configuration in effect at an index. False if it is not known.</summary>
     internal static bool TryWrite(ConfigurationLog log, ulong index, out ReadOnlyMemory<byte> section)
     {
         Configuration configuration = log.At(index);
@@ -20,7 +20,7 @@ internal static class ConfigurationSection
         bool isLater = configuration.Epoch > index && configuration.Epoch > Configuration.FirstEpoch;
         if (isLater || configuration.Epoch == 0)
         {
-            // Nor does who joins know the members before it has applied an entry that names them.
+            // A joining replica does not know the members until it has applied an entry that names them.
             return false;
         }
 

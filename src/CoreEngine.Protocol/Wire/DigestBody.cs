@@ -4,20 +4,19 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>What a DigestNotice is; the values on the wire.</summary>
+/// <summary>The kind of a DigestNotice. The values are part of the wire format.</summary>
 internal enum DigestKind : uint
 {
-    /// <summary>The sender has just applied up to the index; who holds another digest there answers.</summary>
+    /// <summary>The sender has just applied the index. A replica with a different digest replies.</summary>
     Notice = 1,
 
-    /// <summary>The sender holds another digest than it was told. Nobody answers it.</summary>
+    /// <summary>The sender's digest differs from the one it received. Gets no reply.</summary>
     Answer = 2,
 }
 
 /// <summary>Body of DigestNotice: <c>u64 index | u64 digest | u32 kind | u32 zero</c>.</summary>
-/// <param name="Index">The state is the one after this entry; not 0.</param>
-/// <param name="Digest">Of the machine's state and the session table.</param>
-/// <param name="Kind">What is said.</param>
+/// <param name="Index">The last entry applied to the state; not 0.</param>
+/// <param name="Digest">Covers the state machine and the session table.</param>
 internal readonly record struct DigestBody(ulong Index, ulong Digest, DigestKind Kind)
 {
     internal const int Bytes = 24;

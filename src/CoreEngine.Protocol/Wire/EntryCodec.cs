@@ -5,52 +5,50 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>What the flags of an entry's record say.</summary>
+/// <summary>The flags in an entry's record header.</summary>
 [Flags]
 internal enum EntryFlags : ushort
 {
     None = 0,
 
-    /// <summary>An origin stands between stamp and payload.</summary>
+    /// <summary>An origin lies between the timestamp and the payload.</summary>
     Origin = 1,
 
-    /// <summary>A leader's own entry, the first of its term or an empty one later: not shown to the state
-    /// machine.</summary>
+    /// <summary>A leader's no-op entry, at the start of its term or later. The state machine does not see it.</summary>
     Anchor = 2,
 
-    /// <summary>The payload is a configuration, in effect from here on: not shown to the state machine.</summary>
+    /// <summary>The payload is a configuration. The state machine does not see it.</summary>
     Configuration = 4,
 
-    /// <summary>An operator has begun again with one survivor here: what only others held before it is
-    /// lost.</summary>
+    /// <summary>A forced recovery happened here. Earlier entries that only other replicas had are lost.</summary>
     DataLoss = 32,
 
-    /// <summary>The leader of this term reads by no lease from here on, and every earlier lease had ended.</summary>
+    /// <summary>This term's leader has given up its lease, and all earlier leases had expired.</summary>
     LeaseEnd = 64,
 
     /// <summary>Any of these: the entry belongs to the protocol, and no state machine sees it.</summary>
     OwnMask = Anchor | Configuration | DataLoss,
 
-    /// <summary>The entry belongs to a client's session: its <see cref="EntryIdentity"/> stands before the
-    /// payload.</summary>
+    /// <summary>The entry belongs to a client session. An <see cref="EntryIdentity"/> precedes the payload.</summary>
     Session = 8,
 
-    /// <summary>The entry speaks to the session table: its identity says what; not shown to the state
-    /// machine.</summary>
+    /// <summary>The identity holds a session table operation. The state machine does not see the entry.</summary>
     SessionControl = 16,
 
-    /// <summary>The command is compressed, behind a <see cref="PackedHead"/>. In a record its codec says so.</summary>
+    /// <summary>
+    /// The command is compressed and follows a <see cref="PackedHead"/>. Stored as the record's codec.
+    /// </summary>
     Packed = 128,
 
     /// <summary>Both bits together: the entry carries an idempotency key.</summary>
     Key = Session | SessionControl,
 }
 
-/// <summary>An entry as its record holds it.</summary>
+/// <summary>A decoded entry, which points into its record.</summary>
 internal readonly ref struct Entry(
     ulong stamp, EntryFlags flags, EntryOrigin origin, EntryIdentity identity, ReadOnlySpan<byte> payload)
 {
-    /// <summary>Hybrid clock of the leader that appended it.</summary>
+    /// <summary>The hybrid logical clock timestamp that the leader assigned.</summary>
     public readonly ulong Stamp = stamp;
     public readonly EntryFlags Flags = flags;
     public readonly EntryOrigin Origin = origin;
@@ -59,15 +57,15 @@ internal readonly ref struct Entry(
     public readonly EntryIdentity Identity = identity;
     public readonly ReadOnlySpan<byte> Payload = payload;
 
-    /// <summary>Of the command as it was proposed.</summary>
+    /// <summary>The CRC-32C of the uncompressed command.</summary>
     public uint Checksum => (Flags & EntryFlags.Packed) != 0 && PackedHead.TryRead(Payload, out PackedHead head)
         ? head.Checksum
         : Crc32C.Compute(Payload);
 }
 
 /// <summary>
-/// The body of an entry's record: <c>u64 stamp | [u32 replica | u32 life | u64 correlation] | [identity] |
-/// payload</c>, little endian.
+/// The body of an entry's record, little endian: <c>u64 timestamp | [u32 replica | u32 bootId | u64 correlation] |
+/// [identity] | payload</c>.
 /// </summary>
 internal static class EntryCodec
 {
@@ -109,7 +107,7 @@ internal static class EntryCodec
         RecordHeader.Seal(target, bodyLength, RecordType.Entry, (ushort)flags, group, index, term, codec);
     }
 
-    /// <summary>As the other one, for a command without origin and flags.</summary>
+    /// <summary>A faster <see cref="Write"/> for a command without origin or flags.</summary>
     internal static void WriteCommand(
         Span<byte> target, uint group, ulong index, ulong term, ulong stamp, ReadOnlySpan<byte> command)
     {
@@ -124,7 +122,7 @@ internal static class EntryCodec
         BinaryPrimitives.WriteUInt64LittleEndian(target[24..], term);
     }
 
-    /// <summary>Takes an entry's body apart. False when it is too short for what its flags claim.</summary>
+    /// <summary>Decodes an entry. False if its body does not match its flags and codec.</summary>
     internal static bool TryRead(scoped in RecordHeader header, ReadOnlySpan<byte> record, out Entry entry)
     {
         entry = default;
@@ -151,10 +149,8 @@ internal static class EntryCodec
         return header.Codec == 0 || PackedHead.TryRead(entry.Payload, out _);
     }
 
-    /// <summary>The command in a record that is known to be sound, when it has no origin and nothing else.</summary>
-    /// <param name="records">Begin with the record.</param>
-    /// <param name="size">Of the record, with its padding.</param>
-    /// <param name="command">As it was proposed.</param>
+    /// <summary>Gets the command from the first record, which must be valid, if it has no flags or codec.</summary>
+    /// <param name="size">The record's size, including padding.</param>
     internal static bool TryReadCommand(ReadOnlySpan<byte> records, out int size, out ReadOnlySpan<byte> command)
     {
         ulong start = BinaryPrimitives.ReadUInt64LittleEndian(records);
@@ -167,24 +163,23 @@ internal static class EntryCodec
         return isCommand;
     }
 
-    /// <summary>The stamp in the record of an entry that is known to be sound.</summary>
+    /// <summary>The timestamp in a valid entry record.</summary>
     internal static ulong StampOf(ReadOnlySpan<byte> record) =>
         BinaryPrimitives.ReadUInt64LittleEndian(record[RecordHeader.Bytes..]);
 
-    /// <summary>The origin in it; default when it has none.</summary>
+    /// <summary>The origin in a valid entry record; default if it has none.</summary>
     internal static EntryOrigin OriginOf(ReadOnlySpan<byte> record) =>
         ((EntryFlags)RecordHeader.Read(record).Flags & EntryFlags.Origin) == 0
             ? default
             : ReadOrigin(record[(RecordHeader.Bytes + StampBytes)..]);
 
-    /// <summary>A host's command as it was proposed, and nothing else: what holds of one holds of all that have its
-    /// flags.</summary>
+    /// <summary>Whether the entry is an uncompressed application command without an identity.</summary>
     internal static bool IsCommand(in RecordHeader header) =>
         header.Type == RecordType.Entry
         && header.Codec == 0
         && ((EntryFlags)header.Flags & ~EntryFlags.Origin) == EntryFlags.None;
 
-    /// <summary>Bytes that the body of such a command has at least.</summary>
+    /// <summary>The minimum body length for the header's flags.</summary>
     internal static int BodyMin(in RecordHeader header) => BodyLength((EntryFlags)header.Flags, 0);
 
     private static EntryOrigin ReadOrigin(ReadOnlySpan<byte> source) => new(

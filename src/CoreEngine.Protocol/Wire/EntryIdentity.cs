@@ -3,25 +3,27 @@ using System.Buffers.Binary;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>What an entry asks of the session table itself.</summary>
+/// <summary>An operation on the session table.</summary>
 internal enum SessionControl : byte
 {
     None = 0,
 
-    /// <summary>Opens a session, numbered by the index of this entry. Argument: its timeout in milliseconds. A
-    /// nonzero session field pins it to its signer.</summary>
+    /// <summary>
+    /// Opens a session whose ID is this entry's index. The argument is its timeout in milliseconds. A nonzero session
+    /// field pins it to its signer.
+    /// </summary>
     Open = 1,
 
-    /// <summary>The client lives. Answers with the highest sequence that was taken.</summary>
+    /// <summary>Keeps the session open and returns its highest sequence number.</summary>
     KeepAlive = 2,
 
-    /// <summary>The client is done.</summary>
+    /// <summary>Closes the session at the client's request.</summary>
     Close = 3,
 
-    /// <summary>The leader holds the session for idle; the stamps of the log decide whether it is.</summary>
+    /// <summary>The leader considers the session idle. Log timestamps decide whether it expires.</summary>
     Expire = 4,
 
-    /// <summary>Settles a sequence (the argument): what was applied is answered, what was not never will be.</summary>
+    /// <summary>Reports the outcome of the sequence in the argument, or voids it if it was not applied.</summary>
     Settle = 5,
 
     /// <summary>The payload is for the checkpoint ledger. It names session 0, so the table ignores it.</summary>
@@ -31,7 +33,7 @@ internal enum SessionControl : byte
     Release = 7,
 }
 
-/// <summary>By what a repeated entry is recognised, or what is asked of the table: 16 or 24 bytes, by flags.</summary>
+/// <summary>Identifies an entry for deduplication, or holds a session table operation. 16 or 24 bytes.</summary>
 /// <remarks>
 /// <see cref="EntryFlags.Session"/> alone: <c>u64 session | u64 sequence</c>.
 /// <see cref="EntryFlags.SessionControl"/> alone: <c>u64 session | u64 argument | u64 control</c>. Both:
@@ -52,10 +54,10 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
 
     internal SessionControl Control => Third <= byte.MaxValue ? (SessionControl)Third : SessionControl.None;
 
-    /// <summary>At least for so many entries is a key recognised.</summary>
+    /// <summary>The key is kept for at least this many entries.</summary>
     internal uint RetentionEntries => unchecked((uint)Third);
 
-    /// <summary>And at least for so many seconds, by the leaders' stamps.</summary>
+    /// <summary>The key is also kept for at least this many seconds of log time.</summary>
     internal uint RetentionSeconds => (uint)((Third & ~(SweepBit | ScaleBits)) >> 32);
 
     /// <summary>Whether a full table drops all expired keys for this one: the top bit of the seconds. The entry carries
@@ -81,7 +83,7 @@ internal readonly record struct EntryIdentity(EntryFlags Kind, ulong First, ulon
     internal static EntryIdentity OfKey(ulong high, ulong low, uint seconds, uint entries, bool sweeps = false) =>
         new(EntryFlags.Key, high, low, ((ulong)seconds << 32) | entries | (sweeps ? SweepBit : 0));
 
-    /// <summary>Bytes that the flags of an entry promise.</summary>
+    /// <summary>The size of the identity in an entry with these flags.</summary>
     internal static int BytesOf(EntryFlags flags) => (flags & EntryFlags.Key) switch
     {
         EntryFlags.None => 0,

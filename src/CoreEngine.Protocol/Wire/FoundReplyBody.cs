@@ -5,15 +5,15 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Wire;
 
 /// <summary>
-/// Body of FoundReply: <c>u64 epoch | u64 incarnation | u64 plan | u32 replica | u32 table</c>, one message per row of
-/// the sender's table. FoundRequest carries the same with the sender's own row.
+/// Body of both bootstrap messages: <c>u64 epoch | u64 incarnation | u64 plan | u32 replica | u32 table</c>. Each
+/// message describes one member; a request describes its sender.
 /// </summary>
-/// <param name="Epoch">The sender's configuration; 0 while it has none and speaks of itself only.</param>
-/// <param name="Incarnation">The row's.</param>
-/// <param name="Plan">Digest of what the sender's host was told of the first configuration.</param>
-/// <param name="Replica">Whose row it is.</param>
-/// <param name="Table">Digest of the lives of all founders, as the sender knows them; 0 while it lacks some, and from
-/// one that has founded.</param>
+/// <param name="Epoch">The sender's configuration; 0 before bootstrap, when it describes only itself.</param>
+/// <param name="Plan">The digest of the planned first configuration.</param>
+/// <param name="Table">
+/// The digest of all initial members' incarnations, as the sender knows them; 0 if some are unknown or it has
+/// bootstrapped.
+/// </param>
 internal readonly record struct FoundReplyBody(
     ulong Epoch, ulong Incarnation, ulong Plan, uint Replica, uint Table = 0)
 {
@@ -29,7 +29,7 @@ internal readonly record struct FoundReplyBody(
         BinaryPrimitives.WriteUInt32LittleEndian(target[28..], Table);
     }
 
-    /// <summary>False when the length is wrong or the row names nobody.</summary>
+    /// <summary>False if the length is wrong, the replica is 0 or the fields are inconsistent.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> source, out FoundReplyBody body)
     {
         body = default;

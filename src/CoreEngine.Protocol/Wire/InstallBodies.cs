@@ -4,11 +4,10 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>Which snapshot is spoken of: the same bytes on every replica that has it.</summary>
-/// <param name="Index">Last index that it covers.</param>
-/// <param name="Term">Leader epoch of that entry.</param>
-/// <param name="Content">Chained over the checksums of its chunks.</param>
-/// <param name="FileBytes">Bytes of its file.</param>
+/// <summary>Identifies a snapshot, whose bytes are the same on every replica that has it.</summary>
+/// <param name="Index">The last index that it covers.</param>
+/// <param name="Term">The term of that entry.</param>
+/// <param name="Content">A hash chained over the checksums of its chunks.</param>
 internal readonly record struct SnapshotIdentity(ulong Index, ulong Term, ulong Content, long FileBytes)
 {
     internal const int Bytes = 32;
@@ -64,9 +63,7 @@ internal readonly record struct InstallSnapshotBody(SnapshotIdentity Identity, l
 }
 
 /// <summary>Body of InstallReply: the identity, then <c>u64 incarnation | i64 next</c>.</summary>
-/// <param name="Identity">Of the snapshot that is spoken of.</param>
-/// <param name="Incarnation">The member's.</param>
-/// <param name="Next">The offset that the member wants next; the file's length when it has everything.</param>
+/// <param name="Next">The offset that the member needs next; the file's length if it has everything.</param>
 internal readonly record struct InstallReplyBody(SnapshotIdentity Identity, ulong Incarnation, long Next)
 {
     internal const int Bytes = SnapshotIdentity.Bytes + 16;

@@ -5,12 +5,10 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Wire;
 
 /// <summary>
-/// Body of LifeRequest and LifeReply: <c>u32 replica | u32 zero | u64 incarnation</c>. A request's group is zero, or
-/// one that the sender leads and that has the receiver under another incarnation. A reply's header names the group,
-/// and as its sequence the epoch of the configuration.
+/// Body of an incarnation request or reply: <c>u32 replica | u32 zero | u64 incarnation</c>. A request's group is zero,
+/// or one that the sender leads and that lists the receiver with another incarnation. A reply's header holds the group,
+/// and the configuration's epoch as its sequence.
 /// </summary>
-/// <param name="Replica">Whose life it is; not 0.</param>
-/// <param name="Incarnation">The life; not 0.</param>
 internal readonly record struct LifeBody(uint Replica, ulong Incarnation)
 {
     internal const int Bytes = 16;
@@ -23,7 +21,7 @@ internal readonly record struct LifeBody(uint Replica, ulong Incarnation)
         BinaryPrimitives.WriteUInt64LittleEndian(target[8..], Incarnation);
     }
 
-    /// <summary>False when the length is wrong, or a number is 0.</summary>
+    /// <summary>False if the length is wrong or either ID is 0.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> source, out LifeBody body)
     {
         body = default;

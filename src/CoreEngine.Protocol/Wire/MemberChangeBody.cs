@@ -15,7 +15,7 @@ internal static class MemberChangeBody
     private const int FixedBytes = 32;
     private const uint FlagsMax = 31;
 
-    /// <summary>The encoded form. Allocates: changes of members are rare.</summary>
+    /// <summary>Allocates, because membership changes are rare.</summary>
     internal static byte[] ToBytes(MemberChange change)
     {
         int length = FixedBytes + (4 * change.Remove.Length);
@@ -53,7 +53,7 @@ internal static class MemberChangeBody
         return bytes;
     }
 
-    /// <summary>Null when the bytes make no sense.</summary>
+    /// <summary>Null if the bytes are malformed.</summary>
     internal static MemberChange? Read(ReadOnlySpan<byte> source)
     {
         if (source.Length < FixedBytes)

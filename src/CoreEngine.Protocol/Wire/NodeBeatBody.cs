@@ -5,12 +5,12 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Wire;
 
 /// <summary>
-/// Body of NodeBeat: <c>u64 incarnation | u64 echoLife | u64 echoRound</c>. The header's group is zero, its sequence
-/// the sender's round, its correlation the sender's life.
+/// Body of a node heartbeat: <c>u64 incarnation | u64 echoBootId | u64 echoRound</c>. The header's group is zero, its
+/// sequence is the sender's round, and its correlation is the sender's boot ID.
 /// </summary>
-/// <param name="Incarnation">Of the sender's data directory.</param>
-/// <param name="EchoLife">The life of the receiver that the sender heard last; 0 when none.</param>
-/// <param name="EchoRound">The newest round of that life that it heard.</param>
+/// <param name="Incarnation">Identifies the sender's data directory.</param>
+/// <param name="EchoLife">The receiver's boot ID that the sender last received; 0 if none.</param>
+/// <param name="EchoRound">The latest round received with that boot ID.</param>
 internal readonly record struct NodeBeatBody(ulong Incarnation, ulong EchoLife, ulong EchoRound)
 {
     internal const int Bytes = 24;

@@ -4,12 +4,8 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>
-/// Stands before a compressed command: <c>u32 bytes | u32 crc32c</c>, both of the command as it was proposed.
-/// </summary>
-/// <remarks>Whoever compares commands does so by the checksum, whether one came compressed or not.</remarks>
-/// <param name="Length">Bytes of the command.</param>
-/// <param name="Checksum">Its CRC-32C.</param>
+/// <summary>Precedes a compressed command: <c>u32 bytes | u32 crc32c</c>, both of the uncompressed command.</summary>
+/// <remarks>The checksum lets deduplication compare a compressed command with an uncompressed one.</remarks>
 internal readonly record struct PackedHead(int Length, uint Checksum)
 {
     internal const int Bytes = 8;
@@ -23,8 +19,7 @@ internal readonly record struct PackedHead(int Length, uint Checksum)
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], Checksum);
     }
 
-    /// <summary>Reads it from the start of a compressed command.</summary>
-    /// <returns>False when no command can have been like that.</returns>
+    /// <summary>Returns false if the payload is too short or the uncompressed length is impossible.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> payload, out PackedHead head)
     {
         head = default;

@@ -4,23 +4,23 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>What a Quiesce message says; the values on the wire.</summary>
+/// <summary>The kind of a Quiesce message. The values are part of the wire format.</summary>
 internal enum QuiesceKind : uint
 {
-    /// <summary>Leader: nothing is under way; trust my node's life from here on, and expect no heartbeats.</summary>
+    /// <summary>The leader is idle and asks the follower to rely on node heartbeats instead of the group's.</summary>
     Ask = 1,
 
-    /// <summary>Follower: I have all of the log and do so.</summary>
+    /// <summary>The follower has the whole log and agrees.</summary>
     Agree = 2,
 
-    /// <summary>I lead no more, and know nobody who does: whoever trusts me must not.</summary>
+    /// <summary>The sender no longer leads, so followers must stop relying on it.</summary>
     Wake = 3,
 }
 
-/// <summary>Body of Quiesce: <c>u64 incarnation | u32 kind | u32 zero</c>. The header's sequence is the last index of
-/// the log, all of it committed; zero in a Wake.</summary>
-/// <param name="Incarnation">The sender's.</param>
-/// <param name="Kind">What is said.</param>
+/// <summary>
+/// Body of Quiesce: <c>u64 incarnation | u32 kind | u32 zero</c>, with the sender's incarnation. The header's sequence
+/// is the last index of the fully committed log, or zero in a Wake.
+/// </summary>
 internal readonly record struct QuiesceBody(ulong Incarnation, QuiesceKind Kind)
 {
     internal const int Bytes = 16;

@@ -7,8 +7,8 @@ namespace CoreEngine.Protocol.Wire;
 
 /// <summary>
 /// Body of ReadIndexReply: <c>u64 refusalFirst | u64 refusalSecond | u64 contract | u64 configEpoch | u64 index | u64
-/// round | u64 voters |
-/// u32 refusalCode | u32 proof</c>; sequence and correlation repeat the request's. ReadIndexRequest has no body.
+/// round | u64 voters | u32 refusalCode | u32 proof</c>. The header repeats the request's sequence and correlation.
+/// ReadIndexRequest has no body.
 /// </summary>
 /// <param name="Refusal">None when the read is confirmed.</param>
 /// <param name="Proof">Default when it is refused. Its term is the header's.</param>

@@ -4,22 +4,22 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>What a peer says of entries that it was asked for.</summary>
+/// <summary>A peer's reply about the entries requested for repair.</summary>
 internal enum RepairVerdict : byte
 {
-    /// <summary>Not asked for any, or no answer yet.</summary>
+    /// <summary>No entries were requested, or the peer has not replied.</summary>
     None = 0,
 
-    /// <summary>They follow, from the first on.</summary>
+    /// <summary>The entries follow, starting with the first.</summary>
     Have = 1,
 
-    /// <summary>It claims them too and cannot read them either.</summary>
+    /// <summary>The peer's copy is corrupt too.</summary>
     Damaged = 2,
 
-    /// <summary>Its log never held them, or holds others there.</summary>
+    /// <summary>The peer has other entries, or none, at those indexes.</summary>
     NeverHad = 3,
 
-    /// <summary>They were trimmed: only a snapshot brings them back.</summary>
+    /// <summary>The peer has trimmed them and can only supply a snapshot.</summary>
     Trimmed = 4,
 
     /// <summary>Another request is being served.</summary>
@@ -30,10 +30,10 @@ internal enum RepairVerdict : byte
 /// Body of RepairRequest: <c>u64 first | u64 last | u64 term | u32 bytesMax | u32 zero</c>. The header's sequence is
 /// the round.
 /// </summary>
-/// <param name="First">First entry wanted; 0 when only the standing is asked for.</param>
-/// <param name="Last">Last entry wanted; where the sender's log ends when only the standing is asked for.</param>
-/// <param name="Term">Term of the last that is wanted: who holds it holds the same before it (log matching).</param>
-/// <param name="BytesMax">Bytes of records that may come back.</param>
+/// <param name="First">The first entry requested; 0 to request only the peer's status.</param>
+/// <param name="Last">The last entry requested or, in a status request, the sender's last index.</param>
+/// <param name="Term">The last entry's term. If it matches, so do all earlier entries (log matching).</param>
+/// <param name="BytesMax">The size limit for the returned records.</param>
 internal readonly record struct RepairRequestBody(ulong First, ulong Last, ulong Term, int BytesMax)
 {
     internal const int Bytes = 32;
@@ -69,15 +69,12 @@ internal readonly record struct RepairRequestBody(ulong First, ulong Last, ulong
 }
 
 /// <summary>
-/// Body of RepairReply: <c>u64 first | u64 lastIndex | u32 verdict | u32 count | u32 standing | u32 zero | u64
-/// configEpoch</c>, then the records. The header's sequence repeats the request's, its term is the sender's own.
+/// Body of RepairReply: <c>u64 first | u64 lastIndex | u32 verdict | u32 count | u32 flags | u32 zero | u64
+/// configEpoch</c>, then the records. The header has the request's sequence and the sender's term.
 /// </summary>
-/// <param name="First">First entry that was asked for.</param>
-/// <param name="LastIndex">Where the sender's log ends.</param>
-/// <param name="Verdict">What became of the request.</param>
-/// <param name="Count">Records that follow.</param>
-/// <param name="Standing">What the sender may vouch for.</param>
-/// <param name="ConfigEpoch">The configuration that the sender goes by.</param>
+/// <param name="First">The first entry requested.</param>
+/// <param name="LastIndex">The sender's last log index.</param>
+/// <param name="Count">The number of records that follow.</param>
 internal readonly record struct RepairReplyBody(
     ulong First, ulong LastIndex, RepairVerdict Verdict, int Count, RepairStanding Standing, ulong ConfigEpoch)
 {
@@ -94,8 +91,7 @@ internal readonly record struct RepairReplyBody(
         BinaryPrimitives.WriteUInt64LittleEndian(target[32..], ConfigEpoch);
     }
 
-    /// <summary>Reads the fixed part and hands out the rest, unread.</summary>
-    /// <returns>False when the bytes are short or the fields contradict each other.</returns>
+    /// <summary>Reads the fixed part, but not the records. False if it is truncated or inconsistent.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> source, out RepairReplyBody body, out ReadOnlySpan<byte> records)
     {
         body = default;
@@ -128,7 +124,7 @@ internal readonly record struct RepairReplyBody(
     }
 }
 
-/// <summary>What a replica may vouch for.</summary>
+/// <summary>The sender's status in a repair reply.</summary>
 [Flags]
 internal enum RepairStanding : uint
 {

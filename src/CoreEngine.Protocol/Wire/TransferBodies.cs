@@ -5,9 +5,8 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Wire;
 
 /// <summary>Body of TimeoutNow: <c>u64 lastIndex | u64 incarnation</c>.</summary>
-/// <param name="LastIndex">The end of the leader's log: who holds less or more must not campaign by this
-/// word.</param>
-/// <param name="Incarnation">The receiver's, as the leader knows it.</param>
+/// <param name="LastIndex">The leader's last index. A receiver with any other must not campaign.</param>
+/// <param name="Incarnation">The receiver's incarnation, as the leader knows it.</param>
 internal readonly record struct TimeoutNowBody(ulong LastIndex, ulong Incarnation)
 {
     internal const int Bytes = 16;
@@ -34,11 +33,13 @@ internal readonly record struct TimeoutNowBody(ulong LastIndex, ulong Incarnatio
     }
 }
 
-/// <summary>Body of Transfer: <c>u32 target | u32 code | u64 first | u64 second</c>. The header's correlation names the
-/// asker's wish, in the reply too.</summary>
-/// <param name="Target">Who is to lead; 0: the fittest.</param>
-/// <param name="WithinNs">Request: how long the leader may try.</param>
-/// <param name="Refusal">Reply: why it did not happen; default in a request.</param>
+/// <summary>
+/// Body of Transfer: <c>u32 target | u32 code | u64 first | u64 second</c>. The header's correlation is the requester's
+/// transfer ID, in the reply too.
+/// </summary>
+/// <param name="Target">The new leader; 0 for the most suitable member.</param>
+/// <param name="WithinNs">In a request: the timeout.</param>
+/// <param name="Refusal">In a reply: why the transfer failed. Default in a request.</param>
 internal readonly record struct TransferBody(uint Target, ulong WithinNs, Refusal Refusal)
 {
     internal const int Bytes = 24;
@@ -54,7 +55,7 @@ internal readonly record struct TransferBody(uint Target, ulong WithinNs, Refusa
         BinaryPrimitives.WriteUInt64LittleEndian(target[16..], Refusal.Second);
     }
 
-    /// <summary>False when the length is wrong or a value is none of ours.</summary>
+    /// <summary>False if the length is wrong or a value is out of range.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> source, out TransferBody body)
     {
         body = default;

@@ -6,17 +6,15 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>Numbers of few bytes when they are small (LEB128): seven bits a byte, the lowest first.</summary>
+/// <summary>Variable-length integers (LEB128): seven bits per byte, least significant first.</summary>
 internal static class Varint
 {
-    /// <summary>Bytes of the longest one.</summary>
     internal const int BytesMax = 10;
 
-    /// <summary>How many bytes a number takes.</summary>
     internal static int SizeOf(ulong value) =>
         (70 - BitOperations.LeadingZeroCount(value | 1)) / 7;
 
-    /// <summary>Writes a number; returns its bytes.</summary>
+    /// <summary>Returns the number of bytes written.</summary>
     internal static int Write(Span<byte> target, ulong value)
     {
         int length = 0;
@@ -30,29 +28,24 @@ internal static class Varint
         return length;
     }
 
-    /// <summary>Small numbers of either sign become small ones without: 0, -1, 1, -2 ...</summary>
+    /// <summary>Maps 0, -1, 1, -2 ... to 0, 1, 2, 3 ..., so that small negative values stay short.</summary>
     internal static ulong ZigZag(long value) => unchecked((ulong)((value << 1) ^ (value >> 63)));
 
-    /// <summary>Undoes <see cref="ZigZag"/>.</summary>
     internal static long UnZigZag(ulong value) => unchecked((long)(value >> 1) ^ -(long)(value & 1));
 }
 
-/// <summary>Reads what others wrote: every read says whether it made sense, none throws.</summary>
-/// <param name="source">Bytes from outside.</param>
+/// <summary>Reads untrusted bytes. Each method returns false for malformed input and never throws.</summary>
 internal ref struct ByteReader(ReadOnlySpan<byte> source)
 {
     private readonly ReadOnlySpan<byte> _source = source;
 
-    /// <summary>Bytes read so far.</summary>
     internal int Position { get; private set; }
 
-    /// <summary>What is left.</summary>
+    /// <summary>The unread bytes.</summary>
     internal readonly ReadOnlySpan<byte> Rest => _source[Position..];
 
-    /// <summary>Everything was read.</summary>
     internal readonly bool IsAtEnd => Position == _source.Length;
 
-    /// <summary>Reads one byte.</summary>
     internal bool TryByte(out byte value)
     {
         value = 0;
@@ -65,8 +58,7 @@ internal ref struct ByteReader(ReadOnlySpan<byte> source)
         return true;
     }
 
-    /// <summary>Reads a number in its shortest form; any other form is refused, so that equal values are equal
-    /// bytes.</summary>
+    /// <summary>Reads a varint. Rejects overlong forms, so that equal values have equal bytes.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     internal bool TryVarint(out ulong value)
     {
@@ -116,8 +108,10 @@ internal ref struct ByteReader(ReadOnlySpan<byte> source)
         return false;
     }
 
-    /// <summary>Reads a count that the remaining bytes can hold, at <paramref name="bytesEach"/> bytes at least, and
-    /// that is within a limit: nothing is reserved for more.</summary>
+    /// <summary>
+    /// Reads a count of at most <paramref name="most"/> items that fit into the remaining bytes, at
+    /// <paramref name="bytesEach"/> or more each. This bounds what the caller allocates.
+    /// </summary>
     internal bool TryCount(int most, int bytesEach, out int count)
     {
         count = 0;
@@ -131,14 +125,13 @@ internal ref struct ByteReader(ReadOnlySpan<byte> source)
         return true;
     }
 
-    /// <summary>Reads a length, then so many bytes.</summary>
+    /// <summary>Reads a varint length and that many bytes.</summary>
     internal bool TryBytes(int most, out ReadOnlySpan<byte> value)
     {
         value = default;
         return TryCount(most, 1, out int length) && TryTake(length, out value);
     }
 
-    /// <summary>Takes so many bytes.</summary>
     internal bool TryTake(int length, out ReadOnlySpan<byte> value)
     {
         value = default;
@@ -153,33 +146,28 @@ internal ref struct ByteReader(ReadOnlySpan<byte> source)
     }
 }
 
-/// <summary>Bytes that are being written: grows to the longest that was needed and stays there.</summary>
+/// <summary>A reusable write buffer that grows on demand and never shrinks.</summary>
 /// <remarks>Not thread-safe. <see cref="Written"/> is valid until the next write or <see cref="Clear"/>.</remarks>
-/// <param name="capacity">Bytes at first.</param>
 internal sealed class ByteBuffer(int capacity = 256)
 {
     private byte[] _bytes = new byte[capacity];
 
-    /// <summary>Bytes written.</summary>
     internal int Length { get; private set; }
 
-    /// <summary>What was written.</summary>
     internal ReadOnlySpan<byte> Written => _bytes.AsSpan(0, Length);
 
-    /// <summary>The same, to be kept by somebody who does not run while it is written to.</summary>
+    /// <summary>Like <see cref="Written"/>, and valid for as long.</summary>
     internal ReadOnlyMemory<byte> Memory => _bytes.AsMemory(0, Length);
 
-    /// <summary>Begins anew.</summary>
     internal void Clear() => Length = 0;
 
-    /// <summary>Takes back what was written behind a length.</summary>
     internal void Truncate(int length)
     {
         Invariant.Holds(length <= Length);
         Length = length;
     }
 
-    /// <summary>Room for so many bytes, which count as written.</summary>
+    /// <summary>Appends this many bytes and returns them for the caller to fill.</summary>
     internal Span<byte> Take(int length)
     {
         if (length > _bytes.Length - Length)
@@ -192,7 +180,7 @@ internal sealed class ByteBuffer(int capacity = 256)
         return taken;
     }
 
-    /// <summary>Bytes that were written, to be written over.</summary>
+    /// <summary>Returns written bytes for overwriting.</summary>
     internal Span<byte> Open(int position, int length)
     {
         Invariant.Holds(position + length <= Length);
@@ -206,20 +194,18 @@ internal sealed class ByteBuffer(int capacity = 256)
         _bytes[position] |= bits;
     }
 
-    /// <summary>Writes one byte.</summary>
     internal void Byte(byte value) => Take(1)[0] = value;
 
-    /// <summary>Writes a number of few bytes.</summary>
     internal void Varint(ulong value)
     {
         int length = Wire.Varint.Write(Take(Wire.Varint.BytesMax), value);
         Length -= Wire.Varint.BytesMax - length;
     }
 
-    /// <summary>Writes bytes as they are.</summary>
+    /// <summary>Writes bytes without a length prefix.</summary>
     internal void Raw(ReadOnlySpan<byte> bytes) => bytes.CopyTo(Take(bytes.Length));
 
-    /// <summary>Writes a length, then so many bytes.</summary>
+    /// <summary>Writes a varint length and the bytes.</summary>
     internal void Bytes(ReadOnlySpan<byte> bytes)
     {
         Varint((ulong)bytes.Length);

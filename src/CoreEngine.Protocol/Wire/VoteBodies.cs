@@ -4,12 +4,11 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Wire;
 
-/// <summary>Body of PreVoteRequest and VoteRequest: <c>u64 lastIndex | u64 lastTerm | u64 incarnation | u32
-/// isTransfer | u32 zero</c>. The header's sequence is the campaign.</summary>
-/// <param name="LastIndex">Last entry of the candidate's log.</param>
-/// <param name="LastTerm">Its term.</param>
-/// <param name="Incarnation">The candidate's.</param>
-/// <param name="IsTransfer">The leader itself told the candidate to campaign.</param>
+/// <summary>
+/// Body of PreVoteRequest and VoteRequest: <c>u64 lastIndex | u64 lastTerm | u64 incarnation | u32 isTransfer | u32
+/// zero</c>, all describing the candidate. The header's sequence is its campaign number.
+/// </summary>
+/// <param name="IsTransfer">Whether the leader told the candidate to campaign.</param>
 internal readonly record struct VoteRequestBody(
     ulong LastIndex, ulong LastTerm, ulong Incarnation, bool IsTransfer = false)
 {
@@ -60,7 +59,7 @@ internal readonly record struct VoteReplyBody(ulong Incarnation, bool Granted)
         BinaryPrimitives.WriteUInt32LittleEndian(target[12..], 0);
     }
 
-    /// <summary>False when the length is wrong or the answer is neither yes nor no.</summary>
+    /// <summary>False if the length is wrong or a field is out of range.</summary>
     internal static bool TryRead(ReadOnlySpan<byte> source, out VoteReplyBody body)
     {
         body = default;

@@ -30,13 +30,13 @@ public sealed class DottedVersionVectorSet<TValue>
     private const int SequenceBits = Dot.SequenceBits;
     private const ulong SequenceMask = Dot.SequenceMax;
 
-    /// <summary>Every event that this set has seen: for each actor its highest dot, rising.</summary>
+    /// <summary>The highest dot seen from each actor, in ascending order.</summary>
     private ulong[] _context = [];
 
-    /// <summary>The dots of the values that stand, rising. Each is covered by the context.</summary>
+    /// <summary>The dots of the current values, in ascending order. The context covers each.</summary>
     private ulong[] _dots = [];
 
-    /// <summary>The values, in the places of their dots.</summary>
+    /// <summary>Parallel to the dots.</summary>
     private TValue[] _values = [];
 
     /// <summary>The immutable context that a reader passes back with its next write.</summary>
@@ -112,7 +112,7 @@ public sealed class DottedVersionVectorSet<TValue>
         Join(other._dots, other._values, other._context);
     }
 
-    /// <summary>A value stands when both sides have it, or one has it and the other has not seen its event.</summary>
+    /// <summary>A value survives if both sides have it, or if the side without it has not seen its dot.</summary>
     private void Join(ReadOnlySpan<ulong> dots, ReadOnlySpan<TValue> values, ReadOnlySpan<ulong> context)
     {
         ulong[] joinedDots = new ulong[_dots.Length + dots.Length];
@@ -154,7 +154,6 @@ public sealed class DottedVersionVectorSet<TValue>
         return joined[..count];
     }
 
-    /// <summary>True when a context covers a dot.</summary>
     private static bool Covers(ReadOnlySpan<ulong> context, ulong dot) =>
         SeenOf(context, (ushort)(dot >> SequenceBits)) >= (dot & SequenceMask);
 

@@ -5,15 +5,15 @@ namespace CoreEngine.Protocol.Time;
 
 /// <summary>How many events are known for each part of the interval [0, 1).</summary>
 /// <remarks>
-/// Immutable and normal: of two halves one has a value of 0, for what they share stands in the value above them, and
-/// equal leaves are one. So the value is also the least number of events anywhere in the tree.
+/// Immutable and normalized: the count common to both halves is stored in their parent, and equal leaves are merged. So
+/// a node's value is also the minimum in its subtree.
 /// </remarks>
 internal sealed class EventTree
 {
     /// <summary>No event anywhere.</summary>
     internal static readonly EventTree Zero = Leaf(0);
 
-    /// <summary>A new leaf is dearer than any way to an existing one, which keeps trees small.</summary>
+    /// <summary>Makes growing an existing leaf always cheaper than adding one, which keeps trees small.</summary>
     private const int LeafCost = 1000;
 
     private readonly EventTree? _left;
@@ -38,15 +38,15 @@ internal sealed class EventTree
 
     internal bool IsLeaf => _left is null;
 
-    /// <summary>What the left half has beyond <see cref="Value"/>.</summary>
+    /// <summary>The left half, relative to <see cref="Value"/>.</summary>
     internal EventTree Left => _left ?? Zero;
 
-    /// <summary>What the right half has beyond <see cref="Value"/>.</summary>
+    /// <summary>The right half, relative to <see cref="Value"/>.</summary>
     internal EventTree Right => _right ?? Zero;
 
     internal static EventTree Leaf(ulong value) => new(value, null, null);
 
-    /// <summary>The tree of two halves over what they share.</summary>
+    /// <summary>Builds a normalized node.</summary>
     internal static EventTree Of(ulong value, EventTree left, EventTree right)
     {
         ulong shared = ulong.Min(left.Value, right.Value);
@@ -55,8 +55,7 @@ internal sealed class EventTree
             : new EventTree(value + shared, left.Sink(shared), right.Sink(shared));
     }
 
-    /// <summary>True when every event of the first, which stands on a number of its own, is known to the
-    /// second.</summary>
+    /// <summary>Whether the second tree includes all events of the first. Each is offset by a base count.</summary>
     internal static bool IsKnown(EventTree first, ulong below, EventTree second, ulong under)
     {
         ulong own = below + first.Value;
@@ -72,7 +71,7 @@ internal sealed class EventTree
             && IsKnown(first.Right, own, second.Right, other);
     }
 
-    /// <summary>The events that either knows.</summary>
+    /// <summary>The union of two trees, each offset by a base count.</summary>
     internal static EventTree Join(EventTree first, ulong below, EventTree second, ulong under)
     {
         if (IsKnown(first, below, second, under))
@@ -90,7 +89,7 @@ internal sealed class EventTree
         return Of(0, Join(first.Left, own, second.Left, other), Join(first.Right, own, second.Right, other));
     }
 
-    /// <summary>One more event of an id, in the way that keeps the tree smallest.</summary>
+    /// <summary>Records one event for an ID, keeping the tree as small as possible.</summary>
     internal EventTree Record(IdTree id)
     {
         Invariant.Holds(id != IdTree.None);
@@ -98,8 +97,7 @@ internal sealed class EventTree
         return filled == this ? Grow(id).Grown : filled;
     }
 
-    /// <summary>Raises what the id owns to what is known anyway around it; itself when there is nothing to
-    /// raise.</summary>
+    /// <summary>The paper's fill: raises the ID's parts to simplify the tree. Returns this if it cannot.</summary>
     private EventTree Fill(IdTree id)
     {
         if (id == IdTree.None || IsLeaf)
@@ -126,7 +124,7 @@ internal sealed class EventTree
         return left == Left && right == Right ? this : Of(Value, left, right);
     }
 
-    /// <summary>Counts one more where the id owns a leaf, or makes one.</summary>
+    /// <summary>The paper's grow: increments a leaf that the ID owns, creating one if necessary.</summary>
     private (EventTree Grown, int Cost) Grow(IdTree id)
     {
         if (id == IdTree.Whole)

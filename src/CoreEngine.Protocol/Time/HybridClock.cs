@@ -14,8 +14,7 @@ public struct HybridClock
     private const int CounterBits = 16;
     private const long NsPerMs = 1_000_000;
 
-    /// <summary>A stamp at the very end of the range could not be followed by another one; it is no time that a clock
-    /// shows.</summary>
+    /// <summary>Larger timestamps are rejected: no real clock produces them, and successors could overflow.</summary>
     private const ulong StampMax = (ulong.MaxValue >> 1) - 1;
 
     /// <summary>Restores a clock after a restart.</summary>
@@ -39,7 +38,7 @@ public struct HybridClock
         return Last;
     }
 
-    /// <summary>A further stamp at the wall clock's moment of the last one.</summary>
+    /// <summary>The next timestamp, without consulting the wall clock.</summary>
     internal ulong NextAtOnce() => ++Last;
 
     /// <summary>Advances the clock to include another node's timestamp.</summary>
@@ -59,8 +58,7 @@ public struct HybridClock
         return true;
     }
 
-    /// <summary>A stamp of the own group's line was seen: it is committed or will be, so it counts however far ahead it
-    /// stands.</summary>
+    /// <summary>Observes a timestamp from the group's own log, however far in the future it is.</summary>
     internal void Observe(ulong stamp)
     {
         if (stamp > Last && stamp <= StampMax)

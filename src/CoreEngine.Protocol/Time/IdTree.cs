@@ -1,13 +1,11 @@
 namespace CoreEngine.Protocol.Time;
 
 /// <summary>The part of the interval [0, 1) that a clock owns: nothing, all of it, or a part of each half.</summary>
-/// <remarks>Immutable and normal: two halves that are both nothing, or both whole, are one.</remarks>
+/// <remarks>Immutable and normalized: two empty halves, or two whole ones, are merged.</remarks>
 internal sealed class IdTree
 {
-    /// <summary>Owns nothing.</summary>
     internal static readonly IdTree None = new(null, null, 0);
 
-    /// <summary>Owns all.</summary>
     internal static readonly IdTree Whole = new(null, null, 0);
 
     private readonly IdTree? _left;
@@ -20,20 +18,18 @@ internal sealed class IdTree
         Depth = depth;
     }
 
-    /// <summary>Halvings below this one.</summary>
+    /// <summary>The height of the tree.</summary>
     internal int Depth { get; }
 
-    /// <summary>What is owned of the left half.</summary>
     internal IdTree Left => _left ?? this;
 
-    /// <summary>What is owned of the right half.</summary>
     internal IdTree Right => _right ?? this;
 
-    /// <summary>The id that owns these parts of the two halves.</summary>
+    /// <summary>Builds a normalized ID from two halves.</summary>
     internal static IdTree Of(IdTree left, IdTree right) =>
         left == right && left.Depth == 0 ? left : new IdTree(left, right, int.Max(left.Depth, right.Depth) + 1);
 
-    /// <summary>Two ids that together own what this one did, and share nothing.</summary>
+    /// <summary>Splits this ID into two disjoint ones.</summary>
     internal (IdTree First, IdTree Second) Split()
     {
         if (this == None)
@@ -61,7 +57,7 @@ internal sealed class IdTree
         return (Of(Left, None), Of(None, Right));
     }
 
-    /// <summary>The id that owns what two did; null when they overlap.</summary>
+    /// <summary>The union of two IDs; null if they overlap.</summary>
     internal static IdTree? Sum(IdTree first, IdTree second)
     {
         if (first == None || second == None)

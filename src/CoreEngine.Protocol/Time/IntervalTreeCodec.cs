@@ -4,16 +4,16 @@ using System.Numerics;
 
 namespace CoreEngine.Protocol.Time;
 
-/// <summary>An <see cref="IntervalTreeClock"/> as bits: one form for each clock.</summary>
+/// <summary>The canonical bit encoding of an <see cref="IntervalTreeClock"/>.</summary>
 /// <remarks>
-/// Lowest bit first. What is owned: <c>0</c> nothing, else <c>1</c> and a part. A part: two bits, 0 all, 1 some of the
-/// left half, 2 some of the right, 3 of both; then those parts. Events: <c>0</c> and a number, or <c>1</c>, a number
-/// and two halves. A number n: as many zeros as n + 1 has bits below its highest, a one, then those bits (Elias
-/// 1975). The last byte is filled up with zeros.
+/// Lowest bit first. The ID: <c>0</c> if empty, else <c>1</c> and a part. A part: two bits (0 whole, 1 left half, 2
+/// right half, 3 both), then those halves' parts. Events: <c>0</c> and a number, or <c>1</c>, a number and two halves.
+/// A number n is the Elias gamma code (1975) of n + 1: one zero per bit below its highest, a one, then those bits. The
+/// last byte is padded with zeros.
 /// </remarks>
 internal static class IntervalTreeCodec
 {
-    /// <summary>Events known of one point, at most: what is added later still fits a number.</summary>
+    /// <summary>The highest event count accepted, which leaves headroom against overflow.</summary>
     private const ulong EventsMax = 1UL << 62;
 
     internal static bool TryWrite(IdTree id, EventTree events, Span<byte> target, out int written)
@@ -143,7 +143,7 @@ internal static class IntervalTreeCodec
         }
     }
 
-    /// <summary>Reads bits; past the end they are zero and the reader is not sound.</summary>
+    /// <summary>Reads bits. Past the end it returns zeros and becomes invalid.</summary>
     private ref struct BitReader(ReadOnlySpan<byte> source)
     {
         private readonly ReadOnlySpan<byte> _source = source;

@@ -11,10 +11,10 @@ public struct LamportClock
     /// <summary>The largest accepted jump, so that one bad message cannot exhaust the range.</summary>
     public const ulong LeapMax = 1UL << 40;
 
-    /// <summary>The last time given or seen; 0 before the first.</summary>
+    /// <summary>The highest time issued or observed; 0 before the first.</summary>
     public ulong Last { get; private set; }
 
-    /// <summary>The time of a new event, above every one given or seen so far.</summary>
+    /// <summary>Returns a time greater than all issued or observed so far.</summary>
     public ulong Next()
     {
         Invariant.Holds(Last < ulong.MaxValue);
@@ -22,7 +22,7 @@ public struct LamportClock
     }
 
     /// <summary>Advances the clock to include another node's time.</summary>
-    /// <returns>False when it leaps further than <see cref="LeapMax"/>: the clock stays as it was.</returns>
+    /// <returns>False if it jumps by more than <see cref="LeapMax"/>. The clock is then unchanged.</returns>
     public bool TryObserve(ulong time)
     {
         if (time > Last && time - Last > LeapMax)

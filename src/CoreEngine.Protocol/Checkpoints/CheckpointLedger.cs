@@ -45,8 +45,8 @@ internal sealed class CheckpointLedger(KeyRing genesis, bool isByzantine)
 
     internal ulong SnapshotIndex => SnapshotRound?.Own.Index ?? 0;
 
-    /// <summary>Takes committed records, stopping after one that raises <see cref="Revision"/>.</summary>
-    /// <returns>The number of bytes taken.</returns>
+    /// <summary>Applies committed records, stopping after one that raises <see cref="Revision"/>.</summary>
+    /// <returns>The number of bytes consumed.</returns>
     internal int Append(ReadOnlySpan<byte> records, out int count)
     {
         int length = 0;

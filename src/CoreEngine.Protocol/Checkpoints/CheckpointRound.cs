@@ -31,7 +31,7 @@ internal sealed class CheckpointRound(SignerChain chain, KeyRing ring, Checkpoin
 {
     private readonly CheckpointVote?[] _votes = new CheckpointVote?[ring.Count];
 
-    /// <summary>The members that used their one attempt, which bounds the signatures that a liar has checked.</summary>
+    /// <summary>The members that used their one attempt, which limits the signature checks a liar can cause.</summary>
     private ulong _attempted;
 
     /// <summary>The checkpoint according to this replica's log, without a snapshot.</summary>
@@ -96,7 +96,7 @@ internal sealed class CheckpointRound(SignerChain chain, KeyRing ring, Checkpoin
 
     internal bool HasVoted(int member) => (_attempted & (1UL << member)) != 0;
 
-    /// <summary>Takes a member's first vote. Returns false if its signature is invalid.</summary>
+    /// <summary>Counts a member's first vote. Returns false if its signature is invalid.</summary>
     internal bool Add(int member, CheckpointVote vote)
     {
         _attempted |= 1UL << member;

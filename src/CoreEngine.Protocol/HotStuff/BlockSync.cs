@@ -54,7 +54,7 @@ internal sealed class BlockSync(ReplicaState state, Committer committer)
             return DropReason.Stale;
         }
 
-        // Serving stops at half the budget, so that a peer that catches up is still heard.
+        // Serving stops at half the budget, so that a peer that catches up can still send other messages.
         if (state.Budget.IsHalfUsed(from, state.Now))
         {
             return DropReason.OverBudget;

@@ -20,7 +20,7 @@ internal sealed class ReleaseLedger
 {
     private const ulong FormatVersion = 1;
 
-    /// <summary>Former members are dropped beyond this, those that announced first being the first to go.</summary>
+    /// <summary>Beyond this count, former members are dropped, oldest announcement first.</summary>
     private const int MembersMax = Limits.ReplicasMax;
 
     private readonly List<LedgerMember> _members = [];
@@ -31,7 +31,7 @@ internal sealed class ReleaseLedger
     /// <summary>The state is older than strict mode, and no comparison has shown it to be equal everywhere.</summary>
     internal bool IsUnverified { get; private set; }
 
-    /// <summary>The application version. It never falls.</summary>
+    /// <summary>The application version. It never decreases.</summary>
     internal int Version { get; private set; }
 
     /// <summary>The index of the last entry that raised the version, or that an operator skipped.</summary>

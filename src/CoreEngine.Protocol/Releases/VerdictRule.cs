@@ -9,7 +9,7 @@ internal enum StateVerdict : byte
     /// <summary>Too few replicas have reported.</summary>
     Open,
 
-    /// <summary>The states differ, and the voters that could decide have not reported. They may never do.</summary>
+    /// <summary>The states differ, and the voters that could decide have not reported. They may never report.</summary>
     Undecided,
 
     /// <summary>A majority has this state, and any replica that differs has diverged.</summary>

@@ -137,10 +137,7 @@ public sealed record Contract
         return Quorum == QuorumRule.Majority ? (voters / 2) + 1 : voters - ((voters - 1) / 3);
     }
 
-    /// <summary>
-    /// The contract in eight bytes, as every certificate carries it: from the SHA-256 of its canonical encoding,
-    /// never 0.
-    /// </summary>
+    /// <summary>A nonzero 64-bit hash (from SHA-256) of the contract, which every certificate carries.</summary>
     /// <remarks>Equal contracts give equal fingerprints on every machine and in every version.</remarks>
     public ulong Fingerprint()
     {

@@ -5,9 +5,7 @@ using System.Numerics;
 
 namespace CoreEngine.Model;
 
-/// <summary>
-/// The Castagnoli checksum (RFC 3720, appendix B.4) over spans: the one checksum of pages, records and frames.
-/// </summary>
+/// <summary>The Castagnoli checksum (RFC 3720, appendix B.4), used for all pages, records and frames.</summary>
 /// <remarks>Pure; uses the processor's instruction where there is one. Same result on every machine.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class Crc32C
@@ -16,11 +14,12 @@ public static class Crc32C
     private const int LaneBytes = 1360;
     private const int BlockBytes = 3 * LaneBytes;
 
-    /// <summary>A copy and then its checksum are quicker than both at once, word by word.</summary>
+    /// <summary>From this length, copying and then checksumming is faster than doing both word by word.</summary>
     private static readonly int CopyFirstFrom = Crc32CFold.IsSupported ? 2 * Crc32CFold.BytesMin : BlockBytes;
 
-    /// <summary>What <see cref="LaneBytes"/> zeroes make of a checksum, by its four bytes: the checksum is
-    /// linear.</summary>
+    /// <summary>
+    /// For each byte of a CRC, the effect of appending <see cref="LaneBytes"/> zeros. CRCs are linear.
+    /// </summary>
     private static readonly uint[] Behind = MakeBehind();
 
     /// <summary>The checksum of <paramref name="bytes"/>, optionally continuing an earlier one.</summary>
@@ -48,11 +47,9 @@ public static class Crc32C
         return ~crc;
     }
 
-    /// <summary>Copies bytes and takes them into a checksum on the way: what was just written is not read again.
-    /// </summary>
-    /// <param name="source">What to cover.</param>
-    /// <param name="target">At least as long, and by less than a word longer; cleared behind the copy.</param>
-    /// <param name="crc">So far; unlike that of <see cref="Compute"/> not inverted, as is what is returned.</param>
+    /// <summary>Copies and checksums bytes in one pass, to avoid reading back what was just written.</summary>
+    /// <param name="target">Up to seven bytes longer than the source. The excess is cleared.</param>
+    /// <param name="crc">The running CRC. Unlike in <see cref="Compute"/>, it and the result are not inverted.</param>
     internal static uint Copy(ReadOnlySpan<byte> source, Span<byte> target, uint crc)
     {
         if (source.Length >= CopyFirstFrom)
@@ -81,9 +78,7 @@ public static class Crc32C
         return crc;
     }
 
-    /// <summary>The front of a span in whole blocks, on processors that cannot fold.</summary>
-    /// <param name="bytes">What is left comes back.</param>
-    /// <param name="crc">So far; not inverted, as is what is returned.</param>
+    /// <summary>Consumes whole blocks, on processors that cannot fold. The CRC is not inverted.</summary>
     internal static uint TakeBlocks(ref ReadOnlySpan<byte> bytes, uint crc)
     {
         while (bytes.Length >= BlockBytes)
@@ -96,7 +91,7 @@ public static class Crc32C
     }
 
     /// <summary>
-    /// Three lanes at a time: the instruction takes three cycles, and a processor can start one in each.
+    /// Interleaves three lanes, because the instruction has a latency of three cycles but issues every cycle.
     /// </summary>
     private static uint ComputeBlock(ReadOnlySpan<byte> block, uint crc)
     {
@@ -115,7 +110,7 @@ public static class Crc32C
         return Shift(Shift(crc) ^ two) ^ three;
     }
 
-    /// <summary>The checksum with a lane of zeroes behind it.</summary>
+    /// <summary>Extends a CRC by one lane of zeros.</summary>
     private static uint Shift(uint crc)
     {
         ReadOnlySpan<uint> behind = Behind;

@@ -6,13 +6,11 @@ using System.Runtime.Intrinsics.X86;
 
 namespace CoreEngine.Model;
 
-/// <summary>
-/// <see cref="Crc32C"/> for long spans where the processor multiplies without carry four or eight words at a time.
-/// </summary>
+/// <summary><see cref="Crc32C"/> for long spans, using 256-bit or 512-bit carry-less multiplication.</summary>
 /// <remarks>
-/// Folding (Gopal et al., "Fast CRC Computation for Generic Polynomials Using PCLMULQDQ", Intel 2009): a register of
-/// the message is replaced by one that lies further behind and leaves the same remainder. Bits are reflected, so that
-/// the product of two words stands one place too low: constants are powers of x less one. Pure.
+/// Folding (Gopal et al., "Fast CRC Computation for Generic Polynomials Using PCLMULQDQ", Intel 2009) replaces a
+/// register of the message by a later one with the same remainder. Bits are reflected, which shifts each product by one
+/// bit, so the exponents of the constants are reduced by one.
 /// </remarks>
 internal static class Crc32CFold
 {
@@ -23,7 +21,7 @@ internal static class Crc32CFold
     private const int NarrowBytes = Registers * 32;
     private const int WideBytes = Registers * 64;
 
-    /// <summary>From here on the wide registers win back what they cost at the end.</summary>
+    /// <summary>From this length, the wide registers make up for their longer final reduction.</summary>
     private const int WideFrom = 2 * WideBytes;
 
     private static readonly Vector128<ulong> ByNarrow = Behind(NarrowBytes);
@@ -35,9 +33,7 @@ internal static class Crc32CFold
 
     internal static bool IsWideSupported => Pclmulqdq.V512.IsSupported;
 
-    /// <summary>Takes the front of a span into a checksum, in whole strides.</summary>
-    /// <param name="bytes">At least <see cref="BytesMin"/>; what is left comes back, shorter than a stride.</param>
-    /// <param name="crc">So far; not inverted, as is what is returned.</param>
+    /// <summary>Consumes whole strides of at least <see cref="BytesMin"/> bytes. The CRC is not inverted.</summary>
     internal static uint Take(ref ReadOnlySpan<byte> bytes, uint crc) =>
         IsWideSupported && bytes.Length >= WideFrom ? TakeWide(ref bytes, crc) : TakeNarrow(ref bytes, crc);
 
@@ -121,8 +117,7 @@ internal static class Crc32CFold
     private static uint Reduce(Vector128<ulong> register, uint crc) =>
         BitOperations.Crc32C(BitOperations.Crc32C(crc, register[0]), register[1]);
 
-    /// <summary>What moves a register so many bytes on: for its first word, which lies further ahead, and for its
-    /// second.</summary>
+    /// <summary>The constants that fold a register's first and second word forward by this many bytes.</summary>
     private static Vector128<ulong> Behind(int bytes) =>
         Vector128.Create(PowerOfX((bytes * 8) + 63), PowerOfX((bytes * 8) - 1));
 

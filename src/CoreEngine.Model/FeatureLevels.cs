@@ -20,9 +20,9 @@ public static class FeatureLevels
     public const int PackedCommands = 3;
 
     /// <summary>
-    /// From here on an idempotency key with a long retention does not hold back expired ones. A group enters this level
-    /// only when it mixes retentions or raises its key capacity, so other groups stay readable by builds that end at
-    /// level 3.
+    /// The first level at which an idempotency key with a long retention does not hold back expired ones. A group
+    /// enters it only if it mixes retentions or raises its key capacity, so other groups stay readable by level 3
+    /// builds.
     /// </summary>
     public const int KeyExpiry = 4;
 

@@ -30,54 +30,53 @@ public enum Frontier : byte
 public readonly record struct FrontierValues(
     ulong Appended, ulong Durable, ulong Applied, ulong Committed, ulong Trimmed);
 
-/// <summary>Entries stand in the log up to <see cref="Index"/>.</summary>
+/// <summary>Reports that the log has been appended up to <see cref="Index"/>.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct AppendTicket(ulong Index);
 
-/// <summary>A durable write has completed; the log is on the medium up to <see cref="Index"/>.</summary>
+/// <summary>Reports that the log has been fsynced up to <see cref="Index"/>.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct SyncCompletion(ulong Index);
 
-/// <summary>The state machine has taken in everything up to <see cref="Index"/>.</summary>
+/// <summary>Reports that the state machine has applied all entries up to <see cref="Index"/>.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct ApplyResult(ulong Index);
 
-/// <summary>
-/// The boundaries, with the lattice asserted on every move: T &lt;= C, D &lt;= E, A &lt;= E, A &lt;= C.
-/// </summary>
+/// <summary>A replica's five frontiers, whose invariants are asserted on every change.</summary>
 /// <remarks>
-/// C and T never fall. E and D fall only by truncation, never below C.
-/// Committed and Trimmed move by a certificate; Appended, Durable, Applied by typed completions, never by a bare
-/// number.
-/// Not thread-safe: owned by the shard's thread.
+/// Committed and Trimmed advance only with a certificate, and the others only with a typed completion. Not thread-safe:
+/// the shard's thread owns it.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Frontiers
 {
-    /// <summary>The boundaries now.</summary>
+    /// <summary>The current values.</summary>
     public FrontierValues Values { get; private set; }
 
-    /// <summary>E. Last index in the log.</summary>
+    /// <summary>The last index in the log. Decreases only if uncommitted entries are discarded.</summary>
     public ulong Appended => Values.Appended;
 
-    /// <summary>D. Durable &lt;= Appended.</summary>
+    /// <summary>The last fsynced index. At most <see cref="Appended"/>, and decreases only with it.</summary>
     public ulong Durable => Values.Durable;
 
-    /// <summary>A. Applied &lt;= Committed.</summary>
+    /// <summary>The last index applied. At most <see cref="Committed"/>; never decreases.</summary>
     public ulong Applied => Values.Applied;
 
-    /// <summary>C. May lead the local D on a follower.</summary>
+    /// <summary>
+    /// The last index known to be committed. At most <see cref="Appended"/>; never decreases. May exceed
+    /// <see cref="Durable"/>, because a quorum need not include this replica.
+    /// </summary>
     public ulong Committed => Values.Committed;
 
-    /// <summary>T. Trimmed &lt;= Committed.</summary>
+    /// <summary>The last index that may be deleted. At most <see cref="Committed"/>; never decreases.</summary>
     public ulong Trimmed => Values.Trimmed;
 
     /// <summary>
-    /// The proof that C stands on; <c>default</c> while C has not moved. Binds contract and group of later ones.
+    /// The certificate for <see cref="Committed"/>, or default. Later ones must have its contract and group.
     /// </summary>
     public Certificates.CommitCertificate Proof { get; private set; }
 
-    /// <summary>Sets E and D to what recovery found on the medium, before the group opens.</summary>
+    /// <summary>Sets the appended and durable indexes to the end of the recovered log.</summary>
     public void Recover(SyncCompletion recovered)
     {
         Invariant.Holds(Values == default);
@@ -85,11 +84,9 @@ public sealed class Frontiers
         AssertLattice();
     }
 
-    /// <summary>
-    /// Sets the boundaries to what recovery found on the medium, with a durable snapshot: C is at least what it holds.
-    /// </summary>
-    /// <param name="recovered">The log's end; not below the snapshot.</param>
-    /// <param name="base">Proves the snapshot, and where the log begins.</param>
+    /// <summary>Sets the frontiers from a recovered log and snapshot. The snapshot's index is committed.</summary>
+    /// <param name="recovered">The end of the log, which must not be before the snapshot.</param>
+    /// <param name="base">The certificate for the snapshot and the start of the log.</param>
     public void Recover(SyncCompletion recovered, in Certificates.TrimCertificate @base)
     {
         Invariant.Holds(@base.IsValid);
@@ -100,9 +97,8 @@ public sealed class Frontiers
         AssertLattice();
     }
 
-    /// <summary>T rises to what the certificate lets go. Nothing else moves.</summary>
-    /// <param name="proof">Refused when it is <c>default</c>, of another contract or group, or of a snapshot that
-    /// this replica does not hold durably.</param>
+    /// <summary>Advances the trimmed index.</summary>
+    /// <param name="proof">A valid certificate of this contract and group, for a durable and applied index.</param>
     public void Trim(in Certificates.TrimCertificate proof)
     {
         Invariant.Holds(proof.IsValid);
@@ -114,8 +110,8 @@ public sealed class Frontiers
         AssertLattice();
     }
 
-    /// <summary>A snapshot from elsewhere takes the place of the log: E, D, A, C and T move together.</summary>
-    /// <param name="proof">Of a snapshot above C, durable here and given to the machine.</param>
+    /// <summary>Moves all five frontiers to a received snapshot, which replaces the log.</summary>
+    /// <param name="proof">The certificate of a durable, restored snapshot beyond the commit index.</param>
     public void Install(in Certificates.TrimCertificate proof)
     {
         Invariant.Holds(proof.IsValid);
@@ -128,7 +124,7 @@ public sealed class Frontiers
         AssertLattice();
     }
 
-    /// <summary>E rises.</summary>
+    /// <summary>Advances the appended index.</summary>
     public void Append(AppendTicket ticket)
     {
         Invariant.Holds(ticket.Index >= Values.Appended);
@@ -136,10 +132,8 @@ public sealed class Frontiers
         AssertLattice();
     }
 
-    /// <summary>D rises; a completion that proves less than is known changes nothing.</summary>
-    /// <remarks>
-    /// The caller drops completions of entries that were truncated since: their index may be in use again.
-    /// </remarks>
+    /// <summary>Advances the durable index. An older completion has no effect.</summary>
+    /// <remarks>The caller must drop completions of truncated entries, whose indexes may have been reused.</remarks>
     public void Persist(SyncCompletion completion)
     {
         Invariant.Holds(completion.Index <= Values.Appended);
@@ -151,7 +145,7 @@ public sealed class Frontiers
         AssertLattice();
     }
 
-    /// <summary>A rises.</summary>
+    /// <summary>Advances the applied index.</summary>
     public void Apply(ApplyResult result)
     {
         Invariant.Holds(result.Index >= Values.Applied);
@@ -160,9 +154,8 @@ public sealed class Frontiers
         AssertLattice();
     }
 
-    /// <summary>C rises to what the certificate proves, as far as this replica holds the entries.</summary>
-    /// <param name="proof">Refused when it is <c>default</c>, or of another contract or group than the one
-    /// before.</param>
+    /// <summary>Advances the commit index.</summary>
+    /// <param name="proof">A valid certificate of this contract and group, for an index in the local log.</param>
     public void Commit(in Certificates.CommitCertificate proof)
     {
         Invariant.Holds(proof.IsValid);
@@ -174,7 +167,7 @@ public sealed class Frontiers
         AssertLattice();
     }
 
-    /// <summary>E and D fall to <paramref name="index"/>: the wet tail above it is void.</summary>
+    /// <summary>Discards the uncommitted entries after <paramref name="index"/>.</summary>
     public void Truncate(ulong index)
     {
         Invariant.Holds(index >= Values.Committed);

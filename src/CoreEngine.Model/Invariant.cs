@@ -5,16 +5,11 @@ using System.Runtime.CompilerServices;
 
 namespace CoreEngine.Model;
 
-/// <summary>
-/// Assertions about our own state. They stay on in release; bytes from outside are checked and refused, never
-/// asserted.
-/// </summary>
+/// <summary>Assertions about internal state, also in release builds. External input is validated instead.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class Invariant
 {
-    /// <summary>
-    /// Stops the group or shard (never the host's process) when <paramref name="condition"/> is false.
-    /// </summary>
+    /// <summary>Stops the group or shard, but not the process, if <paramref name="condition"/> is false.</summary>
     /// <exception cref="InvariantException">The condition is false: a bug of the engine.</exception>
     public static void Holds(
         [DoesNotReturnIf(false)] bool condition,
@@ -31,9 +26,7 @@ public static class Invariant
     private static void Throw(string? expression) => throw new InvariantException(expression ?? "unnamed invariant");
 }
 
-/// <summary>
-/// A broken invariant: a bug of the engine. The loop's outermost frame turns it into a fault of its group.
-/// </summary>
+/// <summary>An internal invariant failed, which is a bug in the engine. The affected group is faulted.</summary>
 public sealed class InvariantException : Exception
 {
     /// <summary>Creates the exception without a message.</summary>

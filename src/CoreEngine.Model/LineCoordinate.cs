@@ -38,10 +38,10 @@ public readonly record struct LineCoordinate(uint Group, ulong ConfigEpoch, ulon
         return terms != 0 ? terms : Index.CompareTo(other.Index);
     }
 
-    /// <summary>Earlier on the same line.</summary>
+    /// <summary>Whether the left position is earlier in the log.</summary>
     public static bool operator <(LineCoordinate left, LineCoordinate right) => left.CompareTo(right) < 0;
 
-    /// <summary>Later on the same line.</summary>
+    /// <summary>Whether the left position is later in the log.</summary>
     public static bool operator >(LineCoordinate left, LineCoordinate right) => left.CompareTo(right) > 0;
 
     /// <summary>Earlier or the same.</summary>
@@ -50,7 +50,7 @@ public readonly record struct LineCoordinate(uint Group, ulong ConfigEpoch, ulon
     /// <summary>Later or the same.</summary>
     public static bool operator >=(LineCoordinate left, LineCoordinate right) => left.CompareTo(right) >= 0;
 
-    /// <summary>Group, config epoch, term, index, as operators read them.</summary>
+    /// <summary>Formats the group, config epoch, term and index, such as <c>g1/c1/t2/i17</c>.</summary>
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"g{Group}/c{ConfigEpoch}/t{LeaderEpoch}/i{Index}");
 }

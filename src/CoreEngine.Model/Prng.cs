@@ -30,6 +30,6 @@ public sealed class Prng(ulong seed)
         return unchecked(low + (long)scaled);
     }
 
-    /// <summary>True with the odds <paramref name="numerator"/> in <paramref name="denominator"/>.</summary>
+    /// <summary>Returns true with probability <paramref name="numerator"/> / <paramref name="denominator"/>.</summary>
     public bool Chance(int numerator, int denominator) => Between(0, denominator) < numerator;
 }

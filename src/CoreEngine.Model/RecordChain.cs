@@ -7,8 +7,8 @@ namespace CoreEngine.Model;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class RecordChain
 {
-    /// <summary>The checksum of a run that is longer by one record.</summary>
-    /// <param name="checksum">Of the run so far; 0 for an empty one.</param>
-    /// <param name="record">The checksum of the record that follows.</param>
+    /// <summary>Extends the checksum by one record.</summary>
+    /// <param name="checksum">The checksum so far; 0 to start.</param>
+    /// <param name="record">The next record's checksum.</param>
     public static uint Add(uint checksum, uint record) => ~BitOperations.Crc32C(~checksum, record);
 }

@@ -5,57 +5,48 @@ using System.Numerics;
 
 namespace CoreEngine.Model;
 
-/// <summary>What a record of the log holds.</summary>
+/// <summary>The type of a log record.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public enum RecordType : byte
 {
-    /// <summary>A host's command, or the empty anchor of a new leader.</summary>
+    /// <summary>A log entry, such as an application command or a leader's no-op entry.</summary>
     Entry = 1,
 
     /// <summary>Term, vote and commit index of one group.</summary>
     HardState = 2,
 
     /// <summary>
-    /// The group's log was replaced by a snapshot from elsewhere: its line goes on behind the record's index, which
-    /// has the record's term. With index 0 it was given up, and the group begins anew in newer terms than this.
+    /// A received snapshot replaced the group's log, which continues after the record's index and term. With index 0
+    /// the log was discarded, and the group starts again in terms above the record's.
     /// </summary>
     Snapshot = 3,
 
     /// <summary>The group's descriptor or configuration.</summary>
     Configuration = 4,
 
-    /// <summary>
-    /// Entries of the group above the record's index are void from here on: a marker, never an edit in place.
-    /// </summary>
+    /// <summary>Discards the group's entries after the record's index. The log is never edited in place.</summary>
     Truncate = 5,
 
     /// <summary>
-    /// Entries of the group up to the record's index may be gone: a durable snapshot holds them. The term is that of
-    /// the entry at the index.
+    /// A durable snapshot covers the entries up to the record's index and term, so they may be deleted.
     /// </summary>
     Trim = 6,
 
-    /// <summary>The log was closed in good order here.</summary>
+    /// <summary>The log was closed cleanly here.</summary>
     Seal = 8,
 
-    /// <summary>
-    /// Another replica's incarnation, noted when it was met: under another one its directory has forgotten.
-    /// </summary>
+    /// <summary>A peer's incarnation. If the peer returns with another, its data directory was wiped.</summary>
     Peer = 9,
 
-    /// <summary>
-    /// The entries that follow in the same append stand for damaged ones (CTRL, FAST'18): index and term of this record
-    /// are the first and the last. By flag, instead: the log is complete again up to here.
-    /// </summary>
+    /// <summary>A repair marker (CTRL, FAST'18), whose flags are one of the <see cref="RepairFlags"/>.</summary>
     Repair = 10,
 
     /// <summary>A group's first configuration, with the incarnations of its members.</summary>
     Founding = 11,
 
     /// <summary>
-    /// What this replica has said in the group is in doubt, for records or a snapshot cannot be read. Its index has bit
-    /// 0 for acknowledged entries, and bit 1 for votes, until a hard state follows. 0: a leader has confirmed what
-    /// there is.
+    /// Possible state loss, because records or a snapshot are unreadable. In the index field, bit 0 means acknowledged
+    /// entries, and bit 1 votes, until a hard state follows. 0 means that a leader has confirmed the log.
     /// </summary>
     Doubt = 12,
 
@@ -73,20 +64,20 @@ public enum RecordType : byte
     Evidence = 16,
 }
 
-/// <summary>The 32 bytes before each record's body, alike on the disk and on the wire.</summary>
+/// <summary>The 32 bytes before each record's body, identical on disk and on the wire.</summary>
 /// <remarks>
 /// Little endian: <c>u32 bodyLength | u8 type | u8 codec | u16 flags | u32 group | u32 crc | u64 index | u64 term</c>.
-/// The checksum covers the header with its field zero, then the body. A record is padded with zeroes to
+/// The checksum covers the header, with its own field zero, and the body. A record is padded with zeros to
 /// <see cref="Alignment"/>; the padding is not covered.
 /// </remarks>
 /// <param name="BodyLength">Bytes of the body, without padding.</param>
-/// <param name="Type">What the body is.</param>
-/// <param name="Codec">0: stored as it is. 1: an entry whose command is a block of LZ4.</param>
-/// <param name="Flags">Meaning by type.</param>
+/// <param name="Type">The record's type.</param>
+/// <param name="Codec">0 if uncompressed; 1 for an entry whose command is an LZ4 block.</param>
+/// <param name="Flags">Depend on the type.</param>
 /// <param name="Group">The group that the record belongs to.</param>
 /// <param name="Checksum">CRC-32C of header and body.</param>
-/// <param name="Index">Position on the group's line.</param>
-/// <param name="Term">Leader epoch of the record.</param>
+/// <param name="Index">The log index.</param>
+/// <param name="Term">The term.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct RecordHeader(
     int BodyLength, RecordType Type, byte Codec, ushort Flags, uint Group, uint Checksum, ulong Index, ulong Term)
@@ -102,10 +93,7 @@ public readonly record struct RecordHeader(
     /// <summary>Bytes that a record with this body occupies: header, body, padding.</summary>
     public static int SizeOf(int bodyLength) => (Bytes + bodyLength + Alignment - 1) & ~(Alignment - 1);
 
-    /// <summary>
-    /// Writes the header before a body that stands already in its place, computes the checksum and clears the
-    /// padding.
-    /// </summary>
+    /// <summary>Writes the header and checksum for a body that is already in place, and clears the padding.</summary>
     /// <param name="record">The whole record: <see cref="SizeOf"/> bytes, the body from <see cref="Bytes"/> on.</param>
     public static void Seal(
         Span<byte> record,
@@ -119,8 +107,8 @@ public readonly record struct RecordHeader(
     {
         Invariant.Holds(bodyLength >= 0);
         Invariant.Holds(record.Length == SizeOf(bodyLength));
-        // Whole words, and checked as they are written: the processor waits where it reads eight bytes that were just
-        // written in parts.
+        // Write whole words and checksum them from registers, because the processor stalls when it reads a word that
+        // was just written in parts.
         ulong start = (uint)bodyLength | ((ulong)type << 32) | ((ulong)codec << 40) | ((ulong)flags << 48);
         record[(Bytes + bodyLength)..].Clear();
         uint crc = ChecksumOf(start, group, index, term);
@@ -131,7 +119,7 @@ public readonly record struct RecordHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(record[24..], term);
     }
 
-    /// <summary>Reads a header without judging it.</summary>
+    /// <summary>Reads a header without validating it.</summary>
     /// <param name="source">At least <see cref="Bytes"/> bytes.</param>
     public static RecordHeader Read(ReadOnlySpan<byte> source) => new(
         BinaryPrimitives.ReadInt32LittleEndian(source),
@@ -143,27 +131,23 @@ public readonly record struct RecordHeader(
         BinaryPrimitives.ReadUInt64LittleEndian(source[16..]),
         BinaryPrimitives.ReadUInt64LittleEndian(source[24..]));
 
-    /// <summary>The index of a record that is known to be sound.</summary>
+    /// <summary>The index of a valid record.</summary>
     internal static ulong IndexOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadUInt64LittleEndian(record[16..]);
 
-    /// <summary>Its term.</summary>
     internal static ulong TermOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadUInt64LittleEndian(record[24..]);
 
-    /// <summary>Of the record at the start of <paramref name="source"/>, which is known to be sound: how long it is
-    /// with its padding, and its checksum.</summary>
+    /// <summary>The padded size and the checksum of the first record, which must be valid.</summary>
     internal static int SizeAt(ReadOnlySpan<byte> source, out uint checksum)
     {
         checksum = BinaryPrimitives.ReadUInt32LittleEndian(source[ChecksumOffset..]);
         return SizeOf(BinaryPrimitives.ReadInt32LittleEndian(source));
     }
 
-    /// <summary>
-    /// Reads and checks the record at the start of <paramref name="source"/>: length within bounds, checksum right.
-    /// </summary>
+    /// <summary>Reads the first record of <paramref name="source"/> and verifies its length and checksum.</summary>
     /// <param name="source">Bytes from outside; may hold more than one record.</param>
     /// <param name="header">The header, meaningful only when the call returns true.</param>
     /// <param name="record">The record's bytes with padding.</param>
-    /// <returns>False when the bytes are short, the length is absurd or the checksum differs.</returns>
+    /// <returns>False if the record is truncated, too long or corrupt.</returns>
     public static bool TryRead(ReadOnlySpan<byte> source, out RecordHeader header, out ReadOnlySpan<byte> record)
     {
         header = default;
@@ -190,12 +174,9 @@ public readonly record struct RecordHeader(
     }
 
     /// <summary>
-    /// Whether a sound record stands at the start of <paramref name="source"/> that goes on where this one ends: all
-    /// but length and checksum is the same, and its index is higher by <paramref name="distance"/>.
+    /// Whether the untrusted bytes start with a valid record whose header equals this one, except for its length, its
+    /// checksum and an index that is higher by <paramref name="distance"/>.
     /// </summary>
-    /// <param name="source">Bytes from outside; may hold more than one record.</param>
-    /// <param name="distance">How many records further on.</param>
-    /// <param name="bodyLength">Of the record, when the call returns true.</param>
     internal bool IsFollowedBy(ReadOnlySpan<byte> source, int distance, out int bodyLength)
     {
         bodyLength = 0;
@@ -218,7 +199,7 @@ public readonly record struct RecordHeader(
                 == BinaryPrimitives.ReadUInt32LittleEndian(source[ChecksumOffset..]);
     }
 
-    /// <summary>Of header and body, as if the checksum's own place held zero.</summary>
+    /// <summary>The checksum of header and body, with the checksum field taken as zero.</summary>
     private static uint ChecksumOf(ReadOnlySpan<byte> covered)
     {
         uint crc = ChecksumOf(
@@ -229,7 +210,7 @@ public readonly record struct RecordHeader(
         return Crc32C.Compute(covered[Bytes..], ~crc);
     }
 
-    /// <summary>Of a header's words, not yet inverted.</summary>
+    /// <summary>The running CRC of a header's fields, not yet inverted.</summary>
     internal static uint ChecksumOf(ulong start, uint group, ulong index, ulong term)
     {
         uint crc = BitOperations.Crc32C(~0U, start);

@@ -1,6 +1,6 @@
 namespace CoreEngine.Model;
 
-/// <summary>The four fields of each refusal, as a table.</summary>
+/// <summary>The four explanatory texts of each refusal code.</summary>
 internal readonly record struct RefusalText(string Missing, string CannotKnow, string AtRisk, string Statement)
 {
     internal static string StatementOf(in Refusal refusal) => refusal is { Code: RefusalCode.NoLeader, Second: not 0 }

@@ -2,26 +2,26 @@ using System.ComponentModel;
 
 namespace CoreEngine.Model;
 
-/// <summary>What a <see cref="RecordType.Repair"/> record says.</summary>
+/// <summary>The kinds of <see cref="RecordType.Repair"/> record.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class RepairFlags
 {
-    /// <summary>Copies of the lost entries from its index to its term follow, in the same append.</summary>
+    /// <summary>Copies of lost entries follow in the same append. The index and term fields hold their range.</summary>
     public const ushort Copies = 0;
 
     /// <summary>
-    /// A leader has confirmed: nothing is missing any more that was lost, by name and all, at the places of the log
-    /// that the body lists, as pairs of <c>u64 lsn | u64 endLsn</c>. Of what is damaged later it says nothing.
+    /// A leader has confirmed that nothing is still missing from the unidentifiable records in the log ranges that the
+    /// body lists, as pairs of <c>u64 lsn | u64 endLsn</c>. Later corruption is not covered.
     /// </summary>
     public const ushort Settled = 1;
 
     /// <summary>
-    /// What stood behind its index could not be told from what was void: the log goes on from there. Its term is the
-    /// greatest number, so that it is known when only its name is left.
+    /// The log continues from the record's index, because later entries could not be distinguished from truncated ones.
+    /// Its term is the maximum value, so that index and term alone identify it if the record is corrupt.
     /// </summary>
     public const ushort Cut = 2;
 
-    /// <summary>The group begins here: whatever is lost before is not its own.</summary>
+    /// <summary>The group starts here, so records lost before this point are not its own.</summary>
     public const ushort Begun = 3;
 
     /// <summary>

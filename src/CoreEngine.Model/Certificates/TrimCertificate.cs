@@ -6,8 +6,8 @@ namespace CoreEngine.Model.Certificates;
 /// snapshot.</remarks>
 /// <param name="Index">The new trim index. At most <see cref="SnapshotIndex"/>.</param>
 /// <param name="SnapshotIndex">Last index that the snapshot covers.</param>
-/// <param name="SnapshotTerm">Leader epoch of that entry.</param>
-/// <param name="SnapshotDigest">Digest of the machine's state there.</param>
+/// <param name="SnapshotTerm">The term of that entry.</param>
+/// <param name="SnapshotDigest">The state machine's digest at that index.</param>
 /// <param name="Needed">The last index that every member is known to have, or 0 if unknown.</param>
 /// <param name="Commit">Proves that the snapshot holds committed entries only; covers
 /// <see cref="SnapshotIndex"/>.</param>

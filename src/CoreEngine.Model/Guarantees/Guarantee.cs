@@ -7,7 +7,7 @@ namespace CoreEngine.Model.Guarantees;
 /// described separately by <see cref="Contract"/>.</remarks>
 public readonly record struct Guarantee
 {
-    // Packed, the widest first, so that a receipt can carry it: the places are rebuilt by their properties.
+    // Flattened, widest field first, to keep receipts small. The properties rebuild the components.
     private readonly ulong _ageNs;
     private readonly ulong _epoch;
     private readonly uint _versions;

@@ -4,12 +4,9 @@ namespace CoreEngine.Model.Guarantees;
 
 /// <summary>The ordering properties of a <see cref="Guarantee"/>.</summary>
 /// <remarks>
-/// Not a chain: the session facts are independent of each other and of PerObject (Terry and others 1994), all four
-/// together are Causal
-/// (Brzezinski and others 2004), PerObject and Causal do not compare, and Total implies both. A set is lawful when it
-/// is closed:
-/// <see cref="Total"/>, <see cref="Linearizable"/> and <see cref="StrictSerializable"/> each hold everything below
-/// them.
+/// This is a partial order. The session guarantees are independent of each other and of PerObject (Terry and others
+/// 1994), and all four together are Causal (Brzezinski and others 2004). Total implies both PerObject and Causal. A
+/// valid value includes every flag that its other flags imply.
 /// </remarks>
 [Flags]
 public enum Order : byte

@@ -145,7 +145,7 @@ public readonly record struct Recency
         _ => $"Fresh({AssumptionsWord()})",
     };
 
-    /// <summary>The packed form back to the value. The fields come from a value of this type.</summary>
+    /// <summary>Rebuilds a value from its fields, without validation.</summary>
     internal static Recency Unpack(RecencyKind kind, uint versions, ulong ageNs, FreshAssumptions assumptions) =>
         new(kind, versions, ageNs, assumptions);
 

@@ -17,13 +17,13 @@ public enum ModeOperations : byte
     /// <summary>Vote, campaign, and bring followers up to the leader's log.</summary>
     Elect = 2,
 
-    /// <summary>Read behind a quorum barrier.</summary>
+    /// <summary>Read after a quorum has confirmed the leader.</summary>
     LinearizableRead = 4,
 
-    /// <summary>Decide proposals.</summary>
+    /// <summary>Commit proposals.</summary>
     Propose = 8,
 
-    /// <summary>Read at the leader on the strength of its lease alone.</summary>
+    /// <summary>Read on the leader under its lease.</summary>
     LeaseRead = 16,
 }
 

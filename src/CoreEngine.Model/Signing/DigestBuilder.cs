@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 
 namespace CoreEngine.Model.Signing;
 
-/// <summary>Computes a <see cref="Digest"/> of several pieces. Reusable, and allocates only when created.</summary>
+/// <summary>Computes a <see cref="Digest"/> incrementally. Reusable, and allocates only when created.</summary>
 internal sealed class DigestBuilder : IDisposable
 {
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

@@ -42,7 +42,7 @@ internal sealed class RaftState
     /// <summary>Possible state loss and the progress of log repair.</summary>
     internal readonly RepairState Repair;
 
-    /// <summary>Timestamps new entries. Never behind the timestamp of the last entry in the log.</summary>
+    /// <summary>Timestamps new entries. Never decreases, and observes the timestamps of received entries.</summary>
     internal HybridClock Clock;
 
     /// <summary>currentTerm. Never decreases.</summary>

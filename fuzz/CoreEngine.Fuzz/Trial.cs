@@ -30,6 +30,7 @@ internal static class Trial
         }
         catch (Exception error)
         {
+            // Any exception from a decoder is a finding.
             target.Reset?.Invoke();
             return $"threw {error}";
         }

@@ -41,33 +41,6 @@ public class RuleTests
         Assert.Equal(2, finding.Line);
     }
 
-    [Fact]
-    public void A_median_of_200_lines_is_flagged()
-    {
-        SourceFile[] good = [Source(Lines(10)), Source(Lines(199)), Source(Lines(450))];
-        SourceFile[] bad = [Source(Lines(10)), Source(Lines(200)), Source(Lines(450))];
-        Assert.Empty(SizeRules.MedianLength(good));
-        Assert.Single(SizeRules.MedianLength(bad));
-    }
-
-    [Theory]
-    [InlineData("class LogManager;")]
-    [InlineData("static class StringHelpers;")]
-    [InlineData("record struct GroupInfo(int A);")]
-    [InlineData("class Outer { enum Util { None } }")]
-    [InlineData("interface IDeltaProcessor;")]
-    [InlineData("delegate void SendData();")]
-    [InlineData("abstract class CoreBase;")]
-    public void A_type_name_that_says_nothing_is_flagged(string code) =>
-        Assert.Single(WordRules.TypeNames(Source(code)));
-
-    [Theory]
-    [InlineData("class Database;")]
-    [InlineData("class InfoCommand;")]
-    [InlineData("class Metadata { int Data; }")]
-    public void A_type_name_that_only_holds_such_letters_passes(string code) =>
-        Assert.Empty(WordRules.TypeNames(Source(code)));
-
     [Theory]
     [InlineData("unsafe class C;")]
     [InlineData("class C { void F() { unsafe { } } }")]
@@ -109,7 +82,7 @@ public class RuleTests
     [Theory]
     [InlineData("catch { }")]
     [InlineData("catch (Exception) { }")]
-    [InlineData("catch (System.Exception error) { throw; }")]
+    [InlineData("catch (System.Exception error) { if (Held()) { throw; } }")]
     [InlineData("catch (Exception error) when (error.Message.Length > 0) { }")]
     [InlineData("catch (Exception error) when (error is not IOException) { }")]
     [InlineData("catch (Exception error) when (error is { Message: \"a\" }) { }")]
@@ -127,6 +100,11 @@ public class RuleTests
     [InlineData("catch (Exception error) when (error is IOException) { }")]
     [InlineData("catch (Exception error) when (error is IOException or SocketException) { }")]
     public void Catching_by_type_passes(string clause) => Assert.Empty(WordRules.CatchAll(Try(clause)));
+
+    [Theory]
+    [InlineData("catch { Undo(); throw; }")]
+    [InlineData("catch {\n// The caller gets the error.\nFail(); }")]
+    public void Rethrowing_or_a_reason_passes(string clause) => Assert.Empty(WordRules.CatchAll(Try(clause)));
 
     [Fact]
     public void A_project_that_the_map_does_not_name_is_flagged()

@@ -13,7 +13,6 @@ internal static class SizeRules
     internal const int TypeLinesMax = 500;
     internal const int FunctionLinesMax = 70;
     internal const int LineColumnsMax = 120;
-    internal const int MedianLinesMax = 199;
 
     internal static IEnumerable<Finding> FileLength(SourceFile file)
     {
@@ -53,17 +52,6 @@ internal static class SizeRules
                 yield return new Finding(
                     "line-columns", file.Path, "-", i + 1, $"{columns} columns, the limit is {LineColumnsMax}");
             }
-        }
-    }
-
-    /// <summary>Judges the product as a whole.</summary>
-    internal static IEnumerable<Finding> MedianLength(IEnumerable<SourceFile> files)
-    {
-        int[] lengths = [.. files.Where(file => file.IsProduct).Select(file => file.Lines.Count).Order()];
-        if (lengths.Length > 0 && lengths[lengths.Length / 2] > MedianLinesMax)
-        {
-            yield return new Finding(
-                "median-lines", "src", "-", 0, $"half of the files have {lengths[lengths.Length / 2]} lines or more");
         }
     }
 

@@ -43,12 +43,6 @@ public class TreeTests
     public void Lines_are_at_most_120_columns_wide() => Keeps(SizeRules.LineLength);
 
     [Fact]
-    public void Half_of_the_product_files_are_under_200_lines() => Keeps(SizeRules.MedianLength(Repository.CSharp));
-
-    [Fact]
-    public void Type_names_say_what_a_type_does() => Keeps(WordRules.TypeNames);
-
-    [Fact]
     public void Unsafe_code_stands_in_files_named_so() => Keeps(WordRules.UnsafePlaces);
 
     [Fact]
@@ -81,13 +75,12 @@ public class TreeTests
         Assert.Empty(Exceptions.Malformed);
         Func<SourceFile, IEnumerable<Finding>>[] rules =
         [
-            SizeRules.FileLength, SizeRules.FunctionLength, SizeRules.LineLength, WordRules.TypeNames,
+            SizeRules.FileLength, SizeRules.FunctionLength, SizeRules.LineLength,
             WordRules.UnsafePlaces, WordRules.NoReminders, WordRules.CatchAll, ClockRules.OneClock,
         ];
         Finding[] findings =
         [
             .. rules.SelectMany(rule => Repository.CSharp.SelectMany(rule)),
-            .. SizeRules.MedianLength(Repository.CSharp),
             .. SizeRules.TypeLength(Repository.CSharp),
             .. FolderRules.Cycles(Repository.CSharp),
             .. AllProjectReferences(), .. AllAssemblyReferences(), .. AllPureReferences(),

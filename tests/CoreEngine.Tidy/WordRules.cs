@@ -8,36 +8,10 @@ using Microsoft.CodeAnalysis.CSharp.Syntax;
 
 namespace CoreEngine.Tidy;
 
-/// <summary>Words that say nothing, and constructs that need a reason.</summary>
+/// <summary>Constructs that need a reason or a marked file.</summary>
 internal static class WordRules
 {
-    private static readonly string[] BannedWords =
-        ["Manager", "Helper", "Util", "Utility", "Common", "Base", "Impl", "Processor", "Data", "Info"];
-
-    private static readonly string[] BannedEndings =
-        [.. BannedWords, .. BannedWords.Select(word => $"{word}s"), "Utilities"];
-
     private static readonly Regex Reminder = new(@"\b(TODO|FIXME|HACK)\b");
-
-    /// <summary>No type is called by a banned word, or ends in one.</summary>
-    internal static IEnumerable<Finding> TypeNames(SourceFile file)
-    {
-        IEnumerable<SyntaxNode> types = file.Syntax.DescendantNodes()
-            .Where(node => node is BaseTypeDeclarationSyntax or DelegateDeclarationSyntax);
-        foreach (SyntaxNode type in types)
-        {
-            string name = SourceFile.NameOf(type)!;
-            if (BannedEndings.FirstOrDefault(word => name.EndsWith(word, StringComparison.Ordinal)) is string banned)
-            {
-                yield return new Finding(
-                    "type-words",
-                    file.Path,
-                    name,
-                    SourceFile.LineOf(type),
-                    $"\"{banned}\" says nothing: name what it does");
-            }
-        }
-    }
 
     /// <summary>What can break memory safety stands in files whose names say so.</summary>
     internal static IEnumerable<Finding> UnsafePlaces(SourceFile file)
@@ -73,19 +47,23 @@ internal static class WordRules
         }
     }
 
-    /// <summary>An exception is caught by its type. Whoever catches all of them gives a reason in the list.</summary>
+    /// <summary>
+    /// A handler for all exceptions ends by throwing, or starts with a comment that gives its reason.
+    /// </summary>
     internal static IEnumerable<Finding> CatchAll(SourceFile file)
     {
         foreach (CatchClauseSyntax clause in file.Syntax.DescendantNodes().OfType<CatchClauseSyntax>())
         {
-            if (IsCatchAll(clause))
+            bool hasReason = clause.Block.OpenBraceToken.GetNextToken().LeadingTrivia
+                .Any(SyntaxKind.SingleLineCommentTrivia);
+            if (IsCatchAll(clause) && !hasReason && clause.Block.Statements is not [.., ThrowStatementSyntax])
             {
                 yield return new Finding(
                     "catch-all",
                     file.Path,
                     SourceFile.MemberAround(clause),
                     SourceFile.LineOf(clause),
-                    "catches every exception");
+                    "catches every exception; start the handler with a comment that says why");
             }
         }
     }

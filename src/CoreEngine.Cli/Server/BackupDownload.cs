@@ -65,6 +65,7 @@ internal sealed class BackupDownload(ServerState server) : IDisposable
         }
         catch (Exception error)
         {
+            // A background task: the error becomes the client's reply.
             failure = new BackupException(
                 stop.IsCancellationRequested ? "the backup was not read for a minute" : error.Message, error);
         }

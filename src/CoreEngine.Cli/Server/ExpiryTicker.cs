@@ -36,6 +36,7 @@ internal static class ExpiryTicker
             }
             catch (Exception error)
             {
+                // A background task: the error is logged, and keys must keep expiring.
                 server.LogFailure("expiring keys", error);
             }
         }

@@ -148,6 +148,7 @@ internal sealed class RespServer : IAsyncDisposable
             }
             catch (Exception error)
             {
+                // The accept loop must outlast any shortage. The error is logged.
                 socket?.Dispose();
                 bool clientLeft = error is SocketException failure
                     && (socket is not null || IsPassing(failure.SocketErrorCode));
@@ -223,6 +224,7 @@ internal sealed class RespServer : IAsyncDisposable
         }
         catch (Exception error)
         {
+            // An error ends only its connection. The error is logged.
             _state.LogFailure("a client connection", error);
         }
 

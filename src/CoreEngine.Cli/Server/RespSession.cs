@@ -107,6 +107,7 @@ internal sealed class RespSession : IDisposable
         }
         catch (Exception error) when (error is not (IOException or SocketException) && _socket.Connected)
         {
+            // The client gets an error reply, and the error is logged.
             Fail(error);
             await SendAsync();
         }
@@ -289,6 +290,7 @@ internal sealed class RespSession : IDisposable
         }
         catch (Exception error)
         {
+            // The client gets an error reply, and the error is logged.
             Fail(error);
         }
     }

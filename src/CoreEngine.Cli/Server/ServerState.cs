@@ -84,6 +84,7 @@ internal sealed class ServerState(
         }
         catch (Exception logError)
         {
+            // This is the last handler, so it must not throw.
             Debug.WriteLine(logError);
         }
     }

@@ -115,6 +115,7 @@ internal sealed class BackupService(IServiceProvider services, TimeProvider time
         }
         catch (Exception error)
         {
+            // The application's upload may throw anything: the error is logged, and retried.
             stopping.ThrowIfCancellationRequested();
             _cause = HostLog.Escape(isGood ? $"it was saved, but older ones remain: {error.Message}" : error.Message);
             bool isExpected = error is BackupException && Uptime < Startup;

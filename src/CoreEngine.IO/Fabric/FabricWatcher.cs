@@ -129,6 +129,7 @@ internal sealed class FabricWatcher : IDisposable
         }
         catch (Exception error)
         {
+            // The outermost frame of a thread. The error is logged.
             _log($"the fabric's watcher thread failed, so frames are noticed only at the shard's timers: {error}");
         }
     }

@@ -275,6 +275,7 @@ internal sealed class PortableIoRing : IIoRing
         }
         catch (Exception exception)
         {
+            // A disk thread hands any exception to the shard's thread, which stops.
             Volatile.Write(ref _failure, ExceptionDispatchInfo.Capture(exception));
             return -Errno.Io;
         }

@@ -102,6 +102,7 @@ internal sealed class Acceptor : IDisposable
             }
             catch (Exception error)
             {
+                // The accept loop must outlast any shortage. The error is logged.
                 socket?.Dispose();
                 if (_state.Stopping)
                 {
@@ -170,6 +171,7 @@ internal sealed class Acceptor : IDisposable
         }
         catch (Exception error)
         {
+            // A failed handshake closes only its socket. The error is logged.
             _state.LogFailure("a handshake", error);
         }
         finally

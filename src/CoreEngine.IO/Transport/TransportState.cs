@@ -153,6 +153,7 @@ internal sealed class TransportState : IDisposable
         }
         catch (Exception)
         {
+            // Formatting the error threw. This is the last handler, so it must not throw.
             Log(
                 LogEvent.TransportFailed,
                 "a transport thread failed, and the process lacks the resources to describe the error");

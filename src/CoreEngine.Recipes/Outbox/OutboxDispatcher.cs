@@ -149,6 +149,7 @@ public sealed class OutboxDispatcher : IAsyncDisposable
             }
             catch (Exception error)
             {
+                // A background task: the error is logged, and delivery starts again.
                 _events.Crashed(error);
             }
 

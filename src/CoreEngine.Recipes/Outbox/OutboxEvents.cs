@@ -50,6 +50,7 @@ internal sealed class OutboxEvents(string group, ILogger? logger)
         }
         catch (Exception error)
         {
+            // The application's logger must not stop deliveries; kept as the last failure.
             _lastFailure = $"The logger threw {error.GetType().Name}. The outbox {text}";
         }
     }

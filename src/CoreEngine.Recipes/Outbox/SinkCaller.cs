@@ -81,6 +81,7 @@ internal sealed class SinkCaller
         }
         catch (Exception error)
         {
+            // The application's sink: the error fails one delivery.
             return DeliveryResult.Of(DeliveryStatus.Failed, error);
         }
     }

@@ -195,6 +195,7 @@ public sealed class SqlEffectSink : IEffectSink
         }
         catch (Exception error)
         {
+            // The application's handler: rolls back and becomes the result.
             bool isUp = connection.State == ConnectionState.Open;
             var result = DeliveryResult.Of(isUp ? DeliveryStatus.Failed : DeliveryStatus.Unavailable, error);
             return result with { FailedIndex = current };

@@ -205,6 +205,7 @@ internal sealed class Applier(
         }
         catch (Exception error)
         {
+            // Application code: only this group stops.
             _error = error;
         }
 
@@ -228,6 +229,7 @@ internal sealed class Applier(
         }
         catch (Exception error)
         {
+            // Application code: only this group stops.
             group.Control.Fail(new EngineFault($"InlineSafe of group '{group.Name}' threw: {error.Message}", error));
             return false;
         }
@@ -307,6 +309,7 @@ internal sealed class Applier(
             }
             catch (Exception error)
             {
+                // The application's state machine may throw anything; the group stops and names the index.
                 Fail(error);
                 return true;
             }

@@ -101,6 +101,7 @@ internal sealed class BackupWriter(Stream target, BackupSummary info, Cancellati
         }
         catch (Exception error)
         {
+            // The pipe passes the error to the caller of the backup.
             await pipe.CompleteAsync(error).ConfigureAwait(false);
         }
     }

@@ -90,6 +90,7 @@ internal static class EngineBackup
             }
             catch (Exception error)
             {
+                // The error goes to the caller of the backup and must not stop the shard.
                 done.SetException(error);
             }
         }

@@ -77,6 +77,7 @@ internal sealed class GroupCheckpoints
         }
         catch (Exception error)
         {
+            // A peer's message must not stop the shard's other groups.
             _group.Control.Fail(new EngineFault(
                 $"an internal error occurred on a message of type {header.Type} from replica {header.From}: "
                 + $"{error.Message}; restart this replica and report the error",
@@ -100,6 +101,7 @@ internal sealed class GroupCheckpoints
         }
         catch (Exception error)
         {
+            // The application's signer must not stop the shard's other groups.
             _group.Control.Fail(new EngineFault(
                 $"signing or proving a checkpoint failed: {error.Message}; check the group's ISigner and restart",
                 error));

@@ -92,6 +92,7 @@ internal sealed class GroupEvents(GroupContext group)
         }
         catch (Exception error)
         {
+            // Application code: the exception is logged.
             group.Report(LogEvent.CallbackFailed, $"a callback on Leadership.Lost threw: {error.Message}");
         }
     }

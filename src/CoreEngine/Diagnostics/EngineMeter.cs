@@ -96,6 +96,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         }
         catch (Exception error)
         {
+            // A metrics listener must not end the process: the error is logged.
             _loop.Shard.Options.Report(
                 LogEvent.CallbackFailed, $"a metrics listener threw at shutdown: {error.Message}");
         }

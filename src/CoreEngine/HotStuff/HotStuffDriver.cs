@@ -98,6 +98,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         }
         catch (Exception error)
         {
+            // A peer's message must not stop the shard's other groups.
             Fail($"on a message of type {header.Type} from replica {header.From}", error);
         }
     }
@@ -234,6 +235,7 @@ internal sealed class HotStuffDriver : IGroupDriver, IByzantineDriver
         }
         catch (Exception error)
         {
+            // A peer's block must not stop the shard's other groups.
             Fail("while signing, voting or committing", error);
         }
     }

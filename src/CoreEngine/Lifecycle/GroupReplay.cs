@@ -76,6 +76,7 @@ internal sealed class GroupReplay(
         }
         catch (Exception error)
         {
+            // The outermost frame of a thread: the error goes to the caller that reopens the group.
             errors = snapshots.ToDictionary(static pair => pair.Key, string? (_) => error.Message);
         }
 

@@ -23,6 +23,7 @@ internal static class VersionedReads
         }
         catch (Exception error)
         {
+            // Application code: the exception goes to the caller of the read.
             read.Request.Fail(error);
         }
     }

@@ -213,6 +213,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
         }
         catch (Exception error)
         {
+            // A background task that calls group owners: the error is reported, and the pass repeated.
             return !running.Stop.IsCancellationRequested ? error.Message
                 : _isStopped ? "the engine has closed; a change that has begun resumes when it opens again"
                 : "the change was abandoned";

@@ -91,6 +91,7 @@ internal sealed class CallHandlers
         }
         catch (Exception error)
         {
+            // Application code: the error goes to the calling replica.
             string text = $"the handler threw {error.GetType().Name}: {error.Message}";
             return CallResult.Failure(CallStatus.HandlerFailed, text[..int.Min(text.Length, ErrorCharsMax)]);
         }

@@ -259,6 +259,7 @@ internal sealed class EngineShard : IEngineShard
         }
         catch (Exception error)
         {
+            // A failed shutdown step is logged, and later steps still run.
             Loop.Shard.Options.Report(
                 LogEvent.ShutdownIncomplete,
                 $"shard {Number} of replica {Loop.Shard.Replica} did not shut down cleanly: {error}");

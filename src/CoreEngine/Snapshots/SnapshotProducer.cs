@@ -48,6 +48,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
         }
         catch (Exception thrown)
         {
+            // The application's state machine may throw anything; the snapshot fails with that error.
             error = thrown;
             _cancellation.Request();
         }
@@ -89,6 +90,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
         }
         catch (Exception error)
         {
+            // The application's stream may throw anything; the pipe's reader gets the error.
             return error;
         }
     }
@@ -108,6 +110,7 @@ internal sealed class SnapshotProducer : IThreadPoolWorkItem
         }
         catch (Exception error)
         {
+            // Application code: the error is logged, and the snapshot is unaffected.
             _group.Report(LogEvent.CallbackFailed, $"disposing a snapshot view threw: {error.Message}");
         }
     }

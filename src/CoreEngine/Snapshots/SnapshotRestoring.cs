@@ -284,6 +284,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         }
         catch (Exception error)
         {
+            // Runs on a worker: stops the group, not the process.
             _error = error;
         }
     }

@@ -156,6 +156,7 @@ internal sealed class CommandRunner : IDisposable
         }
         catch (Exception error)
         {
+            // An ORM may wrap a SQL error in any type; rethrown unless the input caused it.
             Exception cause = _errors.LocalFailure ?? _hooks?.Rollback ?? Discarded(scope) ?? error;
             ExceptionDispatchInfo.Throw(Undo(cause));
             throw;

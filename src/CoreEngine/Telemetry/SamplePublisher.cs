@@ -55,6 +55,7 @@ internal sealed class SamplePublisher(EngineOptions options, Meter meter, KeyVal
         }
         catch (Exception error)
         {
+            // A metrics or tracing listener must not end the process: the error is logged once.
             Activity.Current = null;
             if (!_hasThrown)
             {

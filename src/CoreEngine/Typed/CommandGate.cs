@@ -166,6 +166,7 @@ internal sealed class CommandGate<T>(ISerializer<T> lenient, Action<string, Exce
         }
         catch (Exception error)
         {
+            // The application's serializer may throw anything; returned to the caller.
             command = default!;
             return error;
         }

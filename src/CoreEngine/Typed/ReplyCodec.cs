@@ -38,6 +38,7 @@ internal static class ReplyCodec
         }
         catch (Exception error)
         {
+            // The application's serializer may throw anything; the caller gets the error.
             string text = "The command was applied, but its reply cannot be decoded: " + error.Message;
             return new(receipt, CommandStatus.ReplyLost, error: text);
         }

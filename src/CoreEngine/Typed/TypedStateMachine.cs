@@ -147,6 +147,7 @@ public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
         }
         catch (Exception error) when (!IsLocalFailure(error))
         {
+            // A reply that cannot be serialized fails only its call. The error is logged.
             Warn($"cannot serialize the reply at index {index}", error);
             const string Text = "The command was applied, but its reply cannot be serialized. ";
             string cause = error is UnserializableException ? error.Message : "See the replica's log.";

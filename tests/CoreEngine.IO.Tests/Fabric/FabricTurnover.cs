@@ -186,6 +186,7 @@ internal static class FabricTurnover
             }
             catch (Exception error)
             {
+                // The test fails with whatever its thread threw.
                 _failure = error;
             }
         }

@@ -118,6 +118,7 @@ internal sealed class BankServer(ShardedStore store)
         }
         catch (Exception error)
         {
+            // A background task: the error becomes the reply, and fails the demo.
             reply = [Error, $"{error}".ReplaceLineEndings(" ")];
         }
 

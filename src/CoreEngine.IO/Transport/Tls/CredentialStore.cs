@@ -124,6 +124,7 @@ internal sealed class CredentialStore : IDisposable
         }
         catch (Exception logError)
         {
+            // This is the last handler, so it must not throw.
             Debug.WriteLine(logError);
         }
     }

@@ -65,6 +65,7 @@ internal sealed class TlsReader : IValueTaskSource<int>
         }
         catch (Exception error) when (TlsSession.IsFailure(error))
         {
+            // A TLS failure ends only this connection, and is logged.
             _session.Failure = TlsSession.Innermost(error);
             return -1;
         }

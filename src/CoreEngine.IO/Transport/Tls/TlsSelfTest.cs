@@ -48,6 +48,7 @@ internal static class TlsSelfTest
         }
         catch (Exception error)
         {
+            // Any failure is the result of the test handshake.
             return TlsSession.Innermost(error);
         }
         finally

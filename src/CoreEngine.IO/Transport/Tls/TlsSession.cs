@@ -70,6 +70,7 @@ internal sealed class TlsSession : IDisposable
         }
         catch (Exception error) when (IsFailure(error))
         {
+            // A TLS failure ends only this connection, and is logged.
             Failure = Innermost(error);
             return 0;
         }
@@ -151,6 +152,7 @@ internal sealed class TlsSession : IDisposable
         }
         catch (Exception error) when (IsFailure(error))
         {
+            // A TLS failure ends only this connection, and is logged.
             Failure = Innermost(error);
             return false;
         }

@@ -114,6 +114,7 @@ internal sealed class PooledCall<TStep, TFirst, TResult> : IValueTaskSource<TRes
         }
         catch (Exception error)
         {
+            // As in an async method, the exception goes to the caller's task.
             _core.SetException(error);
             return;
         }

@@ -99,6 +99,7 @@ internal sealed class JsonContract
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
+            // The application's code may refuse made-up values; the fact is then unknown.
             return null;
         }
     }

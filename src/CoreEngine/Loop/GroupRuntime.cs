@@ -25,7 +25,7 @@ namespace CoreEngine.Loop;
 /// <summary>One open group: assembles its stages and its protocol driver, and publishes its status.</summary>
 /// <remarks>
 /// Shard's thread only, unless a member says otherwise. The constructor's order of allocations matters:
-/// <see cref="Prefetch.Between"/> loads everything from this object to <see cref="Inbox"/>.
+/// <c>Prefetch.Between</c> loads everything from this object to <see cref="Inbox"/>.
 /// </remarks>
 internal sealed class GroupRuntime : IGroupControl
 {

@@ -6,7 +6,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine;
 
-/// <summary>How a host's configuration and the tool name a cluster. Stored data depends on this function.</summary>
+/// <summary>Derives a cluster ID from its configured name. Stored data depends on this function.</summary>
 internal static class ClusterName
 {
     internal const string Expected = "a name or exactly 32 hexadecimal digits";

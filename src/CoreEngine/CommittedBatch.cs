@@ -14,7 +14,6 @@ public readonly ref struct CommittedBatch
     private readonly ReadOnlySpan<byte> _records;
     private readonly BatchProgress _progress;
 
-    /// <summary>Wraps whole records.</summary>
     internal CommittedBatch(ReadOnlySpan<byte> records, ulong first, int count, BatchProgress progress)
     {
         _records = records;
@@ -86,7 +85,9 @@ public readonly ref struct CommittedBatch
             return false;
         }
 
-        /// <summary>An entry that is more than a command, or none.</summary>
+        /// <summary>
+        /// Handles any record but a simple command. Returns false if it is hidden from the state machine.
+        /// </summary>
         private bool TryShow(in RecordHeader header)
         {
             bool read = EntryCodec.TryRead(header, _record, out Entry entry);
@@ -110,8 +111,8 @@ public readonly ref struct CommittedEntry
 {
     private readonly ReadOnlySpan<byte> _record;
 
-    /// <param name="record">Whole, checked.</param>
-    /// <param name="command">As it was proposed.</param>
+    /// <param name="record">A complete, validated record.</param>
+    /// <param name="command">The command as it was proposed.</param>
     internal CommittedEntry(ReadOnlySpan<byte> record, ReadOnlySpan<byte> command)
     {
         _record = record;
@@ -134,13 +135,13 @@ public readonly ref struct CommittedEntry
     internal Protocol.EntryOrigin Origin => EntryCodec.OriginOf(_record);
 }
 
-/// <summary>How far a machine has come in a batch: names the entry when it throws.</summary>
+/// <summary>Tracks the state machine's position in a batch, so that a fault can name the entry.</summary>
 internal sealed class BatchProgress
 {
     private DecompressedCommands? _restored;
     private bool _isInterrupted;
 
-    /// <summary>Knows what the machine has seen before; null where there are no sessions.</summary>
+    /// <summary>Identifies duplicate commands; null if there are no sessions.</summary>
     internal SessionStage? Stage { get; set; }
 
     internal ulong Index { get; set; }
@@ -148,14 +149,13 @@ internal sealed class BatchProgress
     /// <summary>Set if the batch is one entry that raises the application version.</summary>
     internal Typed.VersionRise? Rise { get; set; }
 
-    /// <summary>What was compressed, as it was proposed.</summary>
     internal DecompressedCommands Restored
     {
         get => _restored ??= new DecompressedCommands();
         set => _restored = value;
     }
 
-    /// <summary>The machine must not see this entry.</summary>
+    /// <summary>Whether the entry is hidden from the state machine, for example as a duplicate.</summary>
     internal bool Hides(EntryFlags flags, ulong index) =>
         (flags & EntryFlags.Key) != 0 && Stage is not null && Stage.Hides(flags, index);
 

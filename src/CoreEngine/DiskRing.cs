@@ -18,10 +18,9 @@ public enum DiskRing
     IoUring = 2,
 }
 
-/// <summary>Opens the ring that the host chose.</summary>
+/// <summary>Opens the disk backend that the application chose.</summary>
 internal static class DiskRingChoice
 {
-    /// <summary>Opens the ring of one shard.</summary>
     internal static IIoRing Open(EngineOptions options, string directory)
     {
         if (options.CounterStart != 0)
@@ -42,11 +41,9 @@ internal static class DiskRingChoice
         return ring;
     }
 
-    /// <param name="kind">What the host chose.</param>
-    /// <param name="directory">Exists.</param>
-    /// <param name="note">Told why the best is not used; may be null.</param>
-    /// <exception cref="EngineOpenException">io_uring is demanded and refused.</exception>
-    /// <exception cref="IOException">Nothing durable can be written to the directory.</exception>
+    /// <param name="note">Receives the reason for a fallback; may be null.</param>
+    /// <exception cref="EngineOpenException">io_uring is required but unavailable.</exception>
+    /// <exception cref="IOException">The directory does not support durable writes.</exception>
     internal static IIoRing Open(DiskRing kind, string directory, Action<string>? note)
     {
         if (kind == DiskRing.Portable)

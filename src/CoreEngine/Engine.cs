@@ -37,7 +37,7 @@ public sealed partial class Engine : IAsyncDisposable
         RemoteGroups.Serve(host);
     }
 
-    /// <summary>The shard behind it, for tests and measurements.</summary>
+    /// <summary>The implementation, for tests and benchmarks.</summary>
     internal EngineHost Host => _host;
 
     /// <summary>The cluster that the directory belongs to.</summary>

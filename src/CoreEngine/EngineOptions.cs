@@ -137,8 +137,8 @@ public sealed record EngineOptions
     public PeerTransport PeerTransport { get; init; }
 
     /// <summary>
-    /// The provider of <see cref="PeerTransport.Fabric"/>, as libfabric names it: <c>shm</c> between processes of one
-    /// machine, <c>tcp;ofi_rxm</c>, <c>verbs;ofi_rxm</c>, <c>efa</c>. Default <c>shm</c>.
+    /// The libfabric provider of <see cref="PeerTransport.Fabric"/>: <c>shm</c> (the default) between processes of one
+    /// machine, <c>tcp;ofi_rxm</c>, <c>verbs;ofi_rxm</c> or <c>efa</c>.
     /// </summary>
     public string FabricProvider { get; init; } = "shm";
 
@@ -172,9 +172,7 @@ public sealed record EngineOptions
     /// <summary>The seed for randomized timeouts. The default, 0, chooses a random seed.</summary>
     public ulong Seed { get; init; }
 
-    /// <summary>
-    /// Receives one line per event of note (links, elections, faults). May be null.
-    /// </summary>
+    /// <summary>Receives one line per notable event (connections, elections, faults). May be null.</summary>
     /// <remarks>Called on a dedicated thread, in order, with control characters escaped. It may block or throw without
     /// affecting replication: up to 16,384 lines are queued, and a later line reports how many were dropped. Opening
     /// and disposal each wait up to two seconds for queued lines.</remarks>
@@ -331,15 +329,16 @@ public sealed record GroupOptions
     /// <summary>The snapshot policy. A state machine without snapshots keeps its whole log.</summary>
     public SnapshotOptions Snapshots { get; init; } = new();
 
-    /// <summary>This replica is the only member, whatever the engine's others are: nothing of the group is sent, and it
-    /// commits by this replica's own medium.</summary>
+    /// <summary>Makes this replica the only member: the group sends nothing and commits on the local disk.</summary>
     internal bool IsLocal { get; init; }
 
-    /// <summary>Of a local group whose state others can give back: what this log holds of it is given up, and it begins
-    /// empty. For one that was refused by <see cref="EngineOpenException.IsDamage"/>.</summary>
+    /// <summary>
+    /// Discards a local group's stored state, so that it can be fetched from other replicas. Used after opening failed
+    /// with <see cref="EngineOpenException.IsDamage"/>.
+    /// </summary>
     internal bool BeginsAnew { get; init; }
 
-    /// <summary>How much may be under way; other than the limits only to make rare states frequent.</summary>
+    /// <summary>The limits on replication in flight. Tests lower them to reach rare states.</summary>
     internal ReplicationWindows Windows { get; init; } = new();
 
     /// <summary>Selects the group's protocol.</summary>

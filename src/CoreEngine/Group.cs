@@ -44,7 +44,7 @@ public sealed partial class Group
 {
     private GroupRuntime _runtime;
 
-    /// <summary>The loop's side of it, for tests and the simulation.</summary>
+    /// <summary>The shard's side of the group, for tests and the simulator.</summary>
     /// <remarks>Replaced only when a faulted group is rebuilt.</remarks>
     internal GroupRuntime Runtime { get => _runtime; set => Volatile.Write(ref _runtime, value); }
 

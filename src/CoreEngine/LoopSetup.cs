@@ -11,15 +11,13 @@ using CoreEngine.Threading;
 
 namespace CoreEngine;
 
-/// <summary>What a shard is made of.</summary>
-/// <param name="Options">Checked.</param>
-/// <param name="Life">Random at every start: a replayed entry of an earlier life must not answer for a proposal of
-/// this one.</param>
-/// <param name="Ring">The way to the disk.</param>
-/// <param name="Transport">The way to the other replicas.</param>
-/// <param name="Log">Open.</param>
-/// <param name="Workers">Where work runs that is not the shard's.</param>
-/// <param name="Peers">The incarnations met so far, from the log.</param>
+/// <summary>The dependencies of a shard's loop.</summary>
+/// <param name="Life">
+/// The boot ID, random at every start, so that a replayed entry of an earlier process cannot complete a proposal of
+/// this one.
+/// </param>
+/// <param name="Workers">Runs work off the shard's thread.</param>
+/// <param name="Peers">The peers' incarnations, as recovered from the log.</param>
 internal sealed record LoopSetup(
     EngineOptions Options,
     uint Life,
@@ -29,19 +27,21 @@ internal sealed record LoopSetup(
     IWorkers Workers,
     PeerIncarnations Peers)
 {
-    /// <summary>The snapshots in the data directory; null: none are there.</summary>
+    /// <summary>The snapshots in the data directory; null if there are none.</summary>
     internal SnapshotStore? Snapshots { get; init; }
 
-    /// <summary>What recovery found, including the groups that are not open.</summary>
+    /// <summary>The recovered state, including the groups that are not open.</summary>
     internal GroupRecovery Recovery { get; init; } = new(ShardBuilder.Recoveries);
 
-    /// <summary>What a durable write to this shard's directory survives.</summary>
+    /// <summary>The failures that a durable write to this shard's directory survives.</summary>
     internal MediumClass Medium { get; init; } = MediumClass.Power;
 
-    /// <summary>Room for one frame body, the loop's alone while it lives; null: made.</summary>
+    /// <summary>A buffer for one frame body, used only by the loop. If null, the loop allocates one.</summary>
     internal byte[]? Scratch { get; init; }
 
-    /// <summary>The monotonic clock as it is now, which goes on while the machine is suspended. Nanoseconds; what turns
-    /// are given is read from the same one.</summary>
+    /// <summary>
+    /// The monotonic clock in nanoseconds. It must keep running while the system is suspended, and be the clock that
+    /// supplies each turn's time.
+    /// </summary>
     internal Func<long> Clock { get; init; } = MonotonicClock.Now;
 }

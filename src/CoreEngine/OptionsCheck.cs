@@ -14,9 +14,7 @@ using CoreEngine.Typed;
 
 namespace CoreEngine;
 
-/// <summary>
-/// Finds settings that make no sense, before anything is touched. Each complaint names the setting and the remedy.
-/// </summary>
+/// <summary>Validates options before use. Each error names the option and the remedy.</summary>
 internal static class OptionsCheck
 {
     private const long SegmentStep = 1024 * 1024;

@@ -24,20 +24,17 @@ public enum PeerTransport
     Fabric = 3,
 }
 
-/// <summary>A transport that has not started.</summary>
-/// <param name="Transport">Disposing it before it was started is allowed.</param>
-/// <param name="Start">Binds, accepts and dials; once.</param>
-/// <param name="IsFallback">It is not what would be best, and the log has said why.</param>
+/// <summary>A transport that has not started. It can be disposed without being started.</summary>
+/// <param name="Start">Binds, accepts and connects. Call it once.</param>
+/// <param name="IsFallback">Whether the preferred backend was unavailable. The reason has been logged.</param>
 internal sealed record OpenedTransport(ITransport Transport, Action Start, bool IsFallback);
 
-/// <summary>Makes the transport that the host chose.</summary>
+/// <summary>Creates the transport that the application chose.</summary>
 internal static class PeerTransportChoice
 {
-    /// <param name="kind">What the host chose.</param>
-    /// <param name="ring">The shard's way to its disk; null when that is not io_uring.</param>
-    /// <param name="options">Checked by the transport.</param>
-    /// <param name="acceptor">Listens for all shards.</param>
-    /// <exception cref="EngineOpenException">io_uring is demanded and refused.</exception>
+    /// <param name="ring">The shard's disk ring; null unless it is io_uring.</param>
+    /// <param name="acceptor">The listener that all shards share.</param>
+    /// <exception cref="EngineOpenException">io_uring is required but unavailable.</exception>
     internal static OpenedTransport Open(
         PeerTransport kind, UringIoRing? ring, TransportOptions options, Acceptor acceptor)
     {
@@ -70,6 +67,10 @@ internal static class PeerTransportChoice
 #pragma warning restore CA2000
     }
 
+    /// <summary>
+    /// <exception cref="EngineOpenException">The options are invalid. Starting throws it too, if libfabric or the
+    /// provider is unavailable.</exception>
+    /// </summary>
     /// <param name="engine">Names the provider and the interface.</param>
     /// <param name="options">Checked by the transport.</param>
     /// <param name="acceptor">Listens for all shards.</param>

@@ -61,19 +61,18 @@ public readonly record struct Read
     /// <summary>Nanoseconds, entries or an index, by kind.</summary>
     internal ulong Amount { get; }
 
-    /// <summary>Term of the entry at the place asked for; 0: any.</summary>
+    /// <summary>The expected term of the entry at the requested index; 0 matches any.</summary>
     internal ulong Term { get; init; }
 
-    /// <summary>The group that the place belongs to; 0: any.</summary>
+    /// <summary>The group of the requested index; 0 matches any.</summary>
     internal uint Group { get; init; }
 
-    /// <summary>How long it may wait; 0: the engine's choice.</summary>
+    /// <summary>The timeout; 0 uses the engine's default.</summary>
     internal long PatienceNs { get; init; }
 
-    /// <summary>The one key that is asked for, as the machine hashes it.</summary>
+    /// <summary>The key passed to <see cref="ForKey"/>.</summary>
     internal ulong Key { get; init; }
 
-    /// <summary><see cref="Key"/> means something.</summary>
     internal bool HasKey { get; init; }
 
     /// <summary>A state that was current at most <paramref name="bound"/> ago, at any replica.</summary>
@@ -141,7 +140,7 @@ public readonly record struct Read
         _ => Level.ToString(),
     };
 
-    /// <summary>What a read of this level promises when it is granted, apart from its age.</summary>
+    /// <summary>The guarantee of a successful read at this level, apart from its age.</summary>
     internal Guarantee Promise => Level switch
     {
         ReadLevel.Linearizable => Guarantee.LinearizableRead,

@@ -32,7 +32,7 @@ public readonly record struct Receipt
     private readonly KeySpaces _keys;
     private readonly RefusalCode _refusal;
 
-    /// <summary>Of a plain command that was committed.</summary>
+    /// <summary>Creates the receipt of a committed command that has no session or key.</summary>
     internal Receipt(
         in CommitCertificate proof, ulong index, ulong term, ulong stamp, MediumClass medium, int replyLength)
     {
@@ -166,7 +166,7 @@ public readonly record struct Receipt
     /// <summary>The full length of the reply, which may exceed the caller's buffer.</summary>
     public int ReplyLength { get; init; }
 
-    /// <summary>Such as quorum/power.</summary>
+    /// <summary>The durability and storage class, such as quorum/power.</summary>
     private string Level => new Contract { Durability = Durability, Medium = Medium }.ToString();
 
     /// <summary>Formats the outcome with its coordinate or reason.</summary>
@@ -203,7 +203,7 @@ public sealed class EngineOpenException : System.Exception
     {
     }
 
-    /// <summary>Creates the exception with cause and remedy in words.</summary>
+    /// <summary>Creates the exception with its cause and remedy.</summary>
     public EngineOpenException(string message)
         : base(message)
     {
@@ -215,6 +215,6 @@ public sealed class EngineOpenException : System.Exception
     {
     }
 
-    /// <summary>What the log held of the group is damaged, and no other replica of the group can repair it.</summary>
+    /// <summary>The group's log is corrupt, and no other member can repair it.</summary>
     internal bool IsDamage { get; init; }
 }

@@ -223,7 +223,7 @@ public sealed class Session : IAsyncDisposable
 
     internal bool BelongsTo(Group group) => _runtime == group.Runtime;
 
-    /// <summary>The shard's thread: a proposal of this session was decided.</summary>
+    /// <summary>Called on the shard's thread when a proposal of this session completes.</summary>
     internal void Ended(in Receipt receipt)
     {
         Note(receipt.Sequence, receipt.Outcome == Outcome.Unknown ? SequenceState.Unknown : SequenceState.Settled);
@@ -303,7 +303,7 @@ public sealed class Session : IAsyncDisposable
 
     private void KeepAlive()
     {
-        // Whatever it proposed since has shown that it lives.
+        // A proposal since the last tick has already reset the idle timeout.
         if (Interlocked.Exchange(ref _proposedSinceKept, 0) == 0 && IsOpen)
         {
             _ = KeepAliveAsync().AsTask();

@@ -22,8 +22,7 @@ using CoreEngine.Recovery;
 
 namespace CoreEngine.Shards;
 
-/// <summary>Builds the shards from the options, places groups in them, and takes them down again. Cold paths
-/// only.</summary>
+/// <summary>Builds the shards, assigns groups to them and shuts them down. Not on a hot path.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "the end of the last shard releases the port and the lock")]
 internal sealed class EngineHost : IEngineHost
 {
@@ -125,7 +124,7 @@ internal sealed class EngineHost : IEngineHost
         string.Join("; ", _shards.Select(static shard => shard.Description)) + "; "
         + $"{Loop.Shard.Transport.Description}; snapshots by LZ4";
 
-    /// <summary>Any thread. Why the first of the shards stopped that has; null while all run.</summary>
+    /// <summary>Any thread. The fault of the lowest-numbered shard that has stopped, or null.</summary>
     internal EngineFault? Fault
     {
         get
@@ -366,7 +365,7 @@ internal sealed class EngineHost : IEngineHost
         }
     }
 
-    /// <summary>A shard whose directory came from elsewhere has promised other things than this replica.</summary>
+    /// <summary>Rejects a shard directory of another incarnation, whose votes and entries are not ours.</summary>
     private static void VerifyLife(EngineOptions options, ShardStorage first, ShardStorage storage)
     {
         if (storage.Log.Identity != first.Log.Identity)
@@ -419,8 +418,7 @@ internal sealed class EngineHost : IEngineHost
         };
     }
 
-    /// <summary>A shard that stopped on a fault leaves the others serving; the last one releases what all
-    /// share.</summary>
+    /// <summary>Releases the shared resources after the last shard stops. A fault stops only its shard.</summary>
     private async Task EndAsync()
     {
         await Task.WhenAll(_shards.Select(static shard => shard.Stopped)).ConfigureAwait(false);
@@ -431,7 +429,7 @@ internal sealed class EngineHost : IEngineHost
         _log.Dispose();
     }
 
-    /// <summary>Disposes what was opened so far when opening fails half way.</summary>
+    /// <summary>Disposes the resources opened so far if opening fails.</summary>
     private sealed class UndoStack : IDisposable
     {
         private readonly Stack<IDisposable> _opened = new();

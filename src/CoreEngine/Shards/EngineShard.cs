@@ -19,8 +19,10 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Shards;
 
-/// <summary>One shard in production: its thread, the groups that hosts open in it, and its end. It shares nothing with
-/// the engine's other shards but the port on which the replica listens.</summary>
+/// <summary>
+/// Runs one shard in production: its thread, the opening of its groups, and its shutdown. Shards share only the
+/// listening port.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "the shard's thread ends the others when it ends")]
 internal sealed class EngineShard : IEngineShard
 {
@@ -69,15 +71,15 @@ internal sealed class EngineShard : IEngineShard
 
     public Func<IIoRing> OpenReader { get; }
 
-    /// <summary>How it reaches its disk, and where its thread stays. For people.</summary>
+    /// <summary>A readable description of the disk backend and the pinned CPU.</summary>
     internal string Description => Loop.Shard.Options.ShardCores is { } cores
         ? $"{Loop.Shard.Ring.Description}, shard {Number} on core {cores[Number]}"
         : Loop.Shard.Ring.Description;
 
-    /// <summary>Ends when the shard has taken itself down.</summary>
+    /// <summary>Completes when the shard has shut down.</summary>
     internal Task Stopped => _stopped.Task;
 
-    /// <summary>The caller is on this shard's thread, or on a worker inside one of its machines.</summary>
+    /// <summary>Whether the caller is on this shard's thread, or in one of its state machines on a worker.</summary>
     internal bool IsInside =>
         (Thread.CurrentThread == _thread && Loop.Shard.Completions.InlineSince == 0) || Applier.IsInside(Loop.Shard);
 
@@ -134,7 +136,7 @@ internal sealed class EngineShard : IEngineShard
         await (done.IsCompleted ? done : throw StoppedError()).ConfigureAwait(false);
     }
 
-    /// <summary>Any thread: the orderly end begins.</summary>
+    /// <summary>Any thread: starts a graceful shutdown.</summary>
     internal void Close()
     {
         Loop.Post(() =>
@@ -177,7 +179,7 @@ internal sealed class EngineShard : IEngineShard
         }
         catch (Exception error)
         {
-            // The outermost frame: whatever broke stops this shard, never the host's process.
+            // An unexpected exception stops this shard, never the application's process.
             Guard(() => Loop.Stop(new EngineFault(
                 $"shard {Number} of replica {Loop.Shard.Replica} failed: {error.Message}", error)));
             Loop.Shard.Options.Report(new LogLine(LogEvent.ShardFaulted, $"fault: {error}", Error: error));

@@ -4,11 +4,11 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Shards;
 
-/// <summary>Keeps shards' threads on the cores that the host names.</summary>
+/// <summary>Pins shard threads to the configured CPU cores.</summary>
 internal static class ShardCore
 {
-    /// <summary>Tries the cores with a thread that ends at once, so that opening fails and not a shard.</summary>
-    /// <exception cref="IOException">The system refuses one of them.</exception>
+    /// <summary>Tests the cores on a temporary thread, so that opening fails instead of a shard.</summary>
+    /// <exception cref="IOException">A core is unavailable.</exception>
     internal static void Verify(EngineOptions options)
     {
         if (options.ShardCores is not { } cores)
@@ -32,9 +32,8 @@ internal static class ShardCore
         }
     }
 
-    /// <summary>The calling thread, which is the shard's, stays on its core from here on; where none is named the
-    /// scheduler decides.</summary>
-    /// <exception cref="IOException">The system refuses: the core has gone since the engine was opened.</exception>
+    /// <summary>Pins the calling thread to the shard's core, if one is configured.</summary>
+    /// <exception cref="IOException">The core has become unavailable since the engine opened.</exception>
     internal static void Enter(EngineOptions options, int shard)
     {
         if (options.ShardCores is { } cores && TryEnter(shard, cores[shard]) is { } refusal)

@@ -3,12 +3,11 @@ using CoreEngine.Model.Certificates;
 
 namespace CoreEngine.Reads;
 
-/// <summary>Read points that a quorum has confirmed, and since when: what a replica knows of its state's age.</summary>
+/// <summary>Bounds the age of this replica's state, using read indexes that a quorum has confirmed.</summary>
 /// <remarks>
-/// A point covers everything that was committed before it was asked for, so a state that reflects it was current then:
-/// its age counts from the asking, on this replica's own clock, by the longest true time that the clock may hide. A
-/// point is kept until it is applied, however many newer ones come; else a replica that applies slowly would never know
-/// its age.
+/// A read index covers everything committed before it was requested, so age counts from the request, on the local clock
+/// plus its maximum error. A pending index is kept until it is applied even if newer ones arrive; otherwise a replica
+/// that applies slowly would never know its age.
 /// </remarks>
 internal sealed class FreshnessTracker(ClockBound clock)
 {
@@ -16,7 +15,7 @@ internal sealed class FreshnessTracker(ClockBound clock)
     private Point _pending;
     private Point _next;
 
-    /// <summary>A point was granted that was asked for at a time of this replica's clock.</summary>
+    /// <summary>Records a confirmed read index and the local time at which it was requested.</summary>
     internal void Note(in ReadCertificate proof, long askedNs)
     {
         var point = new Point(proof, askedNs);
@@ -30,7 +29,7 @@ internal sealed class FreshnessTracker(ClockBound clock)
         }
     }
 
-    /// <summary>The newest point that the state reflects. False when there is none.</summary>
+    /// <summary>Finds the newest read index that has been applied. Returns false if there is none.</summary>
     internal bool TryFind(ulong applied, out ReadCertificate proof, out long askedNs)
     {
         while (_pending.Proof.IsValid && _pending.Proof.Index <= applied)
@@ -45,7 +44,7 @@ internal sealed class FreshnessTracker(ClockBound clock)
         return proof.IsValid;
     }
 
-    /// <summary>The most true time that has passed since a time of this replica's clock. Nanoseconds.</summary>
+    /// <summary>An upper bound on the real time elapsed since a reading of the local clock.</summary>
     internal long AgeNs(long sinceNs, long nowNs) => clock.ElapsedMax(nowNs - sinceNs);
 
     private readonly record struct Point(ReadCertificate Proof, long AskedNs);

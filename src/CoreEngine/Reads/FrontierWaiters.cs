@@ -6,7 +6,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Reads;
 
-/// <summary>Hosts that wait for a boundary. A cold path: one lock, one list.</summary>
+/// <summary>The callers that wait for a frontier to reach an index. Not on a hot path.</summary>
 internal sealed class FrontierWaiters
 {
     private const int WaitersMax = 4096;
@@ -65,7 +65,7 @@ internal sealed class FrontierWaiters
         }
     }
 
-    /// <summary>The group stopped: nothing will advance any more.</summary>
+    /// <summary>Fails all current and later waits, because the group has stopped.</summary>
     internal void Fail(EngineFault fault)
     {
         lock (_waiters)
@@ -80,7 +80,7 @@ internal sealed class FrontierWaiters
         }
     }
 
-    /// <summary>A cancelled wait gives its place back.</summary>
+    /// <summary>Frees the waiter's slot if the wait is cancelled.</summary>
     private async Task WaitAsync(Waiter waiter, CancellationToken cancellationToken)
     {
         try

@@ -7,7 +7,7 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Reads;
 
-/// <summary>Reads that wait until a place of the line is applied here: AtLeast a token, AsOf an index.</summary>
+/// <summary>The AtLeast and AsOf reads that wait until their index is applied.</summary>
 /// <remarks>Bounded. Owned by the shard's thread.</remarks>
 internal sealed class IndexedReads
 {
@@ -16,10 +16,9 @@ internal sealed class IndexedReads
     private readonly List<(IReadRequest Request, long DeadlineNs)> _waiting = [];
     private ulong _least = ulong.MaxValue;
 
-    /// <summary>Reads that wait.</summary>
     internal int Count => _waiting.Count;
 
-    /// <summary>When the next one is given up. Monotonic nanoseconds.</summary>
+    /// <summary>When the next read times out. Monotonic nanoseconds.</summary>
     internal long DeadlineNs { get; private set; } = long.MaxValue;
 
     /// <summary>The read's entry is in another history, so waiting would not help.</summary>
@@ -32,7 +31,7 @@ internal sealed class IndexedReads
             : !HistoryTerms.MayPrecede(read.Term, log.TermAt(log.BaseIndex)));
     }
 
-    /// <summary>Takes one in. False when as many wait as may.</summary>
+    /// <summary>Returns false if too many reads are waiting.</summary>
     internal bool TryAdd(IReadRequest request, long deadlineNs)
     {
         if (_waiting.Count == WaitingMax)
@@ -46,7 +45,7 @@ internal sealed class IndexedReads
         return true;
     }
 
-    /// <summary>Moves the reads whose place is applied, or whose time is over.</summary>
+    /// <summary>Moves the reads whose index is applied, or that have timed out.</summary>
     internal void TakeReady(GroupContext group, long nowNs, List<ReadyRead> ready)
     {
         ulong applied = group.Frontiers.Applied;
@@ -82,7 +81,7 @@ internal sealed class IndexedReads
         _waiting.RemoveRange(kept, _waiting.Count - kept);
     }
 
-    /// <summary>The group stopped: all are refused.</summary>
+    /// <summary>Refuses all waiting reads.</summary>
     internal void Refuse(GroupContext group, in ReadResult point, Completions completions)
     {
         foreach ((IReadRequest request, _) in _waiting)
@@ -96,7 +95,7 @@ internal sealed class IndexedReads
         DeadlineNs = long.MaxValue;
     }
 
-    /// <summary>The place is applied; it is another one if the entry there is of another term.</summary>
+    /// <summary>Builds the result once the index is applied. Refuses it if the entry has another term.</summary>
     private static ReadResult Judge(GroupContext group, in Read read, ulong applied)
     {
         ulong place = read.Amount;

@@ -4,14 +4,12 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Reads;
 
-/// <summary>Entries of earlier leaders of which a new one does not know yet whether they are committed (LeaseGuard's
-/// limbo region).</summary>
+/// <summary>LeaseGuard's limbo region: inherited entries that a new leader does not know to be committed.</summary>
 internal static class LimboRegion
 {
     private const ulong EntriesMax = 4096;
 
-    /// <summary>True when some entry of the region may change what a read of the key returns, or that cannot be
-    /// told.</summary>
+    /// <summary>Returns true if an entry in the range may affect the key, or if that is unknown.</summary>
     internal static bool MayTouch(LogSuffix log, ulong first, ulong last, IKeyedMachine machine, ulong key)
     {
         if (first < log.FirstCached || last > log.LastIndex || last - first >= EntriesMax)

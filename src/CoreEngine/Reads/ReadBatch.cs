@@ -4,13 +4,13 @@ using CoreEngine.Model.Certificates;
 
 namespace CoreEngine.Reads;
 
-/// <summary>What the reads of a batch have in common.</summary>
+/// <summary>The condition that all reads of a batch wait for.</summary>
 internal enum ReadClass : byte
 {
-    /// <summary>A quorum barrier.</summary>
+    /// <summary>A quorum barrier (ReadIndex).</summary>
     Barrier = 0,
 
-    /// <summary>A quorum barrier, each read of one key.</summary>
+    /// <summary>A quorum barrier for single-key reads.</summary>
     Key,
 
     /// <summary>The leader's lease.</summary>
@@ -19,14 +19,14 @@ internal enum ReadClass : byte
     /// <summary>A quorum barrier whose last entries need not be applied.</summary>
     Entries,
 
-    /// <summary>A state that is young enough; asks for a barrier when there is none.</summary>
+    /// <summary>A quorum barrier for bounded-staleness reads that found the state too old.</summary>
     Stale,
 
-    /// <summary>No reads: keeps the state's age known for those that will come.</summary>
+    /// <summary>A barrier without reads, which refreshes the state's known age.</summary>
     Pump,
 }
 
-/// <summary>Reads of one turn that share an answer of the core. Pooled.</summary>
+/// <summary>The reads of one turn that share a request to the protocol core. Pooled.</summary>
 /// <remarks>The reads are linked, so that pooled batches have no lists that each grow to the largest size.</remarks>
 internal sealed class ReadBatch
 {
@@ -41,26 +41,26 @@ internal sealed class ReadBatch
 
     internal bool IsAsked { get; set; }
 
-    /// <summary>The term whose leader was asked, and need not be asked again.</summary>
+    /// <summary>The term of the last request. It is not repeated to the same term's leader.</summary>
     internal ulong? AskedTerm { get; set; }
 
-    /// <summary>When the batch was taken in. Monotonic nanoseconds.</summary>
+    /// <summary>When the batch was created. Monotonic nanoseconds.</summary>
     internal long WaitsSince { get; set; }
 
-    /// <summary>When the core was asked, or before. Monotonic nanoseconds.</summary>
+    /// <summary>No later than when the request was made to the core. Monotonic nanoseconds.</summary>
     internal long AskedNs { get; set; }
 
-    /// <summary>Runs when this is applied.</summary>
+    /// <summary>The read index: the batch runs once it is applied.</summary>
     internal ulong Index { get; set; }
 
-    /// <summary>How many entries below the index suffice; the least of the batch.</summary>
+    /// <summary>How far the applied index may lag the read index; the minimum over the batch.</summary>
     internal ulong Slack { get; set; }
 
     internal ReadCertificate Proof { get; set; }
 
     internal Refusal Refusal { get; set; }
 
-    /// <summary>The answer holds for keys that no undecided entry touches.</summary>
+    /// <summary>The result is valid only for keys that no undecided entry touches.</summary>
     internal bool IsOfKeys { get; set; }
 
     internal int Count { get; private set; }
@@ -114,9 +114,7 @@ internal sealed class ReadBatch
     }
 }
 
-/// <summary>A read that may run now.</summary>
-/// <param name="Request">The read.</param>
-/// <param name="Point">What it will be told; refused or granted.</param>
-/// <param name="CurrentNs">The state was known to be current at this time of our clock; for reads of bounded
-/// age.</param>
+/// <summary>A read that can run now.</summary>
+/// <param name="Point">Its result, granted or refused.</param>
+/// <param name="CurrentNs">For bounded staleness, the local time at which the state was known to be current.</param>
 internal readonly record struct ReadyRead(IReadRequest Request, ReadResult Point, long CurrentNs = 0);

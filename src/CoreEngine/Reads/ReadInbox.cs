@@ -11,7 +11,7 @@ internal sealed class ReadInbox
     private ConcurrentQueue<IReadRequest>? _readQueue;
     private int _readsQueued;
 
-    /// <summary>Any thread. Reads wait to be taken in by the loop.</summary>
+    /// <summary>Any thread. Whether reads are waiting for the shard.</summary>
     internal bool HasQueued =>
         Volatile.Read(ref _readsQueued) != 0 && Volatile.Read(ref _readQueue) is { IsEmpty: false };
 
@@ -28,7 +28,7 @@ internal sealed class ReadInbox
         return true;
     }
 
-    /// <summary>The shard takes the next read in.</summary>
+    /// <summary>Shard's thread only.</summary>
     internal bool TryDequeue(out IReadRequest? request)
     {
         request = null;
@@ -41,7 +41,7 @@ internal sealed class ReadInbox
         return true;
     }
 
-    /// <summary>Made by the first read: most groups of a large shard have none.</summary>
+    /// <summary>Created on first use: most groups of a large shard serve no reads.</summary>
     private ConcurrentQueue<IReadRequest> ReadQueue()
     {
         ConcurrentQueue<IReadRequest>? queue = Volatile.Read(ref _readQueue);

@@ -6,7 +6,7 @@ using CoreEngine.Model.Guarantees;
 
 namespace CoreEngine.Reads;
 
-/// <summary>Makes what a read is told: index, certificate, age, and the guarantee that these bear out.</summary>
+/// <summary>Builds read results: the index, certificate, age and guarantee.</summary>
 internal static class ReadProofs
 {
     /// <summary>Proves no more than that everything up to an index is committed.</summary>
@@ -27,13 +27,13 @@ internal static class ReadProofs
             StampAt(group, index));
     }
 
-    /// <summary>The stamp of an entry that is applied; 0 when it has left memory.</summary>
+    /// <summary>The timestamp of an applied entry; 0 if it is no longer in memory.</summary>
     internal static ulong StampAt(GroupContext group, ulong index) =>
         index == group.CommitProof.Index ? group.CommitProof.Stamp
         : index >= group.Suffix.FirstCached && index <= group.Suffix.LastIndex ? group.Suffix.StampAt(index)
         : 0;
 
-    /// <summary>What the reads of a batch are told when their point is applied.</summary>
+    /// <summary>The result for a batch whose read index has been applied.</summary>
     internal static ReadResult Granted(GroupContext group, ReadBatch batch, in Read read, ulong applied)
     {
         Guarantee guarantee = batch.IsOfKeys ? Guarantee.KeyRead
@@ -49,7 +49,7 @@ internal static class ReadProofs
         };
     }
 
-    /// <summary>A read of what is here: its age is told when it is known, and promised by nobody.</summary>
+    /// <summary>The result of a local read. It reports the age if known, but does not bound it.</summary>
     internal static ReadResult Local(GroupContext group, TimeSpan? age)
     {
         ulong applied = group.Frontiers.Applied;
@@ -82,7 +82,7 @@ internal static class ReadProofs
         };
     }
 
-    /// <summary>The same state, answered later.</summary>
+    /// <summary>Updates the age of a result that is returned later.</summary>
     internal static ReadResult Aged(in ReadResult point, long ageNs) => point with
     {
         Certificate = point.Certificate with { AgeNs = ageNs },
@@ -90,10 +90,10 @@ internal static class ReadProofs
         Guarantee = Guarantee.StaleRead(Recency.AnyVersions, (ulong)ageNs),
     };
 
-    /// <summary>The state is older than the read allows; 0: nobody knows how old.</summary>
+    /// <summary>Refuses a read because the state is too old. An age of 0 means unknown.</summary>
     internal static ReadResult TooOld(long ageNs, in Read read) => ReadResult.Refused(
         new Refusal(RefusalCode.NotFresh, (ulong)ageNs / 1_000_000, read.Amount / 1_000_000));
 
-    // Rounded up: a label may not be too young.
+    // Rounded up, so that the age is never understated.
     private static TimeSpan Span(long ageNs) => TimeSpan.FromTicks((ageNs / 100) + 1);
 }

@@ -7,25 +7,22 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Reads;
 
-/// <summary>A read that waits for its point.</summary>
+/// <summary>A read that waits for its read index.</summary>
 internal interface IReadRequest : IResumable
 {
-    /// <summary>How fresh it must be.</summary>
+    /// <summary>The required freshness.</summary>
     Read Level { get; }
 
     /// <summary>The next read of its <see cref="ReadBatch"/>.</summary>
     IReadRequest? Next { get; set; }
 
-    /// <summary>Before it is queued: names the monitor that receives its result.</summary>
+    /// <summary>Sets the monitor that receives the result. Called before the read is queued.</summary>
     void Observe(CallMonitor? monitor, string group);
 
-    /// <summary>
-    /// Runs between batches, on the machine's thread, when the point is reached; or with a refused point, on any.
-    /// </summary>
+    /// <summary>Runs the query between batches on the state machine's thread, or on any thread if refused.</summary>
     void Run(IStateMachine machine, in ReadResult point);
 
-    /// <summary>After it has run: the answer is told with another point; without its value when that is
-    /// refused.</summary>
+    /// <summary>Replaces the read point after the query has run. A refusal discards the value.</summary>
     void Relabel(in ReadResult point);
 
     /// <summary>Fails the read with an exception from application code, instead of running it.</summary>
@@ -36,7 +33,7 @@ internal interface IReadRequest : IResumable
     bool TryAbandon(in Refusal refusal);
 }
 
-/// <summary>A pooled query: the host's delegate, its argument, and the place for the answer.</summary>
+/// <summary>A pooled query: the application's delegate, its argument and its result.</summary>
 /// <remarks>A cancelled or abandoned query is not pooled again: the loop may still hold it.</remarks>
 internal sealed class QuerySource<TMachine, TArgument, TResult>
     : IReadRequest, IValueTaskSource<QueryResult<TResult>>, IValueTaskSource<ReadResult>
@@ -106,7 +103,7 @@ internal sealed class QuerySource<TMachine, TArgument, TResult>
         }
         catch (Exception error)
         {
-            // The host's own delegate threw: its caller gets the exception, nobody else is touched.
+            // The application's query threw. Only its caller gets the exception.
             _error = error;
         }
     }

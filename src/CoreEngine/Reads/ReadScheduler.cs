@@ -9,10 +9,10 @@ using CoreEngine.Threading;
 namespace CoreEngine.Reads;
 
 /// <summary>
-/// Gathers reads of one turn into few requests to the core, and runs them once their point is applied. What the levels
-/// are and rest on: <see cref="Read"/>.
+/// Batches each turn's reads into a few requests to the protocol core, and releases them once their read index is
+/// applied. <see cref="Read"/> describes the levels.
 /// </summary>
-/// <remarks>Bounded: batches in flight here, reads by the group's queue. Owned by the shard's thread.</remarks>
+/// <remarks>Shard's thread only. Batches in flight are bounded here, and reads by the group's queue.</remarks>
 internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 {
     private const int BatchesMax = 64;
@@ -35,17 +35,17 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>Nothing can become ready, so an idle group needs no memory for queries.</summary>
     internal bool IsEmpty => _batches.Count == 0 && _places is null && _now.Count == 0;
 
-    /// <summary>True while some read waits for its point.</summary>
+    /// <summary>Whether any read is waiting.</summary>
     internal bool IsWaiting => _batches.Count - (_isPumping ? 1 : 0) > 0 || _places?.Count > 0 || _now.Count > 0;
 
-    /// <summary>False while reads must stay in the queue: a loop that looked for them would spin.</summary>
+    /// <summary>False while reads must stay in the queue. The loop must not poll for them, or it would spin.</summary>
     internal bool HasRoom => _batches.Count < BatchesMax && _now.Count < ImmediateMax;
 
-    /// <summary>When something must be done at the latest. Monotonic nanoseconds.</summary>
+    /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline =>
         long.Min(_places?.DeadlineNs ?? long.MaxValue, long.Min(GivenUpNs, _isPumping ? long.MaxValue : _pumpAt));
 
-    /// <summary>True while a batch waits for a leader to be asked: each turn looks whether there is one.</summary>
+    /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld
     {
         get
@@ -69,8 +69,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
     private ReadBatch?[] OpenBatches => field ??= new ReadBatch?[Classes];
 
-    /// <summary>When the oldest read that knows its point is given up: a replica that is cut off, or was removed, may
-    /// never apply it.</summary>
+    /// <summary>
+    /// When the oldest batch with a read index times out. A partitioned or removed replica may never apply that index.
+    /// </summary>
     private long GivenUpNs
     {
         get
@@ -87,7 +88,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
-    /// <summary>Takes waiting reads in. Returns true when there were any.</summary>
+    /// <summary>Dequeues reads into batches. Returns true if there were any.</summary>
     internal bool Drain()
     {
         if (!Inbox.HasQueued || !HasRoom)
@@ -100,14 +101,12 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             Sort(request!);
         }
 
-        // Only reads that have waited in the same turn share a batch: a later one may need a later round.
+        // Only reads dequeued in the same turn share a batch: a later one may need a later round.
         Array.Clear(OpenBatches);
         return true;
     }
 
-    /// <summary>
-    /// Asks the core for the points of new batches. Without a leader they are held, as proposals are: leaders come.
-    /// </summary>
+    /// <summary>Requests read indexes for new batches. Like proposals, batches wait for a leader.</summary>
     internal void AskHeld()
     {
         PumpIfDue();
@@ -125,7 +124,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
-    /// <summary>The core's answers of this turn.</summary>
+    /// <summary>Processes the core's read results of this turn.</summary>
     internal void Answer()
     {
         foreach (ref readonly ReadOutcome outcome in group.Outputs.Reads)
@@ -195,8 +194,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     }
 
     /// <summary>
-    /// Looks at reads that have run with the clock as it is now: a process that stood still in between must not answer
-    /// by a lease that is over, nor call an old state young (Raft S50).
+    /// Rechecks a read against the current clock after it has run, so that a paused process cannot reply under an
+    /// expired lease or understate the state's age (Raft S50).
     /// </summary>
     internal void CheckAgain(in ReadyRead read)
     {
@@ -271,7 +270,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             && shard.Now - batch.WaitsSince < shard.LeaderlessPatienceNs;
         if (isHeld)
         {
-            // The same leader may be heard again, unless it has said that it no longer leads.
+            // The same leader may become reachable again, unless it has reported that it no longer leads.
             (batch.IsAsked, batch.AskedTerm) = (false, code == RefusalCode.NotLeader ? batch.AskedTerm : null);
         }
 
@@ -317,7 +316,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
-    /// <summary>A leader that holds no lease answers for one key by a round, which is worth more.</summary>
+    /// <summary>On a leader without a lease, a single-key lease read uses the stronger quorum round.</summary>
     private ReadClass ClassOf(in Read read)
     {
         bool isOfKey = read.HasKey && group.Machine is IKeyedMachine;
@@ -344,7 +343,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
-    /// <summary>Served from what is known, if that is young enough.</summary>
+    /// <summary>Serves a bounded-staleness read if the state is known to be recent enough.</summary>
     private bool TryStale(IReadRequest request, out ReadyRead ready)
     {
         ready = default;
@@ -368,8 +367,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             ? TimeSpan.FromTicks((Freshness.AgeNs(currentNs, nowNs) / 100) + 1)
             : null;
 
-    /// <summary>While reads of bounded age come, their age is kept known: one request a heartbeat, however
-    /// many.</summary>
+    /// <summary>Refreshes the state's known age once per heartbeat while bounded-staleness reads arrive.</summary>
     private void PumpIfDue()
     {
         if (shard.Now < _pumpAt || _isPumping)
@@ -398,7 +396,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
     }
 
-    /// <summary>The barrier that it has waited for came, or did not: what is known now decides.</summary>
+    /// <summary>Grants or refuses a bounded-staleness read by the state's age, even if its barrier failed.</summary>
     private ReadyRead AnswerStale(IReadRequest request)
     {
         if (TryStale(request, out ReadyRead ready))
@@ -411,7 +409,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         return new ReadyRead(request, ReadProofs.TooOld(ageNs, request.Level));
     }
 
-    /// <summary>Reads whose key an undecided entry may touch wait for the anchor like all others.</summary>
+    /// <summary>Defers reads whose key an undecided entry may touch until the leader's no-op commits.</summary>
     private void DeferTouched(ReadBatch batch, ulong limboLast)
     {
         var machine = (IKeyedMachine)group.Machine;

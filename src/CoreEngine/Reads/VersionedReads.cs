@@ -4,8 +4,7 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Reads;
 
-/// <summary>Runs a read of one place of the line on the machine's own thread: on the machine itself when it stands
-/// there, else on the view that it keeps.</summary>
+/// <summary>Runs an AsOf read on the state machine's thread, against the current state or an older view.</summary>
 internal static class VersionedReads
 {
     internal static void Run(GroupContext group, in ReadyRead read)

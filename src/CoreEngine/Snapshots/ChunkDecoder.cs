@@ -7,9 +7,8 @@ using CoreEngine.IO.Snapshots;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>Takes chunks apart again, in order: small sections into memory, the machine's bytes into its
-/// pipe.</summary>
-/// <remarks>One thread at a time. Nothing that does not fit the manifest is handed on.</remarks>
+/// <summary>Decodes chunks in order: the engine's sections into memory, the state machine's into a pipe.</summary>
+/// <remarks>One thread at a time. Data that contradicts the manifest fails the decoding.</remarks>
 internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine)
 {
     private readonly byte[] _raw = new byte[SnapshotFormat.ChunkBytesMax];
@@ -25,7 +24,7 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
     /// <summary>A buffer in segments, since the section may be larger than an array.</summary>
     private Pipe? _sessions;
 
-    /// <summary>The configuration's section, once everything was decoded.</summary>
+    /// <summary>The configuration section, valid once all chunks are decoded.</summary>
     internal ReadOnlyMemory<byte> Configuration => _configuration.WrittenMemory;
 
     internal ReadOnlyMemory<byte> Checkpoints => _checkpoints.WrittenMemory;
@@ -34,12 +33,11 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
 
     internal ReadOnlyMemory<byte> Releases => _releases.WrittenMemory;
 
-    /// <summary>All chunks were decoded, and together they are what the manifest says.</summary>
+    /// <summary>Whether as many chunks were decoded as the manifest lists.</summary>
     internal bool IsAtEnd => _ordinal == manifest.Chunks;
 
-    /// <summary>Decodes one chunk.</summary>
-    /// <returns>Ends when the machine's pipe can take more; with an InvalidDataException when the chunk is damaged, or
-    /// not the one that comes next.</returns>
+    /// <summary>Decodes one chunk, and completes when the pipe can take more.</summary>
+    /// <exception cref="InvalidDataException">The chunk is corrupt or out of order.</exception>
     internal async Task DecodeAsync(ReadOnlyMemory<byte> source)
     {
         if (Decode(source.Span) == SnapshotSection.Machine)
@@ -48,7 +46,7 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
         }
     }
 
-    /// <summary>Hands over the sessions' section, once everything was decoded.</summary>
+    /// <summary>Hands over the sessions section, once all chunks are decoded.</summary>
     internal ReadOnlySequence<byte> TakeSessions()
     {
         (Pipe? pipe, _sessions) = (_sessions, null);
@@ -56,7 +54,7 @@ internal sealed class ChunkDecoder(SnapshotManifest manifest, PipeWriter machine
         return pipe is not null && pipe.Reader.TryRead(out System.IO.Pipelines.ReadResult read) ? read.Buffer : default;
     }
 
-    /// <summary>True when nothing is missing.</summary>
+    /// <summary>Whether the checksum and the section sizes match the manifest.</summary>
     internal bool IsWhole => IsAtEnd
         && _content == manifest.Content
         && _configuration.WrittenCount == manifest.ConfigurationBytes

@@ -10,8 +10,8 @@ using CoreEngine.Protocol.Sessions;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>Cuts the sections of a snapshot into sealed chunks, one at a time.</summary>
-/// <remarks>One thread at a time: a worker fills <see cref="Chunk"/>, the shard takes it away.</remarks>
+/// <summary>Splits the sections of a snapshot into checksummed chunks, one at a time.</summary>
+/// <remarks>One thread at a time: a worker fills <see cref="Chunk"/>, then the shard consumes it.</remarks>
 internal sealed class ChunkEncoder(
     PipeReader? machine, SnapshotCodec wanted = SnapshotCodec.None, bool isHashed = false)
 {
@@ -24,10 +24,10 @@ internal sealed class ChunkEncoder(
     private uint _ordinal;
     private bool _isMachineAtEnd = machine is null;
 
-    /// <summary>A sealed chunk with header and padding; empty when there is none.</summary>
+    /// <summary>The encoded chunk with header and padding; empty if there is none.</summary>
     internal ReadOnlySpan<byte> Chunk => _chunk.AsSpan(0, _length);
 
-    /// <summary>The machine has written everything, and all of it was taken.</summary>
+    /// <summary>Whether the state machine has finished writing and all input is encoded.</summary>
     internal bool IsAtEnd => _isMachineAtEnd && _small.Count == 0;
 
     /// <summary>Covers the chunks encoded so far. Default unless they are hashed.</summary>
@@ -75,10 +75,10 @@ internal sealed class ChunkEncoder(
         }
     }
 
-    /// <summary>The shard has taken the chunk away.</summary>
+    /// <summary>Called once the shard has copied the chunk.</summary>
     internal void Taken() => _length = 0;
 
-    /// <summary>Makes the next chunk when there are bytes enough for one, or no more will come.</summary>
+    /// <summary>Encodes the next chunk if there are enough bytes, or no more will come.</summary>
     internal void Encode()
     {
         Invariant.Holds(_length == 0);
@@ -137,7 +137,7 @@ internal sealed class ChunkEncoder(
             return;
         }
 
-        // What is left goes first: the sections stay in order.
+        // Requeue the remainder at the front, so that the sections stay in order.
         var rest = new Queue<(SnapshotSection, ReadOnlyMemory<byte>)>(_small);
         _small.Clear();
         _small.Enqueue((section, bytes[part..]));

@@ -10,11 +10,11 @@ using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>The snapshots of one group at this replica: when one is due, which one is on its way where.</summary>
-/// <remarks>Plain state of the shard's thread, but <see cref="Ask"/>. An idle group costs a few fields.</remarks>
+/// <summary>Schedules the taking, transfer and restoring of one group's snapshots.</summary>
+/// <remarks>Shard's thread only, except for <see cref="Ask"/>. An idle group costs a few fields.</remarks>
 internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, Applier applier) : ISnapshotGate
 {
-    /// <summary>More callers at a time are refused: all are answered by one snapshot, operators ask for it.</summary>
+    /// <summary>Further concurrent callers are refused. Requests are rare, and share one snapshot.</summary>
     internal const int WaitersMax = 64;
 
     private readonly SnapshotRequests _requests = new();
@@ -47,27 +47,27 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>The index of an unfinished <see cref="Reclaim"/> request; 0 if there is none.</summary>
     internal ulong ReclaimIndex { get; private set; }
 
-    /// <summary>Nothing may be applied or asked now: the machine is captured, or replaced.</summary>
+    /// <summary>Blocks commands and queries while the state machine is being captured or restored.</summary>
     public bool HoldsApply => _restoring is not null || _taking is { HoldsApply: true };
 
-    /// <summary>A snapshot waits for A to be durable: apply must not go beyond D until it is taken.</summary>
+    /// <summary>A snapshot is due. Until it is captured, the applied index must not pass the durable index.</summary>
     public bool IsDue { get; private set; }
 
-    /// <summary>Something is under way, or waits to be: the group takes part in every turn.</summary>
+    /// <summary>Work is pending or in flight, so the group takes part in every turn.</summary>
     public bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
         || _requests.HasNew || IsDue || Transfer.IsBusy || Signed?.Agreement?.IsPending == true
         || (ReclaimIndex > 0 && !_isAsked);
 
-    /// <summary>Snapshots that became durable here.</summary>
+    /// <summary>The number of snapshots taken here that became durable.</summary>
     internal long Taken { get; private set; }
 
-    /// <summary>The newest of them; null before the first.</summary>
+    /// <summary>The last snapshot taken here, or null.</summary>
     internal SnapshotFile? LastTaken { get; private set; }
 
-    /// <summary>Snapshots that were restored into the machine.</summary>
+    /// <summary>The number of snapshots restored into the state machine.</summary>
     internal long Restored { get; private set; }
 
-    /// <summary>Those of them that came from elsewhere.</summary>
+    /// <summary>The number of restored snapshots that came from another replica.</summary>
     internal long Installed { get; private set; }
 
     private bool CanCapture => applier.IsIdle && group.Pause is null
@@ -84,11 +84,11 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
     }
 
-    /// <summary>When the group wants a turn for the sake of its snapshots.</summary>
+    /// <summary>When the group's snapshots next need a turn.</summary>
     internal long Deadline => long.Min(
         long.Min(AgeDeadline, _retry.Deadline), long.Min(Transfer.Deadline, Retention?.Deadline ?? long.MaxValue));
 
-    /// <summary>Any thread: a snapshot is wanted now. Null: nobody waits for it.</summary>
+    /// <summary>Any thread: requests a snapshot now. The waiter is null if nobody needs the result.</summary>
     internal void Ask(TaskCompletionSource<SnapshotResult>? waiter)
     {
         _requests.Add(waiter);
@@ -102,7 +102,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _isAsked |= maySnapshot && index > (shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0);
     }
 
-    /// <summary>The machine has taken in entries.</summary>
+    /// <summary>Called after the state machine has applied these records.</summary>
     public void Applied(ReadOnlySpan<byte> records)
     {
         Retention?.Applied(records);
@@ -110,14 +110,13 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _sinceNs = _sinceNs == 0 ? shard.Now : _sinceNs;
     }
 
-    /// <summary>Recovery found a snapshot: it goes into the machine before anything is applied.</summary>
+    /// <summary>Restores the snapshot that recovery found, before any entry is applied.</summary>
     internal void BeginWith(SnapshotFile file) => _restoring = new(shard, group, applier.Store, Bell(), file)
     {
         MayLeaveToRebuild = group.Options.Rebuild || group.IsRebuilding,
     };
 
-    /// <summary>Goes on with whatever is under way. Comes last in a turn. Returns true when something was
-    /// done.</summary>
+    /// <summary>Advances the pending work at the end of a turn. Returns true if any was done.</summary>
     internal bool Step()
     {
         // A state machine that threw in this turn holds half a batch and must not be captured.
@@ -163,7 +162,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
     }
 
-    /// <summary>The group stops.</summary>
+    /// <summary>Cancels all work and refuses waiting callers, because the group is stopping.</summary>
     internal void Stop()
     {
         Transfer.Stop();
@@ -173,7 +172,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Refuse(new Refusal(RefusalCode.GroupFaulted));
     }
 
-    /// <summary>The shard has ended.</summary>
+    /// <summary>Stops workers from waking the shard, which has shut down.</summary>
     internal void Mute() => _bell?.Mute();
 
     /// <summary>Installs a snapshot from another replica. It must be verified and durable.</summary>
@@ -181,8 +180,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
     private LoopBell Bell() => _bell ??= new LoopBell(shard.Ring);
 
-    /// <summary>The bytes of a snapshot are not what was written: another one is taken in its place. The group takes
-    /// part in this turn.</summary>
+    /// <summary>Discards a corrupt snapshot and requests a new one. The group must be active in this turn.</summary>
     internal void NoteDamage(SnapshotFile damaged)
     {
         group.Report(LogEvent.CorruptionFound, $"{damaged.Name} is corrupt on this disk; taking a new snapshot");
@@ -212,7 +210,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         ulong newest = shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
         if (group.Frontiers.Applied <= newest)
         {
-            // One that came from elsewhere covers it all: nothing is aging.
+            // The newest snapshot, perhaps a peer's, covers everything applied, so reset the triggers.
             _bytes = 0;
             _sinceNs = 0;
             if (_isAsked && newest > 0)
@@ -310,7 +308,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         return true;
     }
 
-    /// <summary>T rises to what the snapshot, the members and the policy allow.</summary>
+    /// <summary>Trims the log as far as the snapshot, the members and the retention policy allow.</summary>
     private void Trim(SnapshotFile file)
     {
         Signed?.Published();
@@ -321,9 +319,10 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
     }
 
-    /// <summary>Entries that the machine has taken in cannot be read any more, and nobody who answers can give them: a
-    /// snapshot of our own takes their place. Until then this replica would neither apply nor acknowledge what comes
-    /// behind them.</summary>
+    /// <summary>
+    /// Covers applied entries that are unreadable, and that no reachable peer can supply, with a local snapshot. Until
+    /// then this replica could neither apply nor acknowledge later entries.
+    /// </summary>
     private void ReplaceLost()
     {
         LogHoles holes = group.Suffix.Holes;
@@ -372,7 +371,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return true;
         }
 
-        // What cannot be read is never applied from the log: then the machine is restored all the same.
+        // If the log has unreadable entries in this range, restore the snapshot even though the log matches.
         bool isHeld = Transfer.TryFastForward(manifest.Certificate);
         if (isHeld && group.Pause is null && !group.Suffix.Holes.Touches(applied + 1, manifest.Index))
         {

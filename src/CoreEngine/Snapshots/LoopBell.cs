@@ -3,7 +3,7 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>Wakes the shard from a worker, as long as there is a shard: a host's stream may outlive it.</summary>
+/// <summary>Wakes the shard from a worker. Safe after shutdown, which a snapshot stream may outlive.</summary>
 internal sealed class LoopBell(IIoRing ring)
 {
     private readonly Lock _lock = new();
@@ -21,7 +21,7 @@ internal sealed class LoopBell(IIoRing ring)
         }
     }
 
-    /// <summary>The shard has ended: its ring is not touched any more.</summary>
+    /// <summary>Ignores later wake-ups, because the shard has shut down.</summary>
     internal void Mute()
     {
         lock (_lock)

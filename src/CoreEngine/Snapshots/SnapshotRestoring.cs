@@ -13,11 +13,10 @@ using CoreEngine.Typed;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>A snapshot on its way from the disk into the machine: at a start, and after one came from
-/// elsewhere.</summary>
+/// <summary>Restores a snapshot file into the state machine, at startup or after a transfer.</summary>
 /// <remarks>
-/// The shard reads chunks, a worker checks them and feeds the machine's pipe; the machine restores on the workers.
-/// Nothing is applied and nothing is asked until it is over. A failure stops the group: the machine is half replaced.
+/// The shard reads chunks, a worker verifies them and fills a pipe, and the state machine reads it on a worker. No
+/// command or query runs meanwhile. A failure stops the group, whose state is half replaced.
 /// </remarks>
 internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 {
@@ -71,19 +70,19 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
     internal SnapshotFile File { get; }
 
-    /// <summary>The machine holds the snapshot's state, and the group may go on.</summary>
+    /// <summary>Whether the restore has ended. It failed if the group has a fault.</summary>
     internal bool IsOver { get; private set; }
 
-    /// <summary>The configuration as of the snapshot; once over.</summary>
+    /// <summary>The snapshot's configuration, once the restore has ended.</summary>
     internal ReadOnlyMemory<byte> Configuration => _decoder.Configuration;
 
-    /// <summary>The sessions as of the snapshot; once over.</summary>
+    /// <summary>The snapshot's sessions, once the restore has ended.</summary>
     internal SessionTable? Sessions { get; private set; }
 
     /// <summary>Whether the restore may end without a state, because a peer's snapshot will be fetched.</summary>
     internal bool MayLeaveToRebuild { get; init; }
 
-    /// <summary>What the state machine threw; once over.</summary>
+    /// <summary>The state machine's exception, if any, once the restore has ended.</summary>
     internal Exception? MachineError => _machineError;
 
     internal bool AreSessionsValid { get; private set; } = true;
@@ -92,7 +91,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
     internal ReadOnlyMemory<byte> Releases => _decoder.Releases;
 
-    /// <summary>Goes on. Returns true when something was done.</summary>
+    /// <summary>Advances the restore. Returns true if any work was done.</summary>
     internal bool Step()
     {
         if (IsOver || Volatile.Read(ref _job) == Running || Volatile.Read(ref _isFlushing))
@@ -138,7 +137,6 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         return !_isCompleted && Feed();
     }
 
-    /// <summary>The group or the shard stops.</summary>
     internal void Cancel()
     {
         _cancellation.Request();
@@ -147,7 +145,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         IsOver = true;
     }
 
-    /// <summary>The worker's part: checks a chunk and hands it on, or says that there are no more.</summary>
+    /// <summary>On a worker: verifies a chunk and writes it to the pipe, or completes the pipe.</summary>
     public void Execute()
     {
         try
@@ -314,7 +312,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         _shard.Calls.End(this);
     }
 
-    /// <summary>Begins the host's restore on a worker.</summary>
+    /// <summary>Starts the application's restore on a worker.</summary>
     private sealed class Stream(SnapshotRestoring restoring) : IThreadPoolWorkItem
     {
         public void Execute() => _ = restoring.RestoreAsync();

@@ -13,12 +13,12 @@ using CoreEngine.Protocol.Sessions;
 namespace CoreEngine.Snapshots;
 
 /// <summary>
-/// One snapshot of a group on its way to the disk: the machine is captured between two batches, writes its view into a
-/// pipe, a worker cuts it into chunks, and the shard writes them.
+/// Takes one snapshot. The state machine is captured between two batches and writes its view to a pipe, a worker
+/// encodes chunks, and the shard writes them to disk.
 /// </summary>
 /// <remarks>
-/// Stages hand over through <see cref="_job"/>; at most one worker is in here beside the host's own stream. Memory is
-/// bounded by the pipe, two buffers of a chunk here and two at the sink.
+/// Stages hand over through <see cref="_job"/>, so at most one worker runs here besides the application's writer.
+/// Memory is bounded by the pipe, two chunk buffers here and two in the sink.
 /// </remarks>
 internal sealed class SnapshotTaking : IThreadPoolWorkItem
 {
@@ -53,10 +53,8 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     /// <summary>When a writer that has flushed nothing more is logged. Monotonic nanoseconds.</summary>
     private long _warnAt = long.MaxValue;
 
-    /// <param name="shard">The shard.</param>
-    /// <param name="group">Everything up to its A is taken in, nobody is in its machine, and A is durable.</param>
-    /// <param name="bell">Wakes the shard.</param>
-    /// <param name="configuration">In effect at A.</param>
+    /// <param name="group">Its state machine must be idle, and its applied index durable.</param>
+    /// <param name="configuration">The configuration at the applied index.</param>
     internal SnapshotTaking(
         ShardContext shard,
         GroupContext group,
@@ -103,19 +101,19 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     /// <summary>See <see cref="SnapshotTrailer"/>.</summary>
     internal ReadOnlyMemory<byte> Trailer { get; init; }
 
-    /// <summary>The machine is being captured: nothing may be applied.</summary>
+    /// <summary>Nothing may be applied while the state machine is being captured.</summary>
     internal bool HoldsApply => _sink is null && !IsOver;
 
-    /// <summary>Published, or given up: see <see cref="File"/>.</summary>
+    /// <summary>Whether the snapshot was published or aborted; see <see cref="File"/>.</summary>
     internal bool IsOver { get; private set; }
 
     /// <summary>The snapshot, once it is durable.</summary>
     internal SnapshotFile? File { get; private set; }
 
-    /// <summary>Why there is none. Default if it was superseded and should be tried again.</summary>
+    /// <summary>Why there is no snapshot. Default if it was superseded and should be tried again.</summary>
     internal Refusal Refusal { get; private set; }
 
-    /// <summary>Goes on. Returns true when something was done.</summary>
+    /// <summary>Advances the snapshot. Returns true if any work was done.</summary>
     internal bool Step()
     {
         if (IsOver || Volatile.Read(ref _job) == Running)
@@ -139,7 +137,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         return Pass();
     }
 
-    /// <summary>The group or the shard stops: whatever is half made is not wanted.</summary>
+    /// <summary>Aborts the snapshot and discards the partial file.</summary>
     internal void Cancel()
     {
         _producer.Cancel();
@@ -147,8 +145,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         IsOver = true;
     }
 
-    /// <summary>The worker's part: first the capture, when it must not run on the shard's thread, then the
-    /// chunks.</summary>
+    /// <summary>On a worker: captures the state machine unless that ran inline, or else encodes a chunk.</summary>
     public void Execute()
     {
         try
@@ -164,7 +161,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         }
         catch (Exception error)
         {
-            // The host's stream threw: the snapshot is given up, and says why.
+            // The application's stream failed. The shard aborts the snapshot and reports this error.
             _error = error;
         }
 
@@ -203,7 +200,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             _sink.Write(place, _encoder.Chunk.Length);
             _encoder.Taken();
 
-            // Behind a chunk there may be another one, whether or not the host flushes again.
+            // The pipe may hold another chunk even if the application does not flush again.
             Volatile.Write(ref _mayHaveBytes, true);
             any = true;
         }
@@ -286,7 +283,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         return _certificate is not null || IsOver;
     }
 
-    /// <summary>The view stands: apply goes on, and the file is begun.</summary>
+    /// <summary>Creates the file after the capture, which lets apply resume.</summary>
     private void Begin()
     {
         Invariant.Holds(_producer.HasView);

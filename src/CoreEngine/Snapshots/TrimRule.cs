@@ -4,16 +4,16 @@ using CoreEngine.Model.Certificates;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>How far the log may be given up behind a durable snapshot.</summary>
+/// <summary>Decides how far the log can be trimmed after a durable snapshot.</summary>
 internal static class TrimRule
 {
     /// <summary>
-    /// T: not beyond the snapshot, not beyond what the slowest member has certified to hold; but a member that is too
-    /// far behind pins the kept bytes of log at most, and will need the snapshot (Raft S42). While it takes one in,
-    /// what follows that one stays, as many bytes as the snapshot has or a segment: where snapshots are made faster
-    /// than they travel, it would never catch up.
+    /// Trims no further than the snapshot or the slowest member's log. A lagging member pins at most KeptLogBytes and
+    /// then needs the snapshot (Raft S42). During a transfer, the entries after the snapshot being sent are kept, up to
+    /// a snapshot's or a segment's size, whichever is larger. Otherwise the member would never catch up if snapshots
+    /// were taken faster than they are sent.
     /// </summary>
-    /// <returns>Default when nothing may be given up.</returns>
+    /// <returns>Default if nothing can be trimmed.</returns>
     internal static TrimCertificate Certify(
         ShardContext shard,
         GroupContext group,

@@ -5,8 +5,7 @@ using CoreEngine.Threading;
 
 namespace CoreEngine.Snapshots;
 
-/// <summary>Runs the continuations of a pipe on the shard's workers: in a simulation in its one thread, in
-/// order.</summary>
+/// <summary>Runs a pipe's continuations on the shard's workers, which the simulator runs in order.</summary>
 internal sealed class WorkerScheduler(IWorkers workers) : PipeScheduler
 {
     public override void Schedule(Action<object?> action, object? state) => workers.Run(new Item(action, state));

@@ -6,28 +6,25 @@ using CoreEngine.Protocol.Log;
 
 namespace CoreEngine.Maintenance;
 
-/// <summary>Entries, or a snapshot, of one group that the scrubber found damaged and that are not made good
-/// yet.</summary>
-/// <param name="group">Whose.</param>
-/// <param name="damage">Where in the log; null for a snapshot.</param>
-/// <param name="first">First entry that may have stood there.</param>
-/// <param name="last">Last of them.</param>
-/// <remarks>Shard's thread only. Copies of what memory holds are written; the rest is fetched from peers like any hole;
-/// where there are no peers a snapshot takes the entries' place.</remarks>
+/// <summary>Repairs a group's entries or snapshot that the scrubber found corrupt. Shard's thread only.</summary>
+/// <param name="damage">The corrupt range of the log; null for a snapshot.</param>
+/// <param name="first">The first index that may be in that range.</param>
+/// <param name="last">The last such index.</param>
+/// <remarks>
+/// Cached entries are rewritten, and the others fetched from peers. Without peers, a snapshot replaces them.
+/// </remarks>
 internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong first, ulong last)
 {
-    /// <summary>Everything before it was seen to.</summary>
+    /// <summary>The entries before this index have been handled.</summary>
     private ulong _next;
     private bool _isSnapshotAsked;
 
-    /// <summary>Whose they are.</summary>
     internal GroupRuntime Group => group;
 
-    /// <summary>No peer can give it back, and no snapshot stands for it so far.</summary>
+    /// <summary>No peer can supply the entries, and no snapshot covers them yet.</summary>
     internal bool IsStuck { get; private set; }
 
-    /// <summary>Goes on.</summary>
-    /// <returns>True once everything is on the medium again, or nobody needs it any more.</returns>
+    /// <summary>Advances the repair. Returns true once the data is on disk again or no longer needed.</summary>
     internal bool Step(EngineLoop loop)
     {
         if (group.Fault is not null)
@@ -43,7 +40,7 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
 
         if (IsStuck && snapshot is not null && snapshot.Manifest.Index >= last)
         {
-            // It stands for them, here and after a restart.
+            // The snapshot covers the entries, also after a restart.
             IsStuck = false;
             Forget();
         }
@@ -117,7 +114,7 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
 
         if (!_isSnapshotAsked && !group.Core.Unreadable(_next, ulong.Min(until, suffix.FirstCached - 1), group.Outputs))
         {
-            // Nobody else has them; the machine may have taken them in.
+            // No peer has the entries, but a snapshot can replace them if they were applied.
             _isSnapshotAsked = true;
             IsStuck = true;
             group.Snapshots.Ask(null);

@@ -9,12 +9,12 @@ using CoreEngine.Model;
 namespace CoreEngine.Maintenance;
 
 /// <summary>
-/// Reads everything that this shard keeps, slowly and again and again, so that rot is found while other replicas still
-/// have what was lost, and sees to it that it is made good.
+/// Periodically verifies the shard's log and snapshots, to find and repair corruption while other replicas still have
+/// the data.
 /// </summary>
 /// <remarks>
-/// Shard's thread only. One read at a time, of a window, at a byte rate that leaves the medium to replication. Found
-/// damage waits here until it is made good; while too much waits nothing more is looked for.
+/// Shard's thread only. It reads one window at a time, rate-limited to leave the disk to replication, and pauses while
+/// too many repairs are pending.
 /// </remarks>
 internal sealed class Scrubber : IShardService
 {
@@ -42,22 +42,22 @@ internal sealed class Scrubber : IShardService
         _everyNs = loop.Shard.Options.ScrubEvery.Ticks * 100;
     }
 
-    /// <summary>Found, and not made good so far.</summary>
+    /// <summary>The number of pending repairs.</summary>
     internal int Open => _tasks.Count;
 
-    /// <summary>When the next read may start. Monotonic nanoseconds; what is being read announces itself.</summary>
+    /// <summary>When the next read may start, in monotonic nanoseconds. A read in flight wakes the shard.</summary>
     public long NextDeadline => _bytesPerSecond == 0 || _reader is { IsBusy: true } || _tasks.Count >= TasksMax
         ? long.MaxValue
         : long.Max(_paidUntilNs, _isPassing ? 0 : _nextPassNs);
 
     private int WindowBytes => int.Max(SnapshotScrub.WindowBytes, _loop.Shard.Log.Options.CursorBytes);
 
-    /// <summary>Goes on. Returns true when something was done.</summary>
+    /// <summary>Advances repairs and scrubbing. Returns true if any work was done.</summary>
     public bool Turn()
     {
         if (_nextPassNs == 0)
         {
-            // Opening has just read everything.
+            // Recovery has just read everything.
             _nextPassNs = _loop.Shard.Now + _everyNs;
         }
 
@@ -119,7 +119,7 @@ internal sealed class Scrubber : IShardService
         return any;
     }
 
-    /// <returns>False when the log was looked at to its end.</returns>
+    /// <returns>False once the whole log has been checked.</returns>
     private bool StepLog()
     {
         if (!_log!.IsRunning)
@@ -162,7 +162,7 @@ internal sealed class Scrubber : IShardService
         }
         else
         {
-            // Another one may stand under its name by now.
+            // The snapshot was replaced, and another file may have its name by now.
             _reader!.Release();
         }
 
@@ -201,7 +201,7 @@ internal sealed class Scrubber : IShardService
         int before = _tasks.Count;
         if (damage.Lost is null)
         {
-            // Not even its neighbours tell what stood there: everything that may have is made sure of.
+            // The lost records could not be identified, so repair every entry that may be in the range.
             _near.Clear();
             _loop.Shard.Log.Index.AddWithin(damage.Lsn, damage.EndLsn, _near);
             foreach ((uint group, ulong first, ulong last) in _near)
@@ -225,18 +225,18 @@ internal sealed class Scrubber : IShardService
         _loop.Shard.Counters.DamageFound += int.Max(1, _tasks.Count - before);
         if (_tasks.Count == before)
         {
-            // Nothing but marks, which are written again, or what nobody needs any more.
+            // The range held only markers, which are rewritten, or records that are no longer needed.
             _loop.Shard.Counters.DamageRepaired++;
         }
     }
 
-    /// <param name="term">Of the entries that stood there; 0: whatever it is.</param>
+    /// <param name="term">The term of the corrupt entries; 0 matches any.</param>
     private void Add(uint number, LogDamage damage, ulong first, ulong last, ulong term)
     {
         GroupRuntime? group = _loop.Find(number);
         if (group is null)
         {
-            // Its opening will meet the damage, and claim what is lost.
+            // The group detects the corruption and its lost entries when it opens.
             return;
         }
 

@@ -3,27 +3,30 @@ using System.Threading;
 
 namespace CoreEngine.Lifecycle;
 
-/// <summary>Which shard serves a group: the one whose log holds it, else the one that the host names, else the one that
-/// the group's number gives.</summary>
+/// <summary>
+/// Assigns each group a shard: the one whose log holds it, else the one that the application requests, else one derived
+/// from the group ID. Thread-safe.
+/// </summary>
 /// <remarks>
-/// The number of shards is kept on disk and does not change, so a place, once taken, is for the group's life. It must
-/// be the same on every replica: shards are linked to their like. Any thread.
+/// The shard count and each assignment are permanent. They must be equal on all replicas, because a shard connects only
+/// to the same shard of its peers.
 /// </remarks>
 internal sealed class ShardPlacement(int shards)
 {
-    /// <summary>Shards of one engine.</summary>
     internal const int ShardsMax = 64;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<uint, int> _places = [];
 
-    /// <summary>The rule for a group that nobody has placed: Fibonacci hashing (Knuth, The Art of Computer Programming
-    /// 3, 6.4), which spreads consecutive numbers evenly.</summary>
+    /// <summary>
+    /// The default shard, by Fibonacci hashing (Knuth, The Art of Computer Programming 3, 6.4), which spreads
+    /// consecutive IDs evenly.
+    /// </summary>
     internal static int Of(uint group, int shards) =>
         (int)(((ulong)unchecked(group * 0x9E3779B1u) * (ulong)shards) >> 32);
 
-    /// <summary>A shard's log holds this group.</summary>
-    /// <exception cref="EngineOpenException">Another one's does too.</exception>
+    /// <summary>Records that a shard's log holds a group.</summary>
+    /// <exception cref="EngineOpenException">Another shard's log holds it too.</exception>
     internal void Recall(uint group, int shard)
     {
         lock (_gate)
@@ -46,11 +49,9 @@ internal sealed class ShardPlacement(int shards)
         }
     }
 
-    /// <summary>Finds a group's shard, and keeps it there.</summary>
-    /// <param name="group">Its number.</param>
-    /// <param name="wanted">The shard that the host names; null: none.</param>
-    /// <exception cref="EngineOpenException">The host names another shard than the group's own, or none that there
-    /// is.</exception>
+    /// <summary>Returns a group's shard, and assigns one on first use.</summary>
+    /// <param name="wanted">The shard that the application requests, or null.</param>
+    /// <exception cref="EngineOpenException">That shard does not exist or is not the group's.</exception>
     internal int Place(uint group, int? wanted)
     {
         if (wanted is < 0 || wanted >= shards)

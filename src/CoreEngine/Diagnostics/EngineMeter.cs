@@ -19,9 +19,8 @@ using CoreEngine.Telemetry;
 namespace CoreEngine.Diagnostics;
 
 /// <summary>
-/// An engine's figures through <see cref="System.Diagnostics.Metrics"/>: the shard counts plainly,
-/// and is looked at when a collector asks. Groups are summed, or the worst is told: the number of series does not grow
-/// with the number of groups.
+/// Publishes a shard's counters through <see cref="System.Diagnostics.Metrics"/> when a collector polls. Values are
+/// summed or maximized over groups, so more groups add no time series.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "disposed by the work item that Release queues")]
 internal sealed class EngineMeter : IThreadPoolWorkItem
@@ -69,7 +68,7 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         .SelectMany(static group => group.Configuration.Members.ToArray(), static (_, member) => member.Replica)
         .Except([_loop.Shard.Replica]).Select(_loop.PeerMonitor!.StatusOf);
 
-    /// <summary>The shard's thread: a group takes part.</summary>
+    /// <summary>The shard's thread: a group was opened.</summary>
     internal void Add(GroupRuntime group) => _groups = [.. _groups, group];
 
     /// <summary>The shard's thread: a group was closed.</summary>

@@ -7,10 +7,10 @@ using CoreEngine.Protocol;
 
 namespace CoreEngine.Diagnostics;
 
-/// <summary>How long each condition may fail before it is named. Nanoseconds.</summary>
-/// <param name="HearNs">A quorum is silent, proposals or writes wait.</param>
-/// <param name="LeadNs">Nobody leads: elections take a while.</param>
-/// <param name="ApplyNs">The machine takes nothing in.</param>
+/// <summary>How long each condition may fail before it is reported, in nanoseconds.</summary>
+/// <param name="HearNs">For a silent quorum, waiting proposals or writes, and a blocked shard.</param>
+/// <param name="LeadNs">For a missing leader. It allows time for an election.</param>
+/// <param name="ApplyNs">For a state machine that applies nothing.</param>
 internal readonly record struct StallPatience(long HearNs, long LeadNs, long ApplyNs)
 {
     private const long ApplyNsMin = 1_000_000_000;
@@ -24,16 +24,16 @@ internal readonly record struct StallPatience(long HearNs, long LeadNs, long App
 }
 
 /// <summary>
-/// Names which of the five conditions of progress fails: authority, quorum, medium, apply, room. Looks at what
-/// the shard noted last, from any thread, so that it can also tell of a shard that is stuck in its host's machine.
+/// Finds what prevents progress: the leader, quorum, disk, state machine or capacity. It reads the shard's last sample
+/// from any thread, so it works even if application code blocks the shard.
 /// </summary>
 /// <remarks>
-/// One cause often brings others after it; the first in the chain is named. A medium that stands still costs the
-/// leadership, a quorum that is not heard makes elections fail, and without commits the room for proposals runs out.
+/// It reports the first cause in a chain: a stalled disk costs the leadership, an unreachable quorum fails elections,
+/// and without commits the proposal queue fills.
 /// </remarks>
 internal static class StallExplainer
 {
-    /// <summary>The report for a group at a time of its own monotonic clock.</summary>
+    /// <summary>Reports on a group at a time of its monotonic clock.</summary>
     internal static ProgressReport Explain(GroupContext group, long nowNs)
     {
         EngineFault? fault = group.Fault;
@@ -71,7 +71,7 @@ internal static class StallExplainer
         return Report(failing, failing == ProgressCondition.None ? 0 : nowNs - since, Text(failing, at, status, notes));
     }
 
-    /// <summary>Which condition fails, and since when.</summary>
+    /// <summary>Returns the failing condition and when it began.</summary>
     internal static (ProgressCondition Failing, long SinceNs) Find(
         in CoreStatus status, in ProgressSample notes, long inlineSinceNs, in StallPatience patience, long nowNs)
     {
@@ -81,7 +81,7 @@ internal static class StallExplainer
             return (ProgressCondition.Apply, inlineSinceNs);
         }
 
-        // While it is inside, the shard hears nobody: the others are judged as they were before.
+        // A shard in application code receives nothing, so evaluate the other conditions as of when it entered.
         nowNs = inlineSinceNs != 0 ? inlineSinceNs : nowNs;
         if (IsOver(core.MediumWaitsSinceNs, patience.HearNs, nowNs))
         {
@@ -95,7 +95,7 @@ internal static class StallExplainer
 
         if (IsOver(notes.LeaderlessSinceNs, patience.LeadNs, nowNs))
         {
-            // Whoever campaigns is answered by all that live: silence since then means that they are not reached.
+            // Every live member replies to a candidate, so silence means that they are unreachable.
             bool isReached = nowNs - core.QuorumHeardNs < 2 * patience.LeadNs;
             return (isReached ? ProgressCondition.Authority : ProgressCondition.Quorum, notes.LeaderlessSinceNs);
         }

@@ -4,7 +4,7 @@ using System.Text.Json.Serialization;
 
 namespace CoreEngine.Reconfiguration;
 
-/// <summary>What the coordinator asks of every replica. The values are sent between replicas.</summary>
+/// <summary>A step that the coordinator requests from every replica. The values are part of the protocol.</summary>
 internal enum ChangeStage
 {
     Survey = 0,
@@ -17,7 +17,7 @@ internal enum ChangeStage
     Force = 5,
 }
 
-/// <param name="Incarnation">The one that is connected now.</param>
+/// <param name="Incarnation">The incarnation that is connected now.</param>
 /// <param name="Groups">The groups on subsets in which it replaces another replica.</param>
 internal sealed record Newcomer(uint Replica, string Address, ulong Incarnation, HashSet<uint> Groups);
 

@@ -54,7 +54,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             return unfit;
         }
 
-        // A replica that lost its disk takes itself for an initial member.
+        // A replica that lost its disk considers itself an initial member.
         bool isEmpty = plan.Groups is []
             && GroupSteps.GroupsOf(host).Any(static it => Roster.Spans(it.Runtime.Options));
         if (!hasBegun && (isEmpty || !_members.Contains(_self)))
@@ -88,7 +88,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         return ([.. replies.SelectMany(static reply => reply.Groups)], ObstacleIn(replies));
     }
 
-    /// <summary>Prefers a leader's line, which adds what only it knows.</summary>
+    /// <summary>Prefers the longest message, because a leader adds details that only it knows.</summary>
     private static string? ObstacleIn(ChangeReply[] all) =>
         all.MaxBy(static it => (it.Obstacle == Superseded, it.Obstacle?.Length))!.Obstacle;
 

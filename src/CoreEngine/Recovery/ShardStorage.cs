@@ -15,7 +15,7 @@ using CoreEngine.Shards;
 
 namespace CoreEngine.Recovery;
 
-/// <summary>What one shard has on disk: its directory's ring, log and snapshots, opened and recovered.</summary>
+/// <summary>One shard's I/O ring, log and snapshots, opened and recovered.</summary>
 /// <remarks>Shard 0 lives in the data directory itself, the others each in a directory below it.</remarks>
 internal sealed class ShardStorage : IDisposable
 {
@@ -28,21 +28,21 @@ internal sealed class ShardStorage : IDisposable
         Ring = ring;
     }
 
-    /// <summary>The shard, from 0.</summary>
+    /// <summary>The shard index, from 0.</summary>
     internal int Number { get; }
 
     internal RetryingRing Ring { get; }
 
-    /// <summary>What a durable write to the directory survives.</summary>
+    /// <summary>The failures that a durable write to the directory survives.</summary>
     internal MediumClass Medium { get; private init; }
 
-    /// <summary>The io_uring behind <see cref="Ring"/>; null when it is none.</summary>
+    /// <summary>The io_uring behind <see cref="Ring"/>; null for other backends.</summary>
     internal UringIoRing? Uring { get; private init; }
 
-    /// <summary>io_uring was wanted for the disk, and is not used.</summary>
+    /// <summary>io_uring was preferred for the disk, but is unavailable.</summary>
     internal bool IsDiskFallback { get; private init; }
 
-    /// <summary>io_uring was wanted for the network, and is not used.</summary>
+    /// <summary>io_uring was preferred for the network, but is unavailable.</summary>
     internal bool IsNetworkFallback { get; set; }
 
     /// <summary>Opens a second, read-only ring on the same files. Any thread.</summary>
@@ -55,16 +55,14 @@ internal sealed class ShardStorage : IDisposable
     internal GroupRecovery Recovery { get; } =
         new(ShardBuilder.Recoveries, capacityBytes: HeapLimit.CacheBytes(LogSuffix.DefaultCapacityBytes));
 
-    /// <summary>What was found. For people.</summary>
+    /// <summary>A readable summary of recovery.</summary>
     internal string Report { get; private set; } = string.Empty;
 
-    /// <summary>A shard's own directory.</summary>
     internal static string DirectoryOf(string directory, int shard) =>
         shard == 0 ? directory : Path.Combine(directory, $"shard-{shard}");
 
-    /// <summary>Makes a directory ready for one replica: the shard whose directory tells of the others comes
-    /// last.</summary>
-    /// <exception cref="EngineOpenException">It cannot be used.</exception>
+    /// <summary>Formats a replica's directory. Shard 0 is last, so its log implies that the others exist.</summary>
+    /// <exception cref="EngineOpenException">The directory cannot be used.</exception>
     internal static void Format(string directory, ClusterId cluster, uint replica, long segmentBytes, int shards)
     {
         try
@@ -116,7 +114,7 @@ internal sealed class ShardStorage : IDisposable
             .Where(Directory.Exists).SelectMany(home => patterns.SelectMany(name => Directory.GetFiles(home, name))),
     ];
 
-    /// <summary>Opens a shard's log and walks it. Blocking.</summary>
+    /// <summary>Opens and replays a shard's log. Blocking.</summary>
     /// <exception cref="EngineOpenException">The directory cannot be used; the message says why.</exception>
     internal static ShardStorage Open(EngineOptions options, int shard)
     {
@@ -186,7 +184,7 @@ internal sealed class ShardStorage : IDisposable
         return storage;
     }
 
-    /// <summary>Ends the ring, then the log: until its threads have ended, the ring may touch buffers.</summary>
+    /// <summary>Disposes the ring first, because its threads may use the log's buffers until they end.</summary>
     public void Dispose()
     {
         Ring.Dispose();

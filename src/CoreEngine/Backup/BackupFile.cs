@@ -6,7 +6,7 @@ using CoreEngine.IO.Ring;
 
 namespace CoreEngine.Backup;
 
-/// <summary>Saves a backup in a file that gets its name only after it has been verified and synced.</summary>
+/// <summary>Saves a backup in a file that gets its final name only after verification and fsync.</summary>
 internal static class BackupFile
 {
     /// <param name="path">A full path.</param>

@@ -22,7 +22,7 @@ internal sealed class OwnerBackup(CancellationToken cancellationToken) : IAsyncD
         }
     }
 
-    /// <summary>Makes an owner fix its state, or refuse.</summary>
+    /// <summary>Makes an owner capture its state, or refuse the backup.</summary>
     internal async Task PrepareAsync(IGroupOwner owner)
     {
         _owners.Add((owner.Name, owner.BackupAsync(cancellationToken).GetAsyncEnumerator(cancellationToken)));

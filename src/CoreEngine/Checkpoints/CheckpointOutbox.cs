@@ -8,7 +8,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Checkpoints;
 
-/// <summary>The entries of which a replica can have one each in flight.</summary>
+/// <summary>The kinds of entry. A replica can have one of each in flight.</summary>
 internal enum OutboxSlot
 {
     Request,
@@ -38,7 +38,7 @@ internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue)
 
     internal void BeginTurn() => Deadline = long.MaxValue;
 
-    /// <summary>Returns whether a time has come, and otherwise asks for a turn then.</summary>
+    /// <summary>Returns whether a deadline has passed, and otherwise schedules a turn for it.</summary>
     internal bool HasReached(long timeNs)
     {
         Deadline = timeNs > _shard.Now ? long.Min(Deadline, timeNs) : Deadline;

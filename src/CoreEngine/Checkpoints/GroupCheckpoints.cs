@@ -58,7 +58,7 @@ internal sealed class GroupCheckpoints
 
     internal long Deadline => _outbox.Deadline;
 
-    /// <summary>Replayed rounds are long over, and only a member with data and a leader can add to the log.</summary>
+    /// <summary>Replayed rounds have ended, and only a member with data and a leader can append entries.</summary>
     private bool MayPropose => !_group.IsClosing
         && _group.Frontiers.Applied >= ulong.Min(_lastAtOpen, _group.Suffix.LastIndex)
         && _group.Configuration.Find(_group.Shard.Replica) is { Kind: not MemberKind.Witness }

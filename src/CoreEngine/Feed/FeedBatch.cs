@@ -8,7 +8,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.Feed;
 
-/// <summary>Where a command is in a batch's records.</summary>
+/// <summary>The location of a command in a batch's records.</summary>
 /// <param name="Record">The offset of its record.</param>
 /// <param name="Start">The offset of the command.</param>
 /// <param name="Length">Its length, or <see cref="Compressed"/> or <see cref="Unknown"/>.</param>

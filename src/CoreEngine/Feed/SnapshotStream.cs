@@ -52,7 +52,7 @@ internal sealed class SnapshotStream
         return first is not null;
     }
 
-    /// <summary>The consumer has moved on.</summary>
+    /// <summary>Called once the consumer no longer reads the stream.</summary>
     internal void Close()
     {
         _isClosed = true;
@@ -84,7 +84,7 @@ internal sealed class SnapshotStream
         }
         catch (Exception failure)
         {
-            // Whatever happened, the reader must not wait forever or take a part for the whole.
+            // After any failure, the reader must not wait forever or mistake a partial snapshot for a whole one.
             error = failure as FeedException ?? new FeedException(lost, failure);
         }
 

@@ -20,7 +20,7 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
 
     internal ulong DurableTicket { get; private set; }
 
-    /// <summary>Since when no pending write has completed, or 0 if none is pending.</summary>
+    /// <summary>When pending writes last made progress, or 0 if none is pending.</summary>
     internal long WaitingSinceNs { get; private set; }
 
     /// <summary>The disk is stalled or full. The core gets no input meanwhile, which bounds the queue.</summary>

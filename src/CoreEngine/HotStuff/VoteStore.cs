@@ -7,7 +7,7 @@ using CoreEngine.Protocol.Wire;
 
 namespace CoreEngine.HotStuff;
 
-/// <summary>What a replica must remember in order to vote: its safety record and the blocks it voted for.</summary>
+/// <summary>The durable state needed to vote: the replica's safety record and the blocks it voted for.</summary>
 /// <remarks>
 /// A safety record is <c>bytes retiredKeys | core record</c>. A block record is <c>varint height | block</c>, with its
 /// slot in the index field. Both have the epoch in the term field.

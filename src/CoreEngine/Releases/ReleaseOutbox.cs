@@ -32,7 +32,7 @@ internal sealed class ReleaseOutbox(GroupContext group, IReleaseDriver driver)
 
     internal void BeginTurn(bool mayAppend) => (Deadline, HasProposed, _mayAppend) = (long.MaxValue, false, mayAppend);
 
-    /// <summary>Returns whether a time has come, and otherwise asks for a turn then.</summary>
+    /// <summary>Returns whether a deadline has passed, and otherwise schedules a turn for it.</summary>
     internal bool HasReached(long timeNs)
     {
         Deadline = timeNs > _shard.Now ? long.Min(Deadline, timeNs) : Deadline;

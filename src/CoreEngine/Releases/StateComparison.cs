@@ -93,7 +93,7 @@ internal sealed class StateComparison(GroupContext group, ReleaseOutbox outbox)
         }
     }
 
-    /// <summary>A report has arrived. Returns why this replica must not go on with its state, or null.</summary>
+    /// <summary>Handles a report. Returns why this replica must stop using its state, or null.</summary>
     internal string? Verify(ReleaseLedger ledger, bool isCurrent)
     {
         StateVerdict verdict = VerdictRule.Decide(ledger, group.Configuration, _shard.Replica);

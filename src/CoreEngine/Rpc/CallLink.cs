@@ -26,7 +26,7 @@ internal sealed class CallLink(ShardContext shard, uint peer, Action wake)
     /// <summary>Charged per frame, so that the byte limits bound the number of frames too.</summary>
     private const int OverheadBytes = 256;
 
-    // Limits on the one queue. Requests leave room for replies, and replies leave room for errors.
+    // Limits on the shared queue. Requests leave space for replies, and replies for errors.
     private const int RequestBytesMax = 16 * 1024 * 1024;
     private const int ReplyBytesMax = 2 * RequestBytesMax;
     private const int ErrorBytesMax = ReplyBytesMax + (1024 * 1024);

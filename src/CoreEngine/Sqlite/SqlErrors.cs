@@ -6,7 +6,7 @@ using System.Text.RegularExpressions;
 
 namespace CoreEngine.Sqlite;
 
-/// <summary>Sees the errors of one command, whoever catches them, and tells their causes apart.</summary>
+/// <summary>Observes the errors of one command, even if they are caught, and classifies their causes.</summary>
 /// <remarks>Microsoft's reader runs a command's remaining statements in Dispose and discards their errors. SQLite has
 /// no callback for errors, so this watches the exceptions that are thrown on the command's thread.</remarks>
 internal sealed partial class SqlErrors(Action<Exception> onError)

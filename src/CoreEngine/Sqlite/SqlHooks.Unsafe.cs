@@ -6,7 +6,7 @@ using static CoreEngine.Sqlite.Sqlite3;
 
 namespace CoreEngine.Sqlite;
 
-/// <summary>Whose SQL is running.</summary>
+/// <summary>The source of the SQL that is running.</summary>
 internal enum SqlScope
 {
     Query,
@@ -135,7 +135,7 @@ internal sealed unsafe class SqlHooks : IDisposable
             ? hooks.Authorize(action, first, second, database)
             : Allow;
 
-    /// <summary>Refuses writes by queries, and by a command that goes on after its batch was rolled back.</summary>
+    /// <summary>Refuses writes by queries, and by a command that continues after its batch was rolled back.</summary>
     [UnmanagedCallersOnly]
     private static int OnCommit(nint self)
     {

@@ -1,6 +1,6 @@
 namespace CoreEngine.Typed;
 
-/// <summary>What a group has agreed on at an index. The default is how 0.2.0 applied commands.</summary>
+/// <summary>The rules that a group has agreed on at an index. The default is how 0.2.0 applied commands.</summary>
 /// <param name="IsStrict">No member runs 0.2.0 any more. Earlier entries must replay as they did there, and earlier
 /// snapshots must have the bytes that it writes.</param>
 /// <param name="Version">The group's application version.</param>

@@ -2,7 +2,7 @@ using System;
 
 namespace CoreEngine;
 
-/// <summary>What became of a typed command.</summary>
+/// <summary>The outcome of a typed command.</summary>
 public enum CommandStatus : byte
 {
     /// <summary>It may or may not take effect. Retry only with the same idempotency key.</summary>
@@ -36,7 +36,7 @@ public readonly struct CommandResult<TReply>
         _error = error;
     }
 
-    /// <summary>What became of the command.</summary>
+    /// <summary>The outcome of the command.</summary>
     public CommandStatus Status { get; }
 
     /// <summary>The engine's receipt. A rejected command is committed too.</summary>

@@ -4,7 +4,9 @@ using CoreEngine.Model;
 
 namespace CoreEngine.Typed;
 
-/// <summary>A serializer of commands that can describe them to other releases. Itself it reads and writes as 0.2.0.
+/// <summary>
+/// A command serializer that can describe its format to other releases. Used directly, it reads and writes as 0.2.0
+/// did.
 /// </summary>
 internal interface ICommandFormat<T> : ISerializer<T>
 {

@@ -9,7 +9,7 @@ using CoreEngine.Typed.Json;
 
 namespace CoreEngine;
 
-/// <summary>What all typed state machines share. Derive from one of its subclasses.</summary>
+/// <summary>The base of all typed state machines. Derive from one of its subclasses.</summary>
 public abstract class TypedStateMachine<TCommand, TReply> : IReleasedMachine
 {
     private readonly ArrayBufferWriter<byte> _reply = new();

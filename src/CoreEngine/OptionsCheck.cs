@@ -6,10 +6,10 @@ using System.Net;
 using System.Numerics;
 using System.Threading;
 using CoreEngine.IO.Ring;
-using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Peers;
 using CoreEngine.Protocol.Sessions;
+using CoreEngine.Recovery;
 using CoreEngine.Typed;
 
 namespace CoreEngine;

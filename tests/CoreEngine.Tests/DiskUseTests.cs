@@ -11,6 +11,7 @@ using CoreEngine.IO.Log;
 using CoreEngine.IO.Ring;
 using CoreEngine.Model;
 using CoreEngine.Recovery;
+using CoreEngine.Shards;
 using CoreEngine.Tests.Support;
 using Xunit;
 
@@ -129,7 +130,7 @@ public sealed class DiskUseTests : IDisposable
         await FillLogAsync();
 
         // Markers without effect use up the rest of the log.
-        using (ShardStorage storage = ShardStorage.Open(HostProcess.Options(Data), 0))
+        using (ShardStorage storage = ShardStorage.Open(HostProcess.Options(Data), 0, ShardBuilder.Recoveries))
         {
             byte[] record = new byte[RecordHeader.Bytes];
             RecordHeader.Seal(record, 0, RecordType.Trim, 0, 1, 0, 0);

@@ -103,7 +103,7 @@ public sealed class ResumptionTests : IAsyncLifetime
 
         // As somebody sees it who looks a while later.
         ProgressReport report = StallExplainer.Explain(
-            _cluster.Runtime.Context(1), MonotonicClock.Now() + (long)Cluster.Patience.TotalNanoseconds);
+            _cluster.Runtime(1).Context, MonotonicClock.Now() + (long)Cluster.Patience.TotalNanoseconds);
         bool isHeld = !held.IsCompleted;
         release.Set();
         await host;

@@ -8,7 +8,6 @@ using System.Linq;
 using System.Threading.Tasks;
 using CoreEngine.Diagnostics;
 using CoreEngine.IO.Ring;
-using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Recovery;
 using CoreEngine.Shards;

@@ -6,9 +6,9 @@ using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Checkpoints;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.Backup;
 

@@ -2,8 +2,8 @@ using System;
 using System.Collections.Generic;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Lifecycle;
 using CoreEngine.Model;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.Backup;
 

@@ -6,6 +6,7 @@ using System.Threading.Tasks;
 using CoreEngine.Lifecycle;
 using CoreEngine.Protocol.Crdt;
 using CoreEngine.Protocol.Crdt.Custom;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.Documents;
 

@@ -1,8 +1,8 @@
 using System;
 using System.Globalization;
-using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Crdt.Control;
+using CoreEngine.Recovery;
 
 namespace CoreEngine.Documents;
 

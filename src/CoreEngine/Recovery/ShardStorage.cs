@@ -8,10 +8,8 @@ using CoreEngine.IO.Log;
 using CoreEngine.IO.Pools;
 using CoreEngine.IO.Ring;
 using CoreEngine.IO.Snapshots;
-using CoreEngine.Lifecycle;
 using CoreEngine.Model;
 using CoreEngine.Protocol.Log;
-using CoreEngine.Shards;
 
 namespace CoreEngine.Recovery;
 
@@ -22,8 +20,9 @@ internal sealed class ShardStorage : IDisposable
     private SegmentedLog? _log;
     private SnapshotStore? _snapshots;
 
-    private ShardStorage(int number, RetryingRing ring)
+    private ShardStorage(int number, RetryingRing ring, IReadOnlyList<IProtocolRecovery> protocols)
     {
+        Recovery = new(protocols, capacityBytes: HeapLimit.CacheBytes(LogSuffix.DefaultCapacityBytes));
         Number = number;
         Ring = ring;
     }
@@ -52,8 +51,7 @@ internal sealed class ShardStorage : IDisposable
 
     internal SnapshotStore Snapshots => _snapshots!;
 
-    internal GroupRecovery Recovery { get; } =
-        new(ShardBuilder.Recoveries, capacityBytes: HeapLimit.CacheBytes(LogSuffix.DefaultCapacityBytes));
+    internal GroupRecovery Recovery { get; }
 
     /// <summary>A readable summary of recovery.</summary>
     internal string Report { get; private set; } = string.Empty;
@@ -116,7 +114,7 @@ internal sealed class ShardStorage : IDisposable
 
     /// <summary>Opens and replays a shard's log. Blocking.</summary>
     /// <exception cref="EngineOpenException">The directory cannot be used; the message says why.</exception>
-    internal static ShardStorage Open(EngineOptions options, int shard)
+    internal static ShardStorage Open(EngineOptions options, int shard, IReadOnlyList<IProtocolRecovery> protocols)
     {
         string home = DirectoryOf(options.Directory, shard);
         if (!Directory.Exists(home))
@@ -143,7 +141,7 @@ internal sealed class ShardStorage : IDisposable
             line => options.Report(LogEvent.ResourcesExhausted, line));
 #pragma warning restore CA2000
         string fullPath = Path.GetFullPath(home);
-        var storage = new ShardStorage(shard, retrying)
+        var storage = new ShardStorage(shard, retrying, protocols)
         {
             Medium = volume.VolatileKind is null ? MediumClass.Power : MediumClass.Os,
             Uring = ring as UringIoRing,
@@ -168,14 +166,15 @@ internal sealed class ShardStorage : IDisposable
     }
 
     /// <summary>Opens a shard whose files are in memory, and formats it on first use.</summary>
-    internal static ShardStorage Open(EngineOptions options, int shard, MemoryNode node)
+    internal static ShardStorage Open(
+        EngineOptions options, int shard, IReadOnlyList<IProtocolRecovery> protocols, MemoryNode node)
     {
 #pragma warning disable CA2000 // The storage owns the ring from here on.
         var ring = new RetryingRing(node.OpenRing(shard), false, null);
 #pragma warning restore CA2000
         var identity = new LogIdentity(node.Cluster, options.Replica, options.Replica);
         _ = SegmentedLog.Format(ring, identity, OptionsOf(options.SegmentBytes, shard, options.Shards));
-        var storage = new ShardStorage(shard, ring)
+        var storage = new ShardStorage(shard, ring, protocols)
         {
             Medium = MediumClass.Process,
             OpenReader = () => node.OpenRing(shard),

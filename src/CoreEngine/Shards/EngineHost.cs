@@ -257,7 +257,7 @@ internal sealed class EngineHost : IEngineHost
         var storages = new ShardStorage[options.Shards];
         for (int shard = 0; shard < storages.Length; shard++)
         {
-            storages[shard] = undo.Push(ShardStorage.Open(options, shard));
+            storages[shard] = undo.Push(ShardStorage.Open(options, shard, ShardBuilder.Recoveries));
             VerifyLife(options, storages[0], storages[shard]);
             RecallGroups(placement, storages[shard]);
         }
@@ -295,7 +295,8 @@ internal sealed class EngineHost : IEngineHost
         var shards = new EngineShard[options.Shards];
         for (int shard = 0; shard < shards.Length; shard++)
         {
-            ShardStorage storage = storages[shard] = undo.Push(ShardStorage.Open(options, shard, node));
+            ShardStorage storage = undo.Push(ShardStorage.Open(options, shard, ShardBuilder.Recoveries, node));
+            storages[shard] = storage;
             RecallGroups(placement, storage);
             ITransport transport = undo.Push(node.Network.Attach(storage.Log.Identity, shard, storage.Ring.Wake));
             shards[shard] = new EngineShard(options, storage, transport);

@@ -1,7 +1,7 @@
 using System.Collections.Generic;
 using System.Threading;
 
-namespace CoreEngine.Lifecycle;
+namespace CoreEngine.Recovery;
 
 /// <summary>
 /// Assigns each group a shard: the one whose log holds it, else the one that the application requests, else one derived

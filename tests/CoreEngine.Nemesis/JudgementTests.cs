@@ -5,6 +5,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Cluster;
@@ -36,7 +37,7 @@ public sealed class JudgementTests
         Assert.True(planted, reason);
         File.Delete(stage.Load.History);
         HistoryFiles.Save(stage.Load.History, lie!.Events);
-        NemesisException error = await Assert.ThrowsAsync<NemesisException>(() => stage.JudgeAsync());
+        ClusterException error = await Assert.ThrowsAsync<ClusterException>(() => stage.JudgeAsync());
         Assert.Contains("Violation", error.Message, StringComparison.Ordinal);
         Assert.Contains(lie.Key, error.Message, StringComparison.Ordinal);
         File.Delete(error.Message[(error.Message.LastIndexOf(' ') + 1)..]);
@@ -46,7 +47,7 @@ public sealed class JudgementTests
     {
         var book = new WriteBook();
         lie(book);
-        NemesisException error = await Assert.ThrowsAsync<NemesisException>(
+        ClusterException error = await Assert.ThrowsAsync<ClusterException>(
             () => Judgement.VerifyUniqueAsync(stage.Cluster, stage.Cluster.Replicas[0], book));
         Assert.Contains(word, error.Message, StringComparison.Ordinal);
     }

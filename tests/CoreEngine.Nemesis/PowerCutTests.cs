@@ -8,6 +8,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Cluster;
@@ -151,7 +152,7 @@ public sealed class PowerCutTests(ITestOutputHelper notes)
             book).RunAsync(stop.Token))));
         if (await Task.WhenAny(book.GoalReached, writers, Task.Delay(NemesisCluster.Patience)) != book.GoalReached)
         {
-            throw new NemesisException($"too few acknowledgements before cut {cut}: {replica.Tail()}");
+            throw new ClusterException($"too few acknowledgements before cut {cut}: {replica.Tail()}");
         }
 
         disk.CutPower(flushesJournal: prng.Chance(1, 3));

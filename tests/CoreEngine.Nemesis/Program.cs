@@ -4,7 +4,7 @@ using System.Globalization;
 using System.IO;
 using System.Threading;
 using System.Threading.Tasks;
-using CoreEngine.Cli.Demo;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Acceptance;
 using CoreEngine.Nemesis.Machine;
 using CoreEngine.Nemesis.Mixed;
@@ -84,7 +84,7 @@ internal static class Program
             Say($"verdict: passed; {await run}");
             return 0;
         }
-        catch (Exception error) when (error is NemesisException or DemoException or TimeoutException or IOException)
+        catch (Exception error) when (error is ClusterException or TimeoutException or IOException)
         {
             Say($"verdict: FAILED; {error.Message}");
             return 1;
@@ -120,7 +120,7 @@ internal static class Program
                 TimeSpan part = left < Episode ? left : Episode;
                 Say("  " + await MixedRun.RunAsync(seed + (ulong)episodes, hotStuff, fabric, part, Say, stop));
             }
-            catch (Exception error) when (error is NemesisException or DemoException or TimeoutException)
+            catch (Exception error) when (error is ClusterException or TimeoutException)
             {
                 Say($"FAILED with seed {seed + (ulong)episodes}: {error.Message}");
                 return 1;

@@ -4,6 +4,7 @@ using System.CommandLine;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Demo.Bank;
 using CoreEngine.Cli.Demo.Documents;
@@ -139,7 +140,7 @@ internal static class DemoCommand
                 return ExitCode.Ok;
             }
         }
-        catch (DemoException error)
+        catch (ClusterException error)
         {
             await Console.Error.WriteLineAsync($"demo: FAILED: {error.Message}");
         }

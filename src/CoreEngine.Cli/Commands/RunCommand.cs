@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Documents;
@@ -21,9 +22,6 @@ namespace CoreEngine.Cli.Commands;
 /// </summary>
 internal static class RunCommand
 {
-    /// <summary>Begins the line on standard output that says that clients are served.</summary>
-    internal const string ReadyWord = "ready:";
-
     internal const string GroupName = "kv";
 
     internal static Command Create()
@@ -154,7 +152,8 @@ internal static class RunCommand
 
         console.Print(string.Create(
             CultureInfo.InvariantCulture,
-            $"{ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, replicas at {config.Listen}, "
+            $"{ReplicaProcess.ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, "
+            + $"replicas at {config.Listen}, "
             + $"acknowledges at {group.Durability}"));
         return await ServeAsync(engine, group, console, stop);
     }

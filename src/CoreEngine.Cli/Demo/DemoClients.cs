@@ -65,7 +65,7 @@ internal sealed class DemoClients : IDisposable
     {
         if (_processes.FirstOrDefault(static process => process.HasExited) is ChildProcess process)
         {
-            throw new DemoException($"a client process ended early:\n{process.Tail()}");
+            throw new ClusterException($"a client process ended early:\n{process.Tail()}");
         }
     }
 
@@ -83,13 +83,13 @@ internal sealed class DemoClients : IDisposable
             int code = await process.WaitAsync();
             if (code != ExitCode.Ok)
             {
-                throw new DemoException($"a client process ended with code {code}:\n{process.Tail()}");
+                throw new ClusterException($"a client process ended with code {code}:\n{process.Tail()}");
             }
         }
 
         if (_badLines > 0)
         {
-            throw new DemoException($"client processes wrote {_badLines} malformed progress lines");
+            throw new ClusterException($"client processes wrote {_badLines} malformed progress lines");
         }
     }
 

@@ -45,7 +45,7 @@ internal sealed class DemoCluster : IDisposable
 
     private readonly ViewSource _views;
 
-    private DemoCluster(ReplicaProcess[] replicas, LinkDoor[] proxies)
+    private DemoCluster(ReplicaProcess[] replicas, TcpProxy[] proxies)
     {
         Replicas = replicas;
         Proxies = proxies;
@@ -55,7 +55,7 @@ internal sealed class DemoCluster : IDisposable
     internal IReadOnlyList<ReplicaProcess> Replicas { get; }
 
     /// <summary>One per replica, or none. They carry all connections across the partition.</summary>
-    internal LinkDoor[] Proxies { get; }
+    internal TcpProxy[] Proxies { get; }
 
     internal IReadOnlyList<IPEndPoint> Endpoints => [.. Replicas.Select(static replica => replica.Client)];
 
@@ -76,8 +76,8 @@ internal sealed class DemoCluster : IDisposable
         int count = shape.Replicas;
         string protocol = hotStuff ? $"  \"protocol\": \"hotstuff\",\n  \"keys\": \"{KeyFolder}\",\n" : string.Empty;
         int[] ports = FreePorts.Find(2 * count);
-        LinkDoor[] proxies = withDoor
-            ? [.. ports[..count].Select(static port => LinkDoor.Build(new IPEndPoint(IPAddress.Loopback, port)))]
+        TcpProxy[] proxies = withDoor
+            ? [.. ports[..count].Select(static port => TcpProxy.Build(new IPEndPoint(IPAddress.Loopback, port)))]
             : [];
         ClusterId cluster = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
         var replicas = new ReplicaProcess[count];
@@ -123,7 +123,7 @@ internal sealed class DemoCluster : IDisposable
     }
 
     /// <summary>Looks at the replicas until they are as wanted.</summary>
-    /// <exception cref="DemoException">They were not within the time.</exception>
+    /// <exception cref="ClusterException">They were not within the time.</exception>
     internal async Task<ReplicaView?[]> WaitAsync(
         Predicate<ReplicaView?[]> wanted, string otherwise, TimeSpan patience, CancellationToken stop)
     {
@@ -138,7 +138,7 @@ internal sealed class DemoCluster : IDisposable
 
             if (Environment.TickCount64 > deadline)
             {
-                throw new DemoException(string.Create(
+                throw new ClusterException(string.Create(
                     CultureInfo.InvariantCulture,
                     $"{otherwise} within {patience.TotalSeconds:0} s: {Describe(views)}"));
             }
@@ -179,7 +179,7 @@ internal sealed class DemoCluster : IDisposable
     }
 
     private static string Config(
-        ReplicaProcess replica, ClusterId cluster, DemoShape shape, int[] ports, LinkDoor[] proxies, string extra)
+        ReplicaProcess replica, ClusterId cluster, DemoShape shape, int[] ports, TcpProxy[] proxies, string extra)
     {
         var text = new StringBuilder();
         IFormatProvider invariant = CultureInfo.InvariantCulture;

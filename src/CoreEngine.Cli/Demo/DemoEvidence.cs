@@ -6,6 +6,7 @@ using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Admin;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Crypto;
 using CoreEngine.Model;
@@ -20,7 +21,7 @@ internal static class DemoEvidence
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     /// <summary>Returns the labelled lines of the report.</summary>
-    /// <exception cref="DemoException">Evidence is missing, invalid or accuses an honest replica.</exception>
+    /// <exception cref="ClusterException">Evidence is missing, invalid or accuses an honest replica.</exception>
     internal static async Task<List<(string Label, string Text)>> CollectAsync(
         DemoDirectory directory, IReadOnlyList<IPEndPoint> honest, CancellationToken stop)
     {
@@ -33,7 +34,7 @@ internal static class DemoEvidence
         string[] files = Directory.GetFiles(directory.Path, "evidence-*.bin");
         if (files.Length == 0)
         {
-            throw new DemoException($"no honest replica holds evidence against replica {DemoCluster.Equivocator}");
+            throw new ClusterException($"no honest replica holds evidence against replica {DemoCluster.Equivocator}");
         }
 
         string proof = directory.File("proof.bin");
@@ -50,7 +51,7 @@ internal static class DemoEvidence
         {
             if (Environment.TickCount64 > deadline)
             {
-                throw new DemoException($"CE.ADMIN {what} failed at {endpoint}: {reply.String}");
+                throw new ClusterException($"CE.ADMIN {what} failed at {endpoint}: {reply.String}");
             }
 
             await Task.Delay(100, stop);
@@ -64,7 +65,7 @@ internal static class DemoEvidence
         ReadOnlySpan<byte> bytes = File.ReadAllBytes(file);
         if (Evidence.Verify(bytes, keys) is not { Replica: DemoCluster.Equivocator } evidence)
         {
-            throw new DemoException($"{file} is invalid or accuses an honest replica");
+            throw new ClusterException($"{file} is invalid or accuses an honest replica");
         }
 
         List<(string, string)> lines = [("evidence", $"{evidence}, verified offline ({Path.GetFileName(file)})")];
@@ -84,5 +85,5 @@ internal static class DemoEvidence
             ? $"the last write, at index {commit.Index}, is signed by replicas {string.Join(", ", commit.Signers)}"
                 + (commit.Threshold is { IsKeyTrusted: true } ? " and by the FROST key" : string.Empty)
                 + $", verified offline ({Path.GetFileName(file)})"
-            : throw new DemoException($"{file} is invalid: {error}");
+            : throw new ClusterException($"{file} is invalid: {error}");
 }

@@ -15,21 +15,3 @@ internal sealed record DemoOptions(int Seconds, string? History, string? Keep, b
     /// <summary>A part of the clients' time.</summary>
     internal TimeSpan Part(double fraction) => TimeSpan.FromSeconds(Seconds * fraction);
 }
-
-/// <summary>The demonstration cannot go on, or shows that something is wrong; the message says what.</summary>
-internal sealed class DemoException : Exception
-{
-    public DemoException()
-    {
-    }
-
-    public DemoException(string message)
-        : base(message)
-    {
-    }
-
-    public DemoException(string message, Exception innerException)
-        : base(message, innerException)
-    {
-    }
-}

@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Cli.Demo;
 

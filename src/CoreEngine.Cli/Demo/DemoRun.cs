@@ -6,6 +6,7 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Simulation.Histories;
 
@@ -36,7 +37,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     private IPEndPoint[] Honest => [.. Cluster.Endpoints.Skip(Faulty)];
 
     /// <summary>Runs all phases.</summary>
-    /// <exception cref="DemoException">Something did not happen in time, or ended that should not.</exception>
+    /// <exception cref="ClusterException">Something did not happen in time, or ended that should not.</exception>
     internal async Task<DemoResults> RunAsync(CancellationToken stop)
     {
         _cluster = DemoCluster.Format(directory, options.Tls, hotStuff: options.Byzantine);

@@ -6,6 +6,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Simulation.Histories;
 
@@ -19,7 +20,7 @@ internal static class FinalReads
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns how many reads were made.</summary>
-    /// <exception cref="DemoException">A replica did not answer a read.</exception>
+    /// <exception cref="ClusterException">A replica did not answer a read.</exception>
     internal static async Task<int> RecordAsync(
         string path, IReadOnlyList<string> keys, IReadOnlyList<IPEndPoint> endpoints, int processBase,
         CancellationToken stop, Func<Socket>? open = null)
@@ -62,7 +63,7 @@ internal static class FinalReads
                 RespReply reply = await GetAsync(connection, key);
                 if (reply.Type == RespReplyType.Error)
                 {
-                    throw new DemoException(
+                    throw new ClusterException(
                         $"the replica at {endpoint} refused the final read of {key}: {reply.String}");
                 }
 
@@ -73,7 +74,7 @@ internal static class FinalReads
         }
         catch (IOException error)
         {
-            throw new DemoException($"the replica at {endpoint} did not answer a final read: {error.Message}", error);
+            throw new ClusterException($"the replica at {endpoint} did not answer a final read: {error.Message}", error);
         }
     }
 }

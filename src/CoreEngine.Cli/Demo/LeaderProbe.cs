@@ -5,6 +5,7 @@ using System.Linq;
 using System.Net;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Demo;
@@ -23,7 +24,7 @@ internal static class LeaderProbe
 
     /// <summary>Waits until a write is acknowledged.</summary>
     /// <returns>When that was, as a timestamp of <see cref="FailoverWindow.Now"/>.</returns>
-    /// <exception cref="DemoException">None was within the time.</exception>
+    /// <exception cref="ClusterException">None was within the time.</exception>
     internal static async Task<long> WaitForWriteAsync(
         IReadOnlyList<IPEndPoint> endpoints, TimeSpan patience, CancellationToken stop)
     {
@@ -39,7 +40,7 @@ internal static class LeaderProbe
                 stop.ThrowIfCancellationRequested();
                 if (Environment.TickCount64 > deadline)
                 {
-                    throw new DemoException($"no write was acknowledged within {patience.TotalSeconds:0} s");
+                    throw new ClusterException($"no write was acknowledged within {patience.TotalSeconds:0} s");
                 }
 
                 foreach (IPEndPoint endpoint in endpoints)

@@ -6,6 +6,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Transport.Tls;
@@ -88,7 +89,7 @@ public sealed class ThreeProcessTests : IDisposable
             third.ConfigFile,
             config.Replace("replica-3.pem", "replica-2.pem", StringComparison.Ordinal)
                 .Replace("replica-3.key", "replica-2.key", StringComparison.Ordinal));
-        DemoException error = await Assert.ThrowsAsync<DemoException>(third.StartAsync);
+        ClusterException error = await Assert.ThrowsAsync<ClusterException>(third.StartAsync);
         Assert.Contains("belongs to replica 2", error.Message, StringComparison.Ordinal);
     }
 

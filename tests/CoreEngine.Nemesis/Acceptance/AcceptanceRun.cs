@@ -7,6 +7,7 @@ using System.Linq;
 using System.Net.Http;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
@@ -23,7 +24,7 @@ internal sealed class AcceptanceRun(ServiceCluster cluster, OrdersLoad load, Act
     /// <param name="releases">A directory with a build of each release, in folders named from 0.</param>
     internal static async Task<string> RunAsync(string releases, Action<string> say) =>
         Needs.Missing(Need.Network) is { } reason
-            ? throw new NemesisException(reason)
+            ? throw new ClusterException(reason)
             : $"{await ReleaseRun.RunAsync(releases, say)}; {await RunFaultsAsync(releases, say)}";
 
     [SuppressMessage("Reliability", "CA2000", Justification = "the analyzer misses the using declarations")]
@@ -103,13 +104,13 @@ internal sealed class AcceptanceRun(ServiceCluster cluster, OrdersLoad load, Act
             {
                 if (!rows.TryAdd((string)row!["id"]!, (long)row["number"]!))
                 {
-                    throw new NemesisException($"{step}: replica {replica} applied order {row["id"]} twice");
+                    throw new ClusterException($"{step}: replica {replica} applied order {row["id"]} twice");
                 }
             }
 
             if (expected.FirstOrDefault(order => rows.GetValueOrDefault(order.Key, -1) != order.Value).Key is { } id)
             {
-                throw new NemesisException($"{step}: replica {replica} lost or renumbered order {id}");
+                throw new ClusterException($"{step}: replica {replica} lost or renumbered order {id}");
             }
         }
 
@@ -148,7 +149,7 @@ internal sealed class AcceptanceRun(ServiceCluster cluster, OrdersLoad load, Act
             cluster.RequireRunning();
             if (load.HasFailed || Stopwatch.GetElapsedTime(start) > Patience)
             {
-                throw new NemesisException($"gave up waiting for {what}{cluster.Logs}");
+                throw new ClusterException($"gave up waiting for {what}{cluster.Logs}");
             }
 
             await Task.Delay(50);

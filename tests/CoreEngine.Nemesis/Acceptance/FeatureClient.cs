@@ -8,6 +8,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
@@ -46,7 +47,7 @@ internal sealed class FeatureClient(OrdersCluster cluster, LoadBalancer balancer
             table.ToDictionary(static row => (string)row!["id"]!, static row => $"{row!["item"]} x{row["quantity"]}");
         if (_expected.FirstOrDefault(item => rows.GetValueOrDefault(item.Key) != item.Value) is ({ } id, var expected))
         {
-            throw new NemesisException($"order {id} should be '{expected}', but is '{rows.GetValueOrDefault(id)}'");
+            throw new ClusterException($"order {id} should be '{expected}', but is '{rows.GetValueOrDefault(id)}'");
         }
     }
 
@@ -83,7 +84,7 @@ internal sealed class FeatureClient(OrdersCluster cluster, LoadBalancer balancer
             return null;
         }
 
-        throw new NemesisException(
+        throw new ClusterException(
             $"with the releases {string.Join(", ", cluster.Releases.Values)}, replica {replica} replied "
             + $"{response.StatusCode} to feature {feature}: {text}");
     }

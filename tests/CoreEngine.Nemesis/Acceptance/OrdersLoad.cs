@@ -8,6 +8,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
@@ -83,10 +84,10 @@ internal sealed class OrdersLoad : IAsyncDisposable
 
             long number = response.StatusCode == HttpStatusCode.OK
                 ? (long)JsonNode.Parse(text)!["number"]!
-                : throw new NemesisException($"replica {replica} replied {response.StatusCode} to order {id}: {text}");
+                : throw new ClusterException($"replica {replica} replied {response.StatusCode} to order {id}: {text}");
             return Acknowledged.GetOrAdd(id, number) == number
                 ? true
-                : throw new NemesisException($"order {id} was number {Acknowledged[id]}, and on retry {number}");
+                : throw new ClusterException($"order {id} was number {Acknowledged[id]}, and on retry {number}");
         }
         catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
         {

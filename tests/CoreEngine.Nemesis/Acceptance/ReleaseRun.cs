@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
@@ -119,7 +120,7 @@ internal sealed class ReleaseRun(OrdersCluster cluster, OrdersLoad load, Accepta
     {
         if (!holds)
         {
-            throw new NemesisException(failure + cluster.Logs);
+            throw new ClusterException(failure + cluster.Logs);
         }
     }
 }

@@ -48,7 +48,7 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
         int code = await _running[replica].WaitAsync().WaitAsync(TimeSpan.FromMinutes(1));
         if (code != 0)
         {
-            throw new NemesisException($"replica {replica} exited with code {code} after SIGTERM{Logs}");
+            throw new ClusterException($"replica {replica} exited with code {code} after SIGTERM{Logs}");
         }
 
         Kill(replica);
@@ -60,7 +60,7 @@ internal abstract class ServiceCluster(Scratch scratch) : IDisposable
     {
         if (_running.Values.Any(static process => process.HasExited))
         {
-            throw new NemesisException($"a replica exited unexpectedly{Logs}");
+            throw new ClusterException($"a replica exited unexpectedly{Logs}");
         }
     }
 

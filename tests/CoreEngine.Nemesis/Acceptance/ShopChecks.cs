@@ -4,6 +4,7 @@ using System.Linq;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
@@ -98,7 +99,7 @@ internal sealed class ShopChecks(ServiceCluster cluster, AcceptanceRun orders, S
     {
         if (!holds)
         {
-            throw new NemesisException(failure + cluster.Logs);
+            throw new ClusterException(failure + cluster.Logs);
         }
     }
 
@@ -152,9 +153,9 @@ internal sealed class ShopChecks(ServiceCluster cluster, AcceptanceRun orders, S
         {
             await orders.UntilAsync("that to end", async () => (problem = await findProblem()) is null);
         }
-        catch (NemesisException error) when (problem is not null)
+        catch (ClusterException error) when (problem is not null)
         {
-            throw new NemesisException($"{problem}; {error.Message}", error);
+            throw new ClusterException($"{problem}; {error.Message}", error);
         }
     }
 }

@@ -8,6 +8,7 @@ using System.Net.Http;
 using System.Net.Http.Json;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Machine;
 
 namespace CoreEngine.Nemesis.Acceptance;
@@ -88,7 +89,7 @@ internal sealed class ShopLoad(ServiceCluster cluster, OrdersLoad orders, IEnume
         {
             _acknowledged.Enqueue(Token(token) > floor && !_acknowledged.Contains((Operation.Lock, token))
                 ? (Operation.Lock, token)
-                : throw new NemesisException($"the fencing token {token} was granted twice, or after {floor}"));
+                : throw new ClusterException($"the fencing token {token} was granted twice, or after {floor}"));
         }
 
         static ulong Token(string text) => ulong.Parse(text, CultureInfo.InvariantCulture);
@@ -125,7 +126,7 @@ internal sealed class ShopLoad(ServiceCluster cluster, OrdersLoad orders, IEnume
 
                 failure = response.StatusCode == HttpStatusCode.ServiceUnavailable
                     ? text
-                    : throw new NemesisException(
+                    : throw new ClusterException(
                         $"replica {replica} replied {response.StatusCode} to {path}: {text}{cluster.Logs}");
             }
             catch (Exception error) when (error is HttpRequestException or OperationCanceledException)

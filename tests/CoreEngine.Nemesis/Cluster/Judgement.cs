@@ -4,6 +4,7 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Workload;
@@ -29,7 +30,7 @@ internal static class Judgement
     /// <param name="scratch">Where the histories are.</param>
     /// <param name="members">The replicas that must know everything; null means all of them.</param>
     /// <returns>What was found, in one line.</returns>
-    /// <exception cref="NemesisException">Names what is wrong.</exception>
+    /// <exception cref="ClusterException">Names what is wrong.</exception>
     internal static async Task<string> PassAsync(
         NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<NemesisReplica>? members = null)
     {
@@ -47,7 +48,7 @@ internal static class Judgement
         ReplicaView[] views = await cluster.AtRestAsync(members);
         if (views.Any(view => view.StateDigest != views[0].StateDigest))
         {
-            throw new NemesisException(
+            throw new ClusterException(
                 "replicas at one index differ: " + string.Join(", ", views.Select(static view => view.StateDigest)));
         }
 
@@ -91,7 +92,7 @@ internal static class Judgement
                 {
                     string was = value is null ? "was refused" : "was acknowledged";
                     string found = reply.String ?? "nothing";
-                    throw new NemesisException(
+                    throw new ClusterException(
                         $"replica {replica.Number}: the write of {key} {was}, but it reads {found}");
                 }
             }
@@ -120,6 +121,6 @@ internal static class Judgement
 
         string kept = Path.Combine(Scratch.Root, $"history-{scratch.Name[Scratch.Prefix.Length..]}.jsonl");
         HistoryFiles.Save(kept, events);
-        throw new NemesisException($"{verdict.Verdict}: {verdict.Explanation}\nthe history is kept in {kept}");
+        throw new ClusterException($"{verdict.Verdict}: {verdict.Explanation}\nthe history is kept in {kept}");
     }
 }

@@ -124,7 +124,7 @@ internal sealed class NemesisCluster : IDisposable
             if (Environment.TickCount64 > deadline)
             {
                 string text = reply.Type == RespReplyType.Integer ? $"{reply.Integer}" : reply.String ?? "nil";
-                throw new NemesisException(
+                throw new ClusterException(
                     $"replica {replica.Number} still replies {text} to {command[0]}:\n{replica.Tail()}");
             }
 
@@ -198,7 +198,7 @@ internal sealed class NemesisCluster : IDisposable
     /// <param name="wanted">True when they are.</param>
     /// <param name="missing">What the failure says when they are not in time.</param>
     /// <param name="detail">What it says besides, as of then.</param>
-    /// <exception cref="NemesisException">They were not in time; says what was missing and what there was.</exception>
+    /// <exception cref="ClusterException">They were not in time; says what was missing and what there was.</exception>
     internal async Task<ReplicaView?[]> WaitAsync(
         Predicate<ReplicaView?[]> wanted, string missing, Func<string>? detail = null)
     {
@@ -214,7 +214,7 @@ internal sealed class NemesisCluster : IDisposable
             if (Environment.TickCount64 > deadline)
             {
                 string said = string.Join('\n', Replicas.Select(one => $"replica {one.Number}: {one.Tail()}"));
-                throw new NemesisException(
+                throw new ClusterException(
                     $"{missing} within {Patience.TotalSeconds:0} s: {DemoCluster.Describe(views)}"
                     + $"{detail?.Invoke()}\n{said}");
             }

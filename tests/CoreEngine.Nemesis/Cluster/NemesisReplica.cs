@@ -49,17 +49,17 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
     {
         get
         {
-            int id = _process?.Id ?? throw new NemesisException($"replica {Number} was not started");
+            int id = _process?.Id ?? throw new ClusterException($"replica {Number} was not started");
             return !IsForked ? id : Shell.TryRun(out string child, "pgrep", "-P", $"{id}")
                 ? int.Parse(child, CultureInfo.InvariantCulture)
-                : throw new NemesisException($"replica {Number} has ended:\n{Tail()}");
+                : throw new ClusterException($"replica {Number} has ended:\n{Tail()}");
         }
     }
 
     internal bool IsRunning => _process is { HasExited: false };
 
     /// <summary>Starts the process and waits until it serves clients.</summary>
-    /// <exception cref="NemesisException">It ended before that, or was not ready in time.</exception>
+    /// <exception cref="ClusterException">It ended before that, or was not ready in time.</exception>
     internal async Task StartAsync()
     {
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -70,7 +70,7 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
             LogFile,
             line =>
             {
-                if (line.StartsWith(RunCommand.ReadyWord, StringComparison.Ordinal))
+                if (line.StartsWith(ReplicaProcess.ReadyWord, StringComparison.Ordinal))
                 {
                     ready.TrySetResult();
                 }
@@ -82,7 +82,7 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
         if (first != ready.Task)
         {
             string what = process.HasExited ? "ended before it was ready" : "was not ready in time";
-            throw new NemesisException($"replica {Number} {what}:\n{process.Tail()}");
+            throw new ClusterException($"replica {Number} {what}:\n{process.Tail()}");
         }
     }
 
@@ -98,14 +98,14 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
     }
 
     /// <summary>Asks the process to end by itself, and waits for it.</summary>
-    /// <exception cref="NemesisException">It did not end well.</exception>
+    /// <exception cref="ClusterException">It did not end well.</exception>
     internal async Task StopAsync()
     {
         _process!.CloseInput();
         int code = await ExitAsync();
         if (code != 0)
         {
-            throw new NemesisException($"replica {Number} was stopped and exited with {code}:\n{Tail()}");
+            throw new ClusterException($"replica {Number} was stopped and exited with {code}:\n{Tail()}");
         }
     }
 
@@ -115,7 +115,7 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
         Task<int> exit = _process!.WaitAsync();
         return await Task.WhenAny(exit, Task.Delay(Patience)) == exit
             ? await exit
-            : throw new NemesisException($"replica {Number} did not end within {Patience.TotalSeconds:0} s");
+            : throw new ClusterException($"replica {Number} did not end within {Patience.TotalSeconds:0} s");
     }
 
     /// <summary>SIGSTOP: the process does nothing more, its sockets stay open.</summary>
@@ -134,7 +134,7 @@ internal sealed class NemesisReplica(uint number, string directory, string workP
         if (NativeMethods.Kill(ProcessId, signal) != 0)
         {
             string reason = Marshal.GetLastPInvokeErrorMessage();
-            throw new NemesisException($"signal {signal} to replica {Number}: {reason}");
+            throw new ClusterException($"signal {signal} to replica {Number}: {reason}");
         }
     }
 }

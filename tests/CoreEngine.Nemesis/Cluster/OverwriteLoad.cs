@@ -5,6 +5,7 @@ using System.Linq;
 using System.Security.Cryptography;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Machine;
 
@@ -61,7 +62,7 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
                 long found = isIntact ? BitConverter.ToInt64(value.Span) : -1;
                 if (found != version && !(found % Keys == key && _unknown.Contains(found)))
                 {
-                    throw new NemesisException(
+                    throw new ClusterException(
                         $"replica {replica.Number}: large:{key} has version {found}, but {version} was acknowledged");
                 }
             }

@@ -3,6 +3,7 @@ using System.Linq;
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Crypto;
 using CoreEngine.Model.Signing;
@@ -14,7 +15,7 @@ namespace CoreEngine.Nemesis.Cluster;
 /// </summary>
 internal static class SignatureAudit
 {
-    /// <exception cref="NemesisException">A check failed.</exception>
+    /// <exception cref="ClusterException">A check failed.</exception>
     internal static async Task<string> RunAsync(NemesisCluster cluster, Scratch scratch)
     {
         TrustedKeys keys = KeyFiles.LoadTrusted(scratch.Sub(DemoCluster.KeyFolder));
@@ -50,7 +51,7 @@ internal static class SignatureAudit
     {
         if (!condition)
         {
-            throw new NemesisException(failure);
+            throw new ClusterException(failure);
         }
     }
 }

@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Machine;
 
@@ -92,7 +93,7 @@ internal sealed class WriteLoad : IDisposable
         int more = Book.Acknowledged.Count - acknowledged;
         if (more > 0)
         {
-            throw new NemesisException($"{more} writes were acknowledged without a quorum");
+            throw new ClusterException($"{more} writes were acknowledged without a quorum");
         }
     }
 

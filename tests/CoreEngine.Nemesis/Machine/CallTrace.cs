@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Text.RegularExpressions;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Machine;
 
@@ -49,13 +50,13 @@ internal sealed partial class CallTrace : IDisposable
         }
 
         strace.Dispose();
-        throw new NemesisException($"strace does not attach: {line}");
+        throw new ClusterException($"strace does not attach: {line}");
     }
 
     /// <summary>
     /// Waits for the traced process to end, and returns the first call that was made to fail and those after it.
     /// </summary>
-    /// <exception cref="NemesisException">None was.</exception>
+    /// <exception cref="ClusterException">None was.</exception>
     internal async Task<DiskCall[]> ReadFromFailureAsync()
     {
         await _process.WaitForExitAsync().WaitAsync(Patience);
@@ -63,7 +64,7 @@ internal sealed partial class CallTrace : IDisposable
         int failed = Array.FindIndex(lines, static line => line.Contains("(INJECTED)", StringComparison.Ordinal));
         return failed >= 0
             ? [.. lines[failed..].Where(static line => line.Contains(" = ", StringComparison.Ordinal)).Select(Parse)]
-            : throw new NemesisException("no call was made to fail");
+            : throw new ClusterException("no call was made to fail");
     }
 
     public void Dispose()
@@ -79,7 +80,7 @@ internal sealed partial class CallTrace : IDisposable
 
     private static DiskCall Parse(string line) => CallLine().Match(line) is { Success: true } match
         ? new DiskCall(match.Groups["path"].Value, match.Groups["offset"] is { Success: true } at ? at.Value : null)
-        : throw new NemesisException($"unexpected strace output: {line}");
+        : throw new ClusterException($"unexpected strace output: {line}");
 
     [GeneratedRegex(@"\w+\(\d+<(?<path>[^>]*)>(\(deleted\))?(, [^,]*, \d+, (?<offset>\d+))?[,)]")]
     private static partial Regex CallLine();

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Threading;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Machine;
 
@@ -18,7 +19,7 @@ internal sealed class FreezerGroup : IDisposable
 
     internal FreezerGroup(Scratch scratch, int process)
     {
-        string root = Root ?? throw new NemesisException("there is no cgroup file system of version 2");
+        string root = Root ?? throw new ClusterException("there is no cgroup file system of version 2");
         _path = Path.Combine(root, string.Create(CultureInfo.InvariantCulture, $"{scratch.Name}-{process}"));
         _process = process;
         Directory.CreateDirectory(_path);
@@ -75,7 +76,7 @@ internal sealed class FreezerGroup : IDisposable
             () => File.ReadAllText(events).Contains(state, StringComparison.Ordinal), Patience);
         if (!reached)
         {
-            throw new NemesisException($"{path} did not reach \"{state}\" within {Patience.TotalSeconds:0} s");
+            throw new ClusterException($"{path} did not reach \"{state}\" within {Patience.TotalSeconds:0} s");
         }
     }
 }

@@ -2,6 +2,7 @@ using System;
 using System.IO;
 using System.Runtime.InteropServices;
 using System.Threading;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Machine;
 
@@ -46,7 +47,7 @@ internal sealed class LoopDisk : IDisposable
         _ = NativeMethods.Close(file);
         if (result != 0)
         {
-            throw new NemesisException($"the file system at {Path} was not shut down: {error}");
+            throw new ClusterException($"the file system at {Path} was not shut down: {error}");
         }
     }
 
@@ -77,7 +78,7 @@ internal sealed class LoopDisk : IDisposable
         string words = string.Empty;
         if (!SpinWait.SpinUntil(() => Shell.TryRun(out words, "umount", Path), Patience))
         {
-            throw new NemesisException($"umount {Path}: {words}");
+            throw new ClusterException($"umount {Path}: {words}");
         }
 
         _isMounted = false;

@@ -1,5 +1,6 @@
 using System;
 using System.IO;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Machine;
 
@@ -57,7 +58,7 @@ internal static class Needs
 
     private static readonly Lazy<string?> Freezer = Probe("the cgroup v2 freezer (root)", static scratch =>
     {
-        string root = FreezerGroup.Root ?? throw new NemesisException("no cgroup2 file system is mounted");
+        string root = FreezerGroup.Root ?? throw new ClusterException("no cgroup2 file system is mounted");
         string path = Path.Combine(root, scratch.Name);
         Directory.CreateDirectory(path);
         try
@@ -75,7 +76,7 @@ internal static class Needs
         Shell.Run(NetworkLab.OwnProcessIds[0], [.. NetworkLab.OwnProcessIds[1..], "pgrep", "--version"]);
         if (IO.Ring.NativeMethods.FabricReason is { Length: > 0 } reason)
         {
-            throw new NemesisException(reason);
+            throw new ClusterException(reason);
         }
     });
 
@@ -111,7 +112,7 @@ internal static class Needs
             attempt(scratch);
             return null;
         }
-        catch (Exception error) when (error is NemesisException or IOException or UnauthorizedAccessException)
+        catch (Exception error) when (error is ClusterException or IOException or UnauthorizedAccessException)
         {
             return $"{what}: unavailable: {error.Message}";
         }

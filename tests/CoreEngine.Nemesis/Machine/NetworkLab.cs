@@ -6,6 +6,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Threading;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Machine;
 
@@ -42,7 +43,7 @@ internal sealed class NetworkLab : IDisposable
         {
             Build();
         }
-        catch (NemesisException)
+        catch (ClusterException)
         {
             Dispose();
             throw;
@@ -86,7 +87,7 @@ internal sealed class NetworkLab : IDisposable
         });
         thread.Start();
         thread.Join();
-        return socket ?? throw new NemesisException($"namespace {Hub} cannot be entered: {error}");
+        return socket ?? throw new ClusterException($"namespace {Hub} cannot be entered: {error}");
     }
 
     /// <summary>Nothing that one replica sends reaches the other; the other way stays open.</summary>
@@ -105,7 +106,7 @@ internal sealed class NetworkLab : IDisposable
     internal string Connections(uint from, uint to) => Shell.TryRun(
         out string lines, "ss", "-N", NameOf(from), "-Htn", "state", "established", "dst", Address(to))
         ? lines
-        : throw new NemesisException($"ss: {lines}");
+        : throw new ClusterException($"ss: {lines}");
 
     /// <summary>Cuts a pair of replicas, both ways.</summary>
     internal void Cut(uint one, uint other)

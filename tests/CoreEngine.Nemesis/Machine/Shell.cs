@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Diagnostics;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Machine;
 
@@ -8,12 +9,12 @@ namespace CoreEngine.Nemesis.Machine;
 internal static class Shell
 {
     /// <summary>Runs a program to its end.</summary>
-    /// <exception cref="NemesisException">It failed, with its last words.</exception>
+    /// <exception cref="ClusterException">It failed, with its last words.</exception>
     internal static void Run(string program, params string[] arguments)
     {
         if (TryRun(out string words, program, arguments) is false)
         {
-            throw new NemesisException($"{program} {string.Join(' ', arguments)}: {words}");
+            throw new ClusterException($"{program} {string.Join(' ', arguments)}: {words}");
         }
     }
 

@@ -1,5 +1,6 @@
 using System.IO;
 using System.Linq;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Nemesis.Machine;
 
@@ -8,7 +9,7 @@ internal sealed class WallClocks(Scratch scratch)
 {
     private readonly string _library = Directory.EnumerateDirectories("/usr/lib").Append("/usr/lib")
         .Select(static folder => Path.Combine(folder, "faketime", "libfaketimeMT.so.1")).FirstOrDefault(File.Exists)
-        ?? throw new NemesisException("libfaketime is not installed (apt-get install faketime)");
+        ?? throw new ClusterException("libfaketime is not installed (apt-get install faketime)");
 
     /// <summary>Gives a replica the true time, and returns the environment variables to start it with.</summary>
     internal string[] Prepare(uint replica)

@@ -5,6 +5,7 @@ using System.Globalization;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Demo;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Cluster;
@@ -25,13 +26,13 @@ internal static class MixedRun
     /// <param name="say">Told every fault and how long it took to come back from it.</param>
     /// <param name="stop">Ends the run early; what there is is judged all the same.</param>
     /// <returns>The verdict, when all was well.</returns>
-    /// <exception cref="NemesisException">Names what was not.</exception>
+    /// <exception cref="ClusterException">Names what was not.</exception>
     internal static async Task<string> RunAsync(
         ulong seed, bool hotStuff, bool fabric, TimeSpan length, Action<string> say, CancellationToken stop)
     {
         if (fabric && Needs.Missing(Need.Network | Need.Fabric) is { } reason)
         {
-            throw new NemesisException($"--fabric needs {reason}");
+            throw new ClusterException($"--fabric needs {reason}");
         }
 
         using var stage = new Stage();
@@ -90,9 +91,9 @@ internal static class MixedRun
             victim = await fault.Strike();
             await menu.RepairAsync();
         }
-        catch (NemesisException error)
+        catch (ClusterException error)
         {
-            throw new NemesisException($"{fault.Name} ({victim}): {error.Message}", error);
+            throw new ClusterException($"{fault.Name} ({victim}): {error.Message}", error);
         }
 
         say(string.Create(

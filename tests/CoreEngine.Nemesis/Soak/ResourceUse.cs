@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Diagnostics;
 using System.IO;
 using System.Linq;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 
@@ -38,7 +39,7 @@ internal sealed class ResourceUse(NemesisReplica replica)
         bool isFlat = true;
         foreach ((string name, long tolerance, List<long> samples) in _series)
         {
-            int half = samples.Count > 1 ? samples.Count / 2 : throw new NemesisException("too few samples");
+            int half = samples.Count > 1 ? samples.Count / 2 : throw new ClusterException("too few samples");
             (double early, double late) = (samples.Take(half).Average(), samples.Skip(half).Average());
             bool grows = late > early + tolerance;
             say($"replica {replica.Number} {name}: mean {early:0} then {late:0}, peak {samples.Max()}"

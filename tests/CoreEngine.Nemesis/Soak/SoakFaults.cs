@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Config;
 using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Transport.Tls;
@@ -44,7 +45,7 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
         await stage.Load.GoesOnAsync(1);
         TimeSpan recovery = Stopwatch.GetElapsedTime(healed);
         string result = $"{length.TotalSeconds:0} s, first write {recovery.TotalSeconds:0.0} s after it healed";
-        return recovery <= RecoveryMax ? result : throw new NemesisException(result);
+        return recovery <= RecoveryMax ? result : throw new ClusterException(result);
     });
 
     private Fault AtLeader(string name, Func<NemesisReplica, Task> strike) => new(name, Need.None, async () =>

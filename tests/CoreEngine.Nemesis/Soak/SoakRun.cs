@@ -5,6 +5,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
@@ -37,12 +38,12 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
 
     private NemesisCluster Cluster => stage.Cluster;
 
-    /// <summary>Returns a summary, or throws <see cref="NemesisException"/>.</summary>
+    /// <summary>Returns a summary, or throws <see cref="ClusterException"/>.</summary>
     internal static async Task<string> RunAsync(ulong seed, TimeSpan length, Action<string> say, CancellationToken stop)
     {
         if (Needs.Missing(Need.Network | Need.PowerCut) is string missing)
         {
-            throw new NemesisException($"the soak test needs {missing}");
+            throw new ClusterException($"the soak test needs {missing}");
         }
 
         using var stage = new Stage();
@@ -96,7 +97,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         string summary = $"{_faults} faults in {_clock.Elapsed.TotalMinutes:0.0} minutes, "
             + $"{volumes:0.0} times the volume size written, no acknowledged write lost";
         string? failure = growing > 0 ? "resource use grows" : stop.IsCancellationRequested ? "interrupted" : null;
-        return failure is null ? summary : throw new NemesisException($"{failure}; {summary}");
+        return failure is null ? summary : throw new ClusterException($"{failure}; {summary}");
     }
 
     /// <summary>Runs rounds until the time has passed and its share of bytes is written, which takes longer on a slow
@@ -131,7 +132,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         await stage.Load.StopAsync();
         if (_overwrites.Bytes == before)
         {
-            throw new NemesisException($"no large write was acknowledged in round {_rounds}");
+            throw new ClusterException($"no large write was acknowledged in round {_rounds}");
         }
 
         string verdict = await Judgement.VerifyAsync(Cluster, stage.Load, stage.Scratch, Cluster.Replicas);
@@ -158,7 +159,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         {
             if (!replica.IsRunning || (!fault.Restarts && !before.Contains(replica.ProcessId)))
             {
-                throw new NemesisException($"{fault.Name}: replica {replica.Number} ended");
+                throw new ClusterException($"{fault.Name}: replica {replica.Number} ended");
             }
         }
 

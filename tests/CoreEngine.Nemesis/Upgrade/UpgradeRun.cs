@@ -2,6 +2,7 @@ using System;
 using System.Text.Json.Nodes;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
@@ -31,7 +32,7 @@ internal sealed class UpgradeRun
 
     private NemesisCluster Cluster => _stage.Cluster;
 
-    /// <summary>Returns a summary, or throws <see cref="NemesisException"/>.</summary>
+    /// <summary>Returns a summary, or throws <see cref="ClusterException"/>.</summary>
     internal static async Task<string> RunAsync(string releasedTool, Action<string> say)
     {
         using var stage = new Stage();
@@ -99,7 +100,7 @@ internal sealed class UpgradeRun
         RespReply reply = await connection.CallAsync(command);
         if (!reply.IsError("UPGRADING"u8) && !reply.IsError("NOLEADER"u8))
         {
-            throw new NemesisException($"a mixed cluster answered SET with EX: {reply.String}");
+            throw new ClusterException($"a mixed cluster answered SET with EX: {reply.String}");
         }
     }
 
@@ -134,7 +135,7 @@ internal sealed class UpgradeRun
         RespReply reply = await connection.CallAsync("INCR", "in-session");
         if (reply.Integer != expected)
         {
-            throw new NemesisException($"increment {expected} of the session returned {reply.Integer} {reply.String}");
+            throw new ClusterException($"increment {expected} of the session returned {reply.Integer} {reply.String}");
         }
     }
 }

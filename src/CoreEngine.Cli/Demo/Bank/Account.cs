@@ -1,6 +1,7 @@
 using System.Collections.Generic;
 using System.Globalization;
 using System.Linq;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Simulation.Histories;
 
 namespace CoreEngine.Cli.Demo.Bank;
@@ -20,7 +21,7 @@ internal sealed record Account(string Key, long Balance, long Page, IReadOnlyLis
 
     internal static string KeyOf(int index) => string.Create(CultureInfo.InvariantCulture, $"account-{index:00}");
 
-    /// <exception cref="DemoException">The store returned a value that no client wrote.</exception>
+    /// <exception cref="ClusterException">The store returned a value that no client wrote.</exception>
     internal static Account Parse(string key, string value)
     {
         long[] numbers =
@@ -30,7 +31,7 @@ internal sealed record Account(string Key, long Balance, long Page, IReadOnlyLis
         ];
         return numbers.Length >= 2 && !numbers.Contains(-1)
             ? new Account(key, numbers[0], numbers[1], numbers[2..])
-            : throw new DemoException($"{key} is missing or has the invalid value '{value.TrimEnd()}'");
+            : throw new ClusterException($"{key} is missing or has the invalid value '{value.TrimEnd()}'");
     }
 
     internal Account Add(long amount, long transfer) => IsPageFull

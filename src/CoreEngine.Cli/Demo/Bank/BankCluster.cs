@@ -3,6 +3,7 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Cli.Demo.Bank;
 
@@ -116,12 +117,12 @@ internal sealed class BankCluster : IDisposable
             await (_load.IsFaulted ? _load : Task.Delay(20, _stop.Token));
             if (_cluster.Replicas.FirstOrDefault(one => !one.IsRunning && !_killed.Contains(one.Replica)) is { } ended)
             {
-                throw new DemoException($"replica {ended.Replica} exited by itself:\n{ended.Tail()}");
+                throw new ClusterException($"replica {ended.Replica} exited by itself:\n{ended.Tail()}");
             }
 
             if (Environment.TickCount64 > deadline)
             {
-                throw new DemoException($"{otherwise} within {Timeout.TotalSeconds:0} s: {Record.Counts}");
+                throw new ClusterException($"{otherwise} within {Timeout.TotalSeconds:0} s: {Record.Counts}");
             }
         }
     }

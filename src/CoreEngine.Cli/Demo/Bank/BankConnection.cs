@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Cli.Demo.Bank;
 
@@ -21,7 +22,7 @@ internal sealed class BankConnection
     internal ReplicaProcess Process { get; }
 
     /// <returns>The status and the fields after it. The status is unknown if the process is down or dies.</returns>
-    /// <exception cref="DemoException">The request threw an unexpected exception in the replica.</exception>
+    /// <exception cref="ClusterException">The request threw an unexpected exception in the replica.</exception>
     internal async Task<string[]> CallAsync(CancellationToken stop, params string[] request)
     {
         string id = Interlocked.Increment(ref _lastId).ToString(CultureInfo.InvariantCulture);
@@ -34,7 +35,7 @@ internal sealed class BankConnection
             string[] reply = done.Task.IsCompleted ? await done.Task : [BankServer.Unknown, "the replica is down"];
             return reply[0] != BankServer.Error
                 ? reply
-                : throw new DemoException($"'{request[0]}' failed on replica {Process.Replica}: {reply[^1]}");
+                : throw new ClusterException($"'{request[0]}' failed on replica {Process.Replica}: {reply[^1]}");
         }
         finally
         {

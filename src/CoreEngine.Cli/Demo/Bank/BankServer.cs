@@ -6,6 +6,7 @@ using System.IO;
 using System.Linq;
 using System.Text;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Commands;
 using CoreEngine.Cli.Config;
 using CoreEngine.Model;
@@ -86,7 +87,7 @@ internal sealed class BankServer(ShardedStore store)
         await using ShardedStore store = await ShardedStore.OpenAsync(engine, "bank", Layout);
         var server = new BankServer(store);
         using var input = new StreamReader(Console.OpenStandardInput());
-        await Console.Out.WriteLineAsync($"{RunCommand.ReadyWord} replica {engine.Replica}");
+        await Console.Out.WriteLineAsync($"{ReplicaProcess.ReadyWord} replica {engine.Replica}");
         while (await input.ReadLineAsync() is { } line)
         {
             _ = server.ReplyAsync(line.Split('\t'));

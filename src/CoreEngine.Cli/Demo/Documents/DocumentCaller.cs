@@ -4,6 +4,7 @@ using System.Globalization;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 
 namespace CoreEngine.Cli.Demo.Documents;
@@ -99,7 +100,7 @@ internal sealed class DocumentCaller : IDisposable
         return elements;
     }
 
-    private DemoException Unexpected(string[] command, in RespReply reply) =>
+    private ClusterException Unexpected(string[] command, in RespReply reply) =>
         new($"replica {Replica} answered {string.Join(' ', command.Take(3))}: {reply.String ?? "nothing"}");
 }
 

@@ -5,6 +5,7 @@ using System.Globalization;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Cli.Demo.Documents;
 
@@ -45,7 +46,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     private DemoCluster Cluster => _cluster!;
 
     /// <summary>Runs all phases.</summary>
-    /// <exception cref="DemoException">Something did not happen in time, or was answered as it must not be.</exception>
+    /// <exception cref="ClusterException">Something did not happen in time, or was answered as it must not be.</exception>
     internal async Task<MergeResults> RunAsync(CancellationToken stop)
     {
         _cluster = DemoCluster.Format(directory, withDoor: true);
@@ -158,7 +159,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
 
         return refused == TooMany
             ? sold
-            : throw new DemoException($"replica {at.Replica} sold {sold} pieces and refused only {refused} customers");
+            : throw new ClusterException($"replica {at.Replica} sold {sold} pieces and refused only {refused} customers");
     }
 
     private async Task HealAsync(CancellationToken stop)
@@ -198,7 +199,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
 
             return Environment.TickCount64 < deadline
                 ? (views, false)
-                : throw new DemoException(
+                : throw new ClusterException(
                     $"{otherwise} within {Patience.TotalSeconds:0} s: {MergeScreen.Summary(views)}");
         }, LookEvery, stop);
         return views;

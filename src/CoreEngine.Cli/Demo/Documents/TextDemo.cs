@@ -4,6 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 
 namespace CoreEngine.Cli.Demo.Documents;
 
@@ -113,7 +114,7 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
         {
             _ = Environment.TickCount64 < deadline
                 ? await pace.WaitForNextTickAsync(stop)
-                : throw new DemoException($"{otherwise} within {Timeout.TotalSeconds:0} s");
+                : throw new ClusterException($"{otherwise} within {Timeout.TotalSeconds:0} s");
         }
     }
 }

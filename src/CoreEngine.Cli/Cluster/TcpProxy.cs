@@ -5,12 +5,12 @@ using System.Net.Sockets;
 using System.Threading;
 using System.Threading.Tasks;
 
-namespace CoreEngine.Cli.Demo;
+namespace CoreEngine.Cli.Cluster;
 
 /// <summary>Stands before a replica's port and carries what others send there, until it is shut: a partition for which
 /// nobody needs to be root.</summary>
 /// <remarks>Either replica can open a link, so a partition needs one in each direction.</remarks>
-internal sealed class LinkDoor : IDisposable
+internal sealed class TcpProxy : IDisposable
 {
     private const int CarriedBytes = 64 * 1024;
 
@@ -21,7 +21,7 @@ internal sealed class LinkDoor : IDisposable
     private readonly Task _accepting;
     private bool _isShut;
 
-    private LinkDoor(IPEndPoint behind, Socket listener)
+    private TcpProxy(IPEndPoint behind, Socket listener)
     {
         _behind = behind;
         _listener = listener;
@@ -33,12 +33,12 @@ internal sealed class LinkDoor : IDisposable
     internal int Port { get; }
 
     /// <summary>Begins to carry.</summary>
-    internal static LinkDoor Build(IPEndPoint behind)
+    internal static TcpProxy Build(IPEndPoint behind)
     {
         var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         listener.Listen();
-        return new LinkDoor(behind, listener);
+        return new TcpProxy(behind, listener);
     }
 
     /// <summary>Cuts what is open, with all that is under way, and lets nobody in.</summary>

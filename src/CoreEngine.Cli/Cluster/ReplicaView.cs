@@ -2,7 +2,7 @@ using System;
 using System.Collections.Generic;
 using System.Globalization;
 
-namespace CoreEngine.Cli.Demo;
+namespace CoreEngine.Cli.Cluster;
 
 /// <summary>What a replica's INFO said at one instant.</summary>
 internal sealed record ReplicaView

@@ -3,13 +3,16 @@ using System.Globalization;
 using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Commands;
+using CoreEngine.Cli.Demo;
 
-namespace CoreEngine.Cli.Demo;
+namespace CoreEngine.Cli.Cluster;
 
 /// <summary>One replica of the demonstration: its place on disk, its ports, and its present process, if any.</summary>
 internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEndPoint client) : IDisposable
 {
+    /// <summary>Begins the line of standard output by which a replica reports that it serves clients.</summary>
+    internal const string ReadyWord = "ready:";
+
     private ChildProcess? _process;
     private volatile Serving? _serving;
 
@@ -35,7 +38,7 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
     internal string DataDirectory => directory.File(string.Create(CultureInfo.InvariantCulture, $"replica-{Replica}"));
 
     /// <summary>Starts the process and waits until it serves clients.</summary>
-    /// <exception cref="DemoException">It ended before that; the message holds its last words.</exception>
+    /// <exception cref="ClusterException">It ended before that; the message holds its last words.</exception>
     internal async Task StartAsync()
     {
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -44,7 +47,7 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
         string[] arguments = [Command, "--config", ConfigFile, "--stop-with-parent", .. Flags];
         ChildProcess process = ToolProcess.Start(arguments, log, line =>
         {
-            if (line.StartsWith(RunCommand.ReadyWord, StringComparison.Ordinal))
+            if (line.StartsWith(ReadyWord, StringComparison.Ordinal))
             {
                 ready.TrySetResult();
             }
@@ -55,7 +58,7 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
         Task exited = process.WaitAsync();
         if (await Task.WhenAny(ready.Task, exited) != ready.Task)
         {
-            throw new DemoException($"replica {Replica} ended before it was ready:\n{process.Tail()}");
+            throw new ClusterException($"replica {Replica} ended before it was ready:\n{process.Tail()}");
         }
 
         _serving = new Serving(process, exited);

@@ -5,7 +5,7 @@ using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Workload;
 
-namespace CoreEngine.Cli.Demo;
+namespace CoreEngine.Cli.Cluster;
 
 /// <summary>
 /// Asks replicas for INFO on connections of its own: a task that looks beside another must not share one.

@@ -5,6 +5,7 @@ using System;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 using Xunit;
@@ -24,7 +25,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await StartOnMemoryAsync(stage);
-        NemesisReplica leader = await stage.Cluster.FindLeaderAsync();
+        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
         using (new Ballast(Path.GetDirectoryName(leader.DataDirectory)!))
         {
             await stage.Cluster.WaitAsync(
@@ -43,7 +44,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await StartOnMemoryAsync(stage);
-        NemesisReplica follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
+        ReplicaProcess follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
         using (new Ballast(Path.GetDirectoryName(follower.DataDirectory)!))
         {
             // More than the segments hold that it had prepared.
@@ -61,7 +62,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync(new ClusterShape { AreCallsSeen = true });
-        NemesisReplica leader = await stage.Cluster.FindLeaderAsync();
+        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
         await FailAsync(stage, leader, "pwritev2:error=EIO:when=5");
         await stage.Cluster.FindLeaderAsync(otherThan: leader);
         await stage.Load.GoesOnAsync();
@@ -76,7 +77,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
         using var stage = new Stage();
         var shape = new ClusterShape { SegmentBytes = SegmentBytes, AreCallsSeen = true };
         await stage.StartAsync(shape, pipeline: 2, ValueBytes);
-        NemesisReplica follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
+        ReplicaProcess follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
 
         // A sync comes with every new segment; log writes carry their own.
         await FailAsync(stage, follower, "fdatasync:error=EIO:when=1");
@@ -91,9 +92,9 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        NemesisReplica leader = await stage.Cluster.FindLeaderAsync();
-        NemesisReplica[] others = stage.Cluster.Others(leader);
-        NemesisReplica wiped = others[0];
+        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
+        ReplicaProcess[] others = stage.Cluster.Others(leader);
+        ReplicaProcess wiped = others[0];
         await wiped.KillAsync();
         Directory.Delete(wiped.DataDirectory, recursive: true);
         stage.Cluster.Format(wiped);
@@ -101,7 +102,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
         await stage.Cluster.WaitAsync(
             _ => File.ReadAllText(leader.LogFile).Contains("Forgotten", StringComparison.Ordinal)
                 && File.ReadAllText(others[1].LogFile).Contains("Forgotten", StringComparison.Ordinal),
-            $"the peers did not say that replica {wiped.Number} is refused as Forgotten");
+            $"the peers did not say that replica {wiped.Replica} is refused as Forgotten");
         await stage.Load.GoesOnAsync();
 
         // The leader and the forgetful one are two of three, and still no quorum.
@@ -124,10 +125,10 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     /// <param name="stage">Where it runs.</param>
     /// <param name="replica">Whose calls.</param>
     /// <param name="inject">What is to fail, in strace's words.</param>
-    private static async Task FailAsync(Stage stage, NemesisReplica replica, string inject)
+    private static async Task FailAsync(Stage stage, ReplicaProcess replica, string inject)
     {
         using CallTrace trace = await CallTrace.AttachAsync(
-            replica.ProcessId, stage.Scratch.Sub("calls"), Writes, inject);
+            replica.ProcessId(), stage.Scratch.Sub("calls"), Writes, inject);
         int code = await replica.ExitAsync();
         DiskCall[] calls = await trace.ReadFromFailureAsync();
         Assert.True(code == 1, $"ended with {code}: {replica.Tail()}");

@@ -4,6 +4,7 @@ using System.Collections.Generic;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
@@ -35,12 +36,12 @@ public sealed class FabricTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage, new ClusterShape { IsFabric = true });
-        NemesisReplica old = await stage.Cluster.FindLeaderAsync();
-        network.Isolate(old.Number);
+        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        network.Isolate(old.Replica);
         await stage.Cluster.FindLeaderAsync(otherThan: old);
         await stage.Load.GoesOnAsync();
         string Connections() => string.Concat(stage.Cluster.Others(old).Select(
-            other => network.Connections(old.Number, other.Number) + network.Connections(other.Number, old.Number)));
+            other => network.Connections(old.Replica, other.Replica) + network.Connections(other.Replica, old.Replica)));
         await stage.Cluster.WaitAsync(_ => Connections().Length == 0, "connections stayed open", Connections);
         network.Heal();
         await stage.Cluster.CaughtUpAsync(old);
@@ -52,11 +53,11 @@ public sealed class FabricTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage, new ClusterShape { IsFabric = true });
-        NemesisReplica old = await stage.Cluster.FindLeaderAsync();
-        foreach (NemesisReplica other in stage.Cluster.Others(old))
+        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        foreach (ReplicaProcess other in stage.Cluster.Others(old))
         {
-            network.DropAllBut(NemesisCluster.PeerPort, old.Number, other.Number);
-            network.DropAllBut(NemesisCluster.PeerPort, other.Number, old.Number);
+            network.DropAllBut(NemesisCluster.PeerPort, old.Replica, other.Replica);
+            network.DropAllBut(NemesisCluster.PeerPort, other.Replica, old.Replica);
         }
 
         await stage.Cluster.FindLeaderAsync(otherThan: old);

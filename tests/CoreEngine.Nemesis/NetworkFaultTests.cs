@@ -2,6 +2,7 @@
 // talk goes on. Method: each replica in a network namespace of its own, cut by packet filters one way or both, or by
 // pulling its cable; clients stand outside and reach every replica all the time.
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Cli.Workload;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
@@ -19,8 +20,8 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage);
-        NemesisReplica old = await stage.Cluster.FindLeaderAsync();
-        network.Isolate(old.Number);
+        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        network.Isolate(old.Replica);
         await stage.Cluster.FindLeaderAsync(otherThan: old);
         await stage.Load.GoesOnAsync();
         await DeniesAsync(stage, old, "SET", "isolated", "1");
@@ -36,10 +37,10 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage);
-        NemesisReplica mute = await stage.Cluster.FindLeaderAsync();
-        foreach (NemesisReplica other in stage.Cluster.Others(mute))
+        ReplicaProcess mute = await stage.Cluster.FindLeaderAsync();
+        foreach (ReplicaProcess other in stage.Cluster.Others(mute))
         {
-            network.DropOneWay(mute.Number, other.Number);
+            network.DropOneWay(mute.Replica, other.Replica);
         }
 
         await stage.Cluster.FindLeaderAsync(otherThan: mute);
@@ -47,10 +48,10 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
         network.Heal();
         await stage.Cluster.CaughtUpAsync(mute);
 
-        NemesisReplica deaf = await stage.Cluster.FindLeaderAsync();
-        foreach (NemesisReplica other in stage.Cluster.Others(deaf))
+        ReplicaProcess deaf = await stage.Cluster.FindLeaderAsync();
+        foreach (ReplicaProcess other in stage.Cluster.Others(deaf))
         {
-            network.DropOneWay(other.Number, deaf.Number);
+            network.DropOneWay(other.Replica, deaf.Replica);
         }
 
         await stage.Cluster.FindLeaderAsync(otherThan: deaf);
@@ -65,19 +66,19 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage);
-        NemesisReplica leader = await stage.Cluster.FindLeaderAsync();
-        network.Cut(leader.Number, stage.Cluster.Others(leader)[0].Number);
+        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
+        network.Cut(leader.Replica, stage.Cluster.Others(leader)[0].Replica);
         await stage.Load.GoesOnAsync(200);
 
-        foreach (NemesisReplica replica in stage.Cluster.Replicas)
+        foreach (ReplicaProcess replica in stage.Cluster.Replicas)
         {
-            network.Isolate(replica.Number);
+            network.Isolate(replica.Replica);
         }
 
         await stage.Load.StandsStillAsync();
         network.Heal();
         await stage.Load.GoesOnAsync();
-        foreach (NemesisReplica replica in stage.Cluster.Replicas)
+        foreach (ReplicaProcess replica in stage.Cluster.Replicas)
         {
             await stage.Cluster.CaughtUpAsync(replica);
         }
@@ -90,11 +91,11 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage);
-        NemesisReplica old = await stage.Cluster.FindLeaderAsync();
-        network.SetCable(old.Number, isPlugged: false);
+        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        network.SetCable(old.Replica, isPlugged: false);
         await stage.Cluster.FindLeaderAsync(otherThan: old);
         await stage.Load.GoesOnAsync();
-        network.SetCable(old.Number, isPlugged: true);
+        network.SetCable(old.Replica, isPlugged: true);
         await stage.Cluster.CaughtUpAsync(old);
         await stage.Load.GoesOnAsync();
         notes.WriteLine(await stage.JudgeAsync());
@@ -108,7 +109,7 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     }
 
     /// <summary>A replica without a quorum must not say that a write is done, nor what is written.</summary>
-    private static async Task DeniesAsync(Stage stage, NemesisReplica replica, params string[] command)
+    private static async Task DeniesAsync(Stage stage, ReplicaProcess replica, params string[] command)
     {
         using RespConnection connection = await RespConnection.ConnectAsync(
             replica.Client, NemesisCluster.Patience, default, stage.Cluster.Shape.Network!.OpenSocket);

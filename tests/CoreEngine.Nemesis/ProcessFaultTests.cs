@@ -21,14 +21,14 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        NemesisReplica leader = await stage.Cluster.FindLeaderAsync();
+        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
         await leader.KillAsync();
-        NemesisReplica next = await stage.Cluster.FindLeaderAsync(otherThan: leader);
+        ReplicaProcess next = await stage.Cluster.FindLeaderAsync(otherThan: leader);
         await stage.Load.GoesOnAsync();
         await leader.StartAsync();
         await stage.Cluster.CaughtUpAsync(leader);
 
-        NemesisReplica follower = stage.Cluster.Others(next)[0];
+        ReplicaProcess follower = stage.Cluster.Others(next)[0];
         await follower.KillAsync();
         await stage.Load.GoesOnAsync();
         await follower.StartAsync();
@@ -46,7 +46,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync(new ClusterShape { IsTraced = true });
-        NemesisReplica leader = await stage.Cluster.FindLeaderAsync();
+        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
         await leader.KillAsync();
         await stage.Cluster.FindLeaderAsync(otherThan: leader);
         await stage.Load.GoesOnAsync();
@@ -58,7 +58,8 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
         string judged = await stage.JudgeAsync();
         await stage.Cluster.KillAllAsync();
 
-        string[] traces = [.. stage.Cluster.Replicas.Select(static replica => replica.TraceFile!)];
+        string[] traces =
+            [.. stage.Cluster.Replicas.Select(replica => NemesisCluster.TraceFile(stage.Scratch, replica.Replica))];
         (int code, string output) = await CheckAsync(stage, traces);
         Assert.True(code == 0, output);
         Assert.Contains("every step is allowed", output, StringComparison.Ordinal);
@@ -79,7 +80,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        NemesisReplica old = await stage.Cluster.FindLeaderAsync();
+        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
         await SleepThroughAsync(stage, old, old.Pause, old.Resume);
         notes.WriteLine(await stage.JudgeAsync());
     }
@@ -90,8 +91,8 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        NemesisReplica old = await stage.Cluster.FindLeaderAsync();
-        using (var freezer = new FreezerGroup(stage.Scratch, old.ProcessId))
+        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        using (var freezer = new FreezerGroup(stage.Scratch, old.ProcessId()))
         {
             await SleepThroughAsync(stage, old, freezer.Freeze, freezer.Thaw);
         }
@@ -105,9 +106,9 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        foreach (NemesisReplica replica in stage.Cluster.Replicas)
+        foreach (ReplicaProcess replica in stage.Cluster.Replicas)
         {
-            await replica.StopAsync();
+            await replica.StopCleanlyAsync();
             await stage.Load.GoesOnAsync();
             await replica.StartAsync();
             await stage.Cluster.CaughtUpAsync(replica);
@@ -118,7 +119,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     }
 
     /// <summary>A leader that sleeps through an election and wakes up in its old belief.</summary>
-    private static async Task SleepThroughAsync(Stage stage, NemesisReplica old, Action sleep, Action wake)
+    private static async Task SleepThroughAsync(Stage stage, ReplicaProcess old, Action sleep, Action wake)
     {
         ulong term = (await stage.Cluster.ViewAsync(old)).Term;
         sleep();
@@ -133,8 +134,8 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
         }
 
         await stage.Cluster.WaitAsync(
-            views => views[(int)old.Number - 1] is ReplicaView view && view.Term > term,
-            $"replica {old.Number} has not learnt that its term {term} is over");
+            views => views[(int)old.Replica - 1] is ReplicaView view && view.Term > term,
+            $"replica {old.Replica} has not learnt that its term {term} is over");
         await stage.Cluster.CaughtUpAsync(old);
         await stage.Load.GoesOnAsync();
     }

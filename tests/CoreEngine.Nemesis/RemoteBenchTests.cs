@@ -40,8 +40,8 @@ public sealed class RemoteBenchTests
         Assert.Contains("the replicas agree", output, StringComparison.Ordinal);
 
         // Whoever runs such a replica is told what that means.
-        NemesisReplica first = cluster.Replicas[0];
-        await first.StopAsync();
+        ReplicaProcess first = cluster.Replicas[0];
+        await first.StopCleanlyAsync();
         Assert.Contains(
             string.Create(CultureInfo.InvariantCulture, $"serving remote clients at {first.Client} in plaintext"),
             await File.ReadAllTextAsync(first.LogFile),

@@ -1,6 +1,7 @@
 using System;
 using System.Collections.Generic;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
 
@@ -49,14 +50,14 @@ internal sealed class Stage : IDisposable
     /// <summary>Starts replicas alone, and waits until one leads.</summary>
     internal async Task<NemesisCluster> StartReplicasAsync(ClusterShape shape)
     {
-        _cluster = NemesisCluster.Format(Scratch, shape);
+        _cluster = new NemesisCluster(Scratch, shape);
         await _cluster.StartAllAsync();
         await _cluster.FindLeaderAsync();
         return _cluster;
     }
 
     /// <summary>Judges the run.</summary>
-    internal Task<string> JudgeAsync(IReadOnlyList<NemesisReplica>? members = null) =>
+    internal Task<string> JudgeAsync(IReadOnlyList<ReplicaProcess>? members = null) =>
         Judgement.PassAsync(Cluster, Load, Scratch, members);
 
     public void Dispose()

@@ -16,11 +16,13 @@ public static class Polling
         UntilAsync(() => Task.FromResult(condition()), text);
 
     public static async Task UntilAsync(
-        Func<Task<bool>> condition, [CallerArgumentExpression(nameof(condition))] string text = "")
+        Func<Task<bool>> condition,
+        [CallerArgumentExpression(nameof(condition))] string text = "",
+        TimeSpan? timeout = null)
     {
         for (var watch = Stopwatch.StartNew(); !await condition(); await Task.Delay(10))
         {
-            Assert.True(watch.Elapsed < Timeout, $"timed out waiting for {text}");
+            Assert.True(watch.Elapsed < (timeout ?? Timeout), $"timed out waiting for {text}");
         }
     }
 }

@@ -1,14 +1,14 @@
 using System;
-using System.Globalization;
+using System.Collections.Generic;
+using System.IO;
 using System.Net;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Demo;
 
 namespace CoreEngine.Cli.Cluster;
 
-/// <summary>One replica of the demonstration: its place on disk, its ports, and its present process, if any.</summary>
-internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEndPoint client) : IDisposable
+/// <summary>One replica of a cluster: its files, its addresses, and its current process, if any.</summary>
+internal sealed class ReplicaProcess(string directory, uint replica, IPEndPoint client) : IDisposable
 {
     /// <summary>Begins the line of standard output by which a replica reports that it serves clients.</summary>
     internal const string ReadyWord = "ready:";
@@ -21,6 +21,18 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
     /// <summary>Where its clients connect.</summary>
     internal IPEndPoint Client { get; } = client;
 
+    /// <summary>Where its peers connect; null if the owner writes the configuration.</summary>
+    internal IPEndPoint? Listen { get; init; }
+
+    /// <summary>A launcher that executes the tool, such as one that enters a namespace.</summary>
+    internal IReadOnlyList<string> Through { get; init; } = [];
+
+    /// <summary>The build of the tool that the next start runs; null for this build.</summary>
+    internal string? Tool { get; set; }
+
+    /// <summary>How long a start or an exit may take.</summary>
+    internal TimeSpan Timeout { get; init; } = System.Threading.Timeout.InfiniteTimeSpan;
+
     /// <summary>The tool's command that runs the replica.</summary>
     internal string Command { get; set; } = "run";
 
@@ -32,20 +44,44 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
 
     internal bool IsRunning => _process is { HasExited: false };
 
-    internal string ConfigFile =>
-        directory.File(string.Create(CultureInfo.InvariantCulture, $"replica-{Replica}.json"));
+    /// <summary>The process that was started last.</summary>
+    internal ChildProcess Process => _process ?? throw new ClusterException($"replica {Replica} was not started");
 
-    internal string DataDirectory => directory.File(string.Create(CultureInfo.InvariantCulture, $"replica-{Replica}"));
+    internal string ConfigFile => Path.Combine(directory, $"replica-{Replica}.json");
+
+    /// <summary>The standard error of all its processes.</summary>
+    internal string LogFile => Path.Combine(directory, $"replica-{Replica}.log");
+
+    internal string DataDirectory { get; init; } = Path.Combine(directory, $"replica-{replica}");
+
+    /// <summary>A replica on two free loopback ports.</summary>
+    /// <param name="directory">For its files.</param>
+    /// <param name="replica">Its ID.</param>
+    /// <param name="tool">See <see cref="Tool"/>.</param>
+    internal static ReplicaProcess OnLoopback(string directory, uint replica, string? tool = null)
+    {
+        IPEndPoint[] addresses = FreePorts.Addresses(2);
+        return new ReplicaProcess(directory, replica, addresses[0]) { Listen = addresses[1], Tool = tool };
+    }
 
     /// <summary>Starts the process and waits until it serves clients.</summary>
-    /// <exception cref="ClusterException">It ended before that; the message holds its last words.</exception>
+    /// <exception cref="ClusterException">It ended before that, or was not ready in time.</exception>
     internal async Task StartAsync()
     {
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         _process?.Dispose();
-        string log = directory.File(string.Create(CultureInfo.InvariantCulture, $"replica-{Replica}.log"));
         string[] arguments = [Command, "--config", ConfigFile, "--stop-with-parent", .. Flags];
-        ChildProcess process = ToolProcess.Start(arguments, log, line =>
+        ChildProcess process = _process = ToolProcess.Start(arguments, LogFile, OnLine, Through, Tool);
+        Task exited = process.WaitAsync();
+        if (await Task.WhenAny(ready.Task, exited, Task.Delay(Timeout)) != ready.Task)
+        {
+            string what = process.HasExited ? "ended before it was ready" : "was not ready in time";
+            throw new ClusterException($"replica {Replica} {what}:\n{process.Tail()}");
+        }
+
+        _serving = new Serving(process, exited);
+
+        void OnLine(string line)
         {
             if (line.StartsWith(ReadyWord, StringComparison.Ordinal))
             {
@@ -53,15 +89,7 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
             }
 
             OnOutput?.Invoke(line);
-        });
-        _process = process;
-        Task exited = process.WaitAsync();
-        if (await Task.WhenAny(ready.Task, exited) != ready.Task)
-        {
-            throw new ClusterException($"replica {Replica} ended before it was ready:\n{process.Tail()}");
         }
-
-        _serving = new Serving(process, exited);
     }
 
     /// <summary>Any thread: writes a line to standard input, unless the replica is down or still starting.</summary>
@@ -85,8 +113,9 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
     {
         if (_process is not null)
         {
+            // A forked replica dies with its launcher, and this waits until it has closed its output.
             _process.Kill();
-            await _process.WaitAsync();
+            await ExitAsync();
         }
     }
 
@@ -99,7 +128,16 @@ internal sealed class ReplicaProcess(DemoDirectory directory, uint replica, IPEn
         }
 
         _process.CloseInput();
-        return await _process.WaitAsync();
+        return await ExitAsync();
+    }
+
+    /// <summary>Waits for the process to end, and returns its exit code.</summary>
+    internal async Task<int> ExitAsync()
+    {
+        Task<int> exit = Process.WaitAsync();
+        return await Task.WhenAny(exit, Task.Delay(Timeout)) == exit
+            ? await exit
+            : throw new ClusterException($"replica {Replica} did not end within {Timeout.TotalSeconds:0} s");
     }
 
     public void Dispose() => _process?.Dispose();

@@ -2,146 +2,128 @@ using System;
 using System.Collections.Generic;
 using System.Net;
 using System.Net.Sockets;
-using System.Threading;
 using System.Threading.Tasks;
 
 namespace CoreEngine.Cli.Cluster;
 
-/// <summary>Stands before a replica's port and carries what others send there, until it is shut: a partition for which
-/// nobody needs to be root.</summary>
-/// <remarks>Either replica can open a link, so a partition needs one in each direction.</remarks>
+/// <summary>Forwards connections from a loopback port, and can break them: a partition without root rights.</summary>
+/// <remarks>Test projects compile this file too, so it uses only the base library.</remarks>
 internal sealed class TcpProxy : IDisposable
 {
-    private const int CarriedBytes = 64 * 1024;
+    private const int BufferBytes = 64 * 1024;
 
-    private readonly IPEndPoint _behind;
-    private readonly Socket _listener;
-    private readonly Lock _lock = new();
+    private readonly IPEndPoint _target;
+    private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     private readonly List<Socket> _open = [];
     private readonly Task _accepting;
-    private bool _isShut;
+    private bool _isBlocked;
 
-    private TcpProxy(IPEndPoint behind, Socket listener)
+    internal TcpProxy(IPEndPoint target)
     {
-        _behind = behind;
-        _listener = listener;
-        Port = ((IPEndPoint)listener.LocalEndPoint!).Port;
-        _accepting = AcceptAsync();
+        _target = target;
+        _listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        _listener.Listen();
+        Endpoint = (IPEndPoint)_listener.LocalEndPoint!;
+        _accepting = Task.Run(AcceptAsync);
     }
 
-    /// <summary>Where the others dial.</summary>
-    internal int Port { get; }
+    internal IPEndPoint Endpoint { get; }
 
-    /// <summary>Begins to carry.</summary>
-    internal static TcpProxy Build(IPEndPoint behind)
-    {
-        var listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        listener.Listen();
-        return new TcpProxy(behind, listener);
-    }
+    /// <summary>Connections end with a reset, which discards the bytes in flight, as when a machine dies.</summary>
+    internal bool Resets { get; init; }
 
-    /// <summary>Cuts what is open, with all that is under way, and lets nobody in.</summary>
-    internal void Shut()
+    /// <summary>Ends the open connections. New ones are still forwarded.</summary>
+    internal void Cut()
     {
-        lock (_lock)
+        lock (_open)
         {
-            _isShut = true;
-            _open.ForEach(static socket => socket.Dispose());
-            _open.Clear();
+            // Disposal can complete a pending receive on this thread, which removes its sockets from the list.
+            Array.ForEach([.. _open], static socket => socket.Dispose());
         }
     }
 
-    /// <summary>Whoever dials gets through again.</summary>
-    internal void Open()
+    /// <summary>Ends the open connections, and closes new ones at once.</summary>
+    internal void Block()
     {
-        lock (_lock)
+        lock (_open)
         {
-            _isShut = false;
+            _isBlocked = true;
+            Cut();
+        }
+    }
+
+    internal void Unblock()
+    {
+        lock (_open)
+        {
+            _isBlocked = false;
         }
     }
 
     public void Dispose()
     {
-        Shut();
+        Block();
         _listener.Dispose();
         _accepting.Wait();
     }
 
     private async Task AcceptAsync()
     {
-        while (true)
-        {
-            try
-            {
-                _ = CarryAsync(await _listener.AcceptAsync());
-            }
-            catch (Exception error) when (error is SocketException or ObjectDisposedException)
-            {
-                // The door is taken away.
-                return;
-            }
-        }
-    }
-
-    private async Task CarryAsync(Socket visitor)
-    {
-        var inside = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        if (TryAdmit(visitor, inside))
-        {
-            try
-            {
-                visitor.NoDelay = true;
-                inside.NoDelay = true;
-                await inside.ConnectAsync(_behind);
-                await Task.WhenAny(CarryAsync(visitor, inside), CarryAsync(inside, visitor));
-            }
-            catch (Exception error) when (error is SocketException or ObjectDisposedException)
-            {
-                // The replica is not there yet, or the door was shut: the others dial again.
-            }
-        }
-
-        visitor.Dispose();
-        inside.Dispose();
-        lock (_lock)
-        {
-            _ = _open.Remove(visitor);
-            _ = _open.Remove(inside);
-        }
-    }
-
-    private bool TryAdmit(Socket visitor, Socket inside)
-    {
-        lock (_lock)
-        {
-            if (!_isShut)
-            {
-                _open.Add(visitor);
-                _open.Add(inside);
-            }
-
-            return !_isShut;
-        }
-    }
-
-    private static async Task CarryAsync(Socket from, Socket to)
-    {
-        byte[] buffer = new byte[CarriedBytes];
         try
         {
-            int received;
-            while ((received = await from.ReceiveAsync(buffer)) > 0)
+            while (true)
             {
-                for (int sent = 0; sent < received;)
-                {
-                    sent += await to.SendAsync(buffer.AsMemory(sent, received - sent));
-                }
+                _ = ForwardAsync(await _listener.AcceptAsync());
             }
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
-            // One end is gone: the other one is closed by the caller.
+            // The proxy was disposed.
+        }
+    }
+
+    private async Task ForwardAsync(Socket accepted)
+    {
+        using Socket client = accepted;
+        using var server = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        lock (_open)
+        {
+            if (_isBlocked)
+            {
+                return;
+            }
+
+            _open.AddRange(client, server);
+        }
+
+        try
+        {
+            client.NoDelay = server.NoDelay = true;
+            client.LingerState = server.LingerState = new LingerOption(Resets, 0);
+            await server.ConnectAsync(_target);
+            await await Task.WhenAny(CopyAsync(client, server), CopyAsync(server, client));
+        }
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        {
+            // The target is down, one end has gone, or the connection was cut. Both ends are closed.
+        }
+
+        lock (_open)
+        {
+            _ = _open.RemoveAll(socket => socket == client || socket == server);
+        }
+    }
+
+    private static async Task CopyAsync(Socket from, Socket to)
+    {
+        byte[] buffer = new byte[BufferBytes];
+        int received;
+        while ((received = await from.ReceiveAsync(buffer)) > 0)
+        {
+            for (int sent = 0; sent < received;)
+            {
+                sent += await to.SendAsync(buffer.AsMemory(sent, received - sent));
+            }
         }
     }
 }

@@ -1,7 +1,9 @@
 using System;
 using System.Collections.Generic;
 using System.IO;
+using System.Linq;
 using System.Net;
+using System.Net.Sockets;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Workload;
 
@@ -10,30 +12,15 @@ namespace CoreEngine.Cli.Cluster;
 /// <summary>
 /// Asks replicas for INFO on connections of its own: a task that looks beside another must not share one.
 /// </summary>
-internal sealed class ViewSource : IDisposable
+internal sealed class ViewSource(
+    IReadOnlyList<IPEndPoint> endpoints, TimeSpan? timeout = null, Func<Socket>? open = null) : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
-
-    private readonly IReadOnlyList<IPEndPoint> _endpoints;
-    private readonly RespConnection?[] _connections;
-
-    internal ViewSource(IReadOnlyList<IPEndPoint> endpoints)
-    {
-        _endpoints = endpoints;
-        _connections = new RespConnection?[endpoints.Count];
-    }
+    private readonly TimeSpan _timeout = timeout ?? TimeSpan.FromSeconds(1);
+    private readonly RespConnection?[] _connections = new RespConnection?[endpoints.Count];
 
     /// <summary>What each replica says of itself now; null for one that does not answer.</summary>
-    internal async Task<ReplicaView?[]> LookAsync()
-    {
-        var looks = new Task<ReplicaView?>[_connections.Length];
-        for (int i = 0; i < looks.Length; i++)
-        {
-            looks[i] = LookAsync(i);
-        }
-
-        return await Task.WhenAll(looks);
-    }
+    internal Task<ReplicaView?[]> LookAsync() =>
+        Task.WhenAll(Enumerable.Range(0, _connections.Length).Select(LookAsync));
 
     public void Dispose()
     {
@@ -48,13 +35,13 @@ internal sealed class ViewSource : IDisposable
         try
         {
             RespConnection connection = _connections[place]
-                ??= await RespConnection.ConnectAsync(_endpoints[place], Patience, default);
+                ??= await RespConnection.ConnectAsync(endpoints[place], _timeout, default, open);
             RespReply reply = await connection.CallAsync("INFO");
             return ReplicaView.Parse((uint)(place + 1), reply.String ?? string.Empty);
         }
         catch (IOException)
         {
-            // Dead or just starting: the next look makes a new connection.
+            // Dead, stopped, cut off or just starting: the next look makes a new connection.
             _connections[place]?.Dispose();
             _connections[place] = null;
             return null;

@@ -25,7 +25,7 @@ internal static class DemoEvidence
     internal static async Task<List<(string Label, string Text)>> CollectAsync(
         DemoDirectory directory, IReadOnlyList<IPEndPoint> honest, CancellationToken stop)
     {
-        TrustedKeys keys = KeyFiles.LoadTrusted(directory.File(DemoCluster.KeyFolder));
+        TrustedKeys keys = KeyFiles.LoadTrusted(directory.File(ServerCluster.KeyFolder));
         foreach (IPEndPoint endpoint in honest)
         {
             _ = Exports.SaveEvidence(await RequestAsync(endpoint, "EVIDENCE", stop), directory.Path);

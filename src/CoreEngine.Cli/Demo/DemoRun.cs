@@ -24,10 +24,10 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     private readonly DemoResults _results = new();
-    private DemoCluster? _cluster;
+    private ServerCluster? _cluster;
     private DemoClients? _clients;
 
-    private DemoCluster Cluster => _cluster!;
+    private ServerCluster Cluster => _cluster!;
 
     private DemoClients Clients => _clients!;
 

@@ -75,9 +75,8 @@ internal static class AdminCalls
         DemoDirectory directory, uint replica, string founder, out IPEndPoint listen, bool hasField = true)
     {
         ReplicaConfig member = ReplicaConfigReader.Load(founder);
-        int[] ports = FreePorts.Find(2);
-        listen = new IPEndPoint(IPAddress.Loopback, ports[0]);
-        var joiner = new ReplicaProcess(directory, replica, new IPEndPoint(IPAddress.Loopback, ports[1]));
+        var joiner = ReplicaProcess.OnLoopback(directory.Path, replica);
+        listen = joiner.Listen!;
         Engine.Format(joiner.DataDirectory, member.Cluster!.Value, replica, member.SegmentBytes);
         IEnumerable<Peer> peers = member.Peers.Append(new Peer(member.Replica, member.Listen));
         string text = string.Create(CultureInfo.InvariantCulture, $$"""

@@ -24,7 +24,7 @@ public sealed class MembersTests : IDisposable
     public async Task Cli_Admin_AddsSnapshotsAndRemoves()
     {
         var directory = DemoDirectory.Create(_path);
-        using DemoCluster cluster = DemoCluster.Format(directory);
+        using ServerCluster cluster = DemoCluster.Format(directory);
         await cluster.StartAsync();
         ReplicaProcess asked = await cluster.FindLeaderAsync(Patience, default);
         using RespConnection client = await RespConnection.ConnectAsync(asked.Client, Patience, default);
@@ -60,7 +60,7 @@ public sealed class MembersTests : IDisposable
     public async Task Cli_Admin_ForceRecoverRightAfterARestartIncludesTheDocument()
     {
         var directory = DemoDirectory.Create(_path);
-        using DemoCluster cluster = DemoCluster.Format(directory);
+        using ServerCluster cluster = DemoCluster.Format(directory);
         await cluster.StartAsync();
         ReplicaProcess survivor = await cluster.FindLeaderAsync(Patience, default);
         await DocumentOpensAsync(survivor);

@@ -36,7 +36,7 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
     public async Task Cli_GrowToFiveShrinkToThree_ReplacesEveryFounderUnderLoad()
     {
         var directory = DemoDirectory.Create(_path);
-        using DemoCluster cluster = DemoCluster.Format(directory);
+        using ServerCluster cluster = DemoCluster.Format(directory);
         IReadOnlyList<ReplicaProcess> founders = cluster.Replicas;
         string settings = founders[0].ConfigFile;
         using ReplicaProcess fourth = AdminCalls.FormatJoiner(directory, 4, settings, out IPEndPoint atFourth);

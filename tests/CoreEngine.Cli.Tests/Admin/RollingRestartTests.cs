@@ -29,7 +29,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
     [Fact]
     public async Task Cli_RollingRestart_CostsNoElectionTimeoutAndNoWrite()
     {
-        using DemoCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path));
+        using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path));
         foreach (ReplicaProcess replica in cluster.Replicas)
         {
             string config = await File.ReadAllTextAsync(replica.ConfigFile);
@@ -91,7 +91,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    private static async Task AskAdminAsync(DemoCluster cluster)
+    private static async Task AskAdminAsync(ServerCluster cluster)
     {
         ReplicaProcess leader = await cluster.FindLeaderAsync(Patience, default);
         ReplicaProcess follower = cluster.Replicas.First(replica => replica != leader);

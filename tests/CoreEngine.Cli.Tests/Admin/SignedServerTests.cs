@@ -29,14 +29,14 @@ public sealed class SignedServerTests : IDisposable
     private readonly DemoDirectory _directory =
         DemoDirectory.Create(Path.Combine(AppContext.BaseDirectory, $"signed-{Guid.NewGuid():N}"));
 
-    private string KeyPath => _directory.File(DemoCluster.KeyFolder);
+    private string KeyPath => _directory.File(ServerCluster.KeyFolder);
 
     public void Dispose() => Directory.Delete(_directory.Path, recursive: true);
 
     [Fact]
     public async Task Four_processes_convict_an_equivocating_leader_and_remove_it()
     {
-        using DemoCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
+        using ServerCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
         cluster.Replicas[0].Flags = ["--equivocate"];
         await cluster.StartAsync();
         ReplicaProcess[] honest = [.. cluster.Replicas.Skip(1)];
@@ -119,7 +119,7 @@ public sealed class SignedServerTests : IDisposable
     [Trait("Category", "Long")]
     public async Task An_operator_withdraws_an_approval_then_removes_and_adds_a_member()
     {
-        using DemoCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
+        using ServerCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
         await cluster.StartAsync();
         (ReplicaProcess first, ReplicaProcess last) = (cluster.Replicas[0], cluster.Replicas[3]);
         async Task<bool> RepliesAsync(string start, ReplicaProcess replica, params string[] words) =>
@@ -157,14 +157,13 @@ public sealed class SignedServerTests : IDisposable
 
     private ReplicaProcess FormatSingle(bool hotStuff)
     {
-        int[] ports = FreePorts.Find(2);
-        var replica = new ReplicaProcess(_directory, 1, new IPEndPoint(IPAddress.Loopback, ports[0]));
+        var replica = ReplicaProcess.OnLoopback(_directory.Path, 1);
         Engine.Format(replica.DataDirectory, new ClusterId(1, 2), 1, 4 << 20);
         _ = KeysCommand.CreateAll(KeyPath, 1);
         File.WriteAllText(replica.ConfigFile, $$"""
             {
               "replica": 1, "directory": "replica-1", "keys": "keys", "segmentBytes": {{4 << 20}}, "peers": [],
-              "listen": "127.0.0.1:{{ports[1]}}", "client": "{{replica.Client}}", "proposalTimeoutMs": 50000,
+              "listen": "{{replica.Listen}}", "client": "{{replica.Client}}", "proposalTimeoutMs": 50000,
               {{(hotStuff ? "\"protocol\": \"hotstuff\", \"allowUnauthenticatedPeers\": true" : string.Empty)}}
             }
             """);

@@ -51,11 +51,11 @@ public sealed class MergeDemoTests
     public async Task The_partition_holds_when_the_isolated_replica_connects_outwards()
     {
         string path = Path.Combine(AppContext.BaseDirectory, $"partition-{Environment.ProcessId}");
-        using (DemoCluster cluster = DemoCluster.Format(DemoDirectory.Create(path), withDoor: true))
+        using (ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(path), partitioned: 1))
         {
             await cluster.StartAsync();
             _ = await cluster.FindLeaderAsync(TimeSpan.FromSeconds(30), default);
-            Array.ForEach(cluster.Proxies, static proxy => proxy.Shut());
+            cluster.Partition();
 
             // A replica that no peer reaches opens its own connections within about five seconds.
             await Task.Delay(TimeSpan.FromSeconds(10));

@@ -25,7 +25,7 @@ public sealed class ThreeProcessTests : IDisposable
     [Fact]
     public async Task Cli_ThreeProcesses_KeepWhatWasAcknowledgedThroughEveryKill()
     {
-        using DemoCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path));
+        using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path));
         await cluster.StartAsync();
         ReplicaProcess leader = await cluster.FindLeaderAsync(Patience, default);
         await WriteAsync(leader, "first");
@@ -56,14 +56,14 @@ public sealed class ThreeProcessTests : IDisposable
     [Fact]
     public async Task Cli_ThreeProcesses_SpeakTlsAndTakeNewCertificatesWithoutAStop()
     {
-        using DemoCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path), withTls: true);
+        using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path), withTls: true);
         await cluster.StartAsync();
         ReplicaProcess leader = await cluster.FindLeaderAsync(Patience, default);
         await WriteAsync(leader, "first");
 
-        string name = Path.Combine(_path, DemoCluster.CertificateFolder);
+        string name = Path.Combine(_path, ServerCluster.CertificateFolder);
         var files = new TrialFiles(name);
-        Assert.True(ClusterId.TryParse(ClusterOf(cluster.Replicas[0].ConfigFile), out ClusterId id));
+        ClusterId id = cluster.Id;
         for (uint replica = 1; replica <= DemoCluster.ReplicaCount; replica++)
         {
             files.Issue(id, replica, TimeSpan.FromDays(1));
@@ -93,20 +93,10 @@ public sealed class ThreeProcessTests : IDisposable
         Assert.Contains("belongs to replica 2", error.Message, StringComparison.Ordinal);
     }
 
-    private static string ClusterOf(string configFile) => File.ReadAllLines(configFile)
-        .Single(static line => line.Contains("\"cluster\"", StringComparison.Ordinal)).Split('"')[3];
-
-    private async Task UntilLoggedAsync(ReplicaProcess replica, string text)
-    {
-        string log = Path.Combine(_path, string.Create(CultureInfo.InvariantCulture, $"replica-{replica.Replica}.log"));
-        long deadline = Environment.TickCount64 + (long)Patience.TotalMilliseconds;
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
-        while (!(await ReadSharedAsync(log)).Contains(text, StringComparison.Ordinal))
-        {
-            Assert.True(Environment.TickCount64 < deadline, $"replica {replica.Replica} did not say: {text}");
-            await pace.WaitForNextTickAsync();
-        }
-    }
+    private static Task UntilLoggedAsync(ReplicaProcess replica, string text) => UntilAsync(
+        async () => (await ReadSharedAsync(replica.LogFile)).Contains(text, StringComparison.Ordinal),
+        $"replica {replica.Replica} to log: {text}",
+        Patience);
 
     private static async Task<string> ReadSharedAsync(string path)
     {

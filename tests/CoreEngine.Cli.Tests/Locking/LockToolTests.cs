@@ -118,7 +118,7 @@ public sealed class LockToolTests
     public async Task Compose_LK03_A_holder_survives_its_replica_and_stops_first_when_it_has_none_left()
     {
         string path = Path.Combine(AppContext.BaseDirectory, $"lock-tool-{Environment.ProcessId}");
-        using (DemoCluster cluster = DemoCluster.Format(DemoDirectory.Create(path)))
+        using (ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(path)))
         {
             await cluster.StartAsync();
             ReplicaProcess leader = await cluster.FindLeaderAsync(LockProcess.Limit, default);

@@ -6,6 +6,7 @@ using System.Linq;
 using System.Net;
 using System.Net.Sockets;
 using System.Threading;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.IO.Transport;
 using CoreEngine.Model;
 using Xunit;
@@ -143,7 +144,7 @@ public abstract class TransportConformance
     public void Transport_ACutLinkComesBackAndDeliversNothingTwice()
     {
         using ConformanceSide two = New(2, 202, null, TransportRig.Silent(1));
-        using LinkProxy proxy = new(two.Endpoint);
+        using TcpProxy proxy = new(two.Endpoint) { Resets = true };
         using ConformanceSide one = New(1, 101, null, new TransportPeer(2, proxy.Endpoint));
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
         ulong[] next = [1, 1];

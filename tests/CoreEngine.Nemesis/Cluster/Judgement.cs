@@ -32,7 +32,7 @@ internal static class Judgement
     /// <returns>What was found, in one line.</returns>
     /// <exception cref="ClusterException">Names what is wrong.</exception>
     internal static async Task<string> PassAsync(
-        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<NemesisReplica>? members = null)
+        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<ReplicaProcess>? members = null)
     {
         members ??= cluster.Replicas;
         await load.StopAsync();
@@ -43,7 +43,7 @@ internal static class Judgement
 
     /// <summary>The same checks without the restart. All clients must have stopped.</summary>
     internal static async Task<string> VerifyAsync(
-        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<NemesisReplica> members)
+        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<ReplicaProcess> members)
     {
         ReplicaView[] views = await cluster.AtRestAsync(members);
         if (views.Any(view => view.StateDigest != views[0].StateDigest))
@@ -52,7 +52,7 @@ internal static class Judgement
                 "replicas at one index differ: " + string.Join(", ", views.Select(static view => view.StateDigest)));
         }
 
-        foreach (NemesisReplica member in members)
+        foreach (ReplicaProcess member in members)
         {
             await VerifyUniqueAsync(cluster, member, load.Book);
         }
@@ -68,7 +68,7 @@ internal static class Judgement
     }
 
     /// <summary>Asks one replica for every unique write.</summary>
-    internal static async Task VerifyUniqueAsync(NemesisCluster cluster, NemesisReplica replica, WriteBook book)
+    internal static async Task VerifyUniqueAsync(NemesisCluster cluster, ReplicaProcess replica, WriteBook book)
     {
         var wanted = book.Acknowledged.Select(static one => (one.Key, Value: (string?)one.Value))
             .Concat(book.Refused.Select(static one => (one.Key, Value: (string?)null)));
@@ -93,14 +93,14 @@ internal static class Judgement
                     string was = value is null ? "was refused" : "was acknowledged";
                     string found = reply.String ?? "nothing";
                     throw new ClusterException(
-                        $"replica {replica.Number}: the write of {key} {was}, but it reads {found}");
+                        $"replica {replica.Replica}: the write of {key} {was}, but it reads {found}");
                 }
             }
         }
     }
 
     private static async Task<LinearizabilityVerdict> JudgeHistoryAsync(
-        NemesisCluster cluster, string history, IReadOnlyList<NemesisReplica> members, Scratch scratch)
+        NemesisCluster cluster, string history, IReadOnlyList<ReplicaProcess> members, Scratch scratch)
     {
         string last = scratch.Sub("history-final.jsonl");
         string[] keys =
@@ -111,7 +111,7 @@ internal static class Judgement
             [.. members.Select(static member => member.Client)],
             ProcessBase,
             default,
-            cluster.Shape.Network is null ? null : cluster.Shape.Network.OpenSocket);
+            cluster.OpenSocket);
         IReadOnlyList<HistoryEvent> events = HistoryFiles.Load([history, last]);
         LinearizabilityVerdict verdict = LinearizabilityChecker.Check(events);
         if (verdict.Verdict == Verdict.Linearizable)

@@ -4,11 +4,12 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Demo;
 using CoreEngine.Cli.Keys;
 using CoreEngine.Cli.Workload;
 using CoreEngine.IO.Transport.Tls;
@@ -23,93 +24,59 @@ internal sealed class NemesisCluster : IDisposable
     /// <summary>The port on which each replica in a namespace listens for its peers.</summary>
     internal const int PeerPort = 7100;
 
+    private const int ClientPort = 7200;
+
     /// <summary>How long a state is waited for before the test fails and names it.</summary>
     internal static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     private static readonly TimeSpan LookEvery = TimeSpan.FromMilliseconds(20);
 
-    private readonly ClusterShape _shape;
-    private readonly ClusterId _cluster = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
-    private readonly ReplicaViews _views;
-
-    private NemesisCluster(ClusterShape shape, NemesisReplica[] replicas)
-    {
-        _shape = shape;
-        Replicas = replicas;
-        _views = new ReplicaViews(Endpoints, shape.Network is null ? null : shape.Network.OpenSocket);
-    }
-
-    internal ClusterShape Shape => _shape;
-
-    internal ClusterId Id => _cluster;
-
-    internal IReadOnlyList<NemesisReplica> Replicas { get; }
-
-    internal IReadOnlyList<IPEndPoint> Endpoints => [.. Replicas.Select(static replica => replica.Client)];
+    private readonly ServerCluster _servers;
 
     /// <summary>Formats the data directories and writes the configurations.</summary>
-    internal static NemesisCluster Format(Scratch scratch, ClusterShape shape)
+    internal NemesisCluster(Scratch scratch, ClusterShape shape)
     {
-        int[] ports = shape.Network is null
-            ? FreePorts.Find(2 * shape.Replicas)
-            : [.. Enumerable.Repeat(PeerPort, shape.Replicas), .. Enumerable.Repeat(7200, shape.Replicas)];
-        var replicas = new NemesisReplica[shape.Replicas];
-        for (int i = 0; i < replicas.Length; i++)
+        Shape = shape;
+        bool needsTls = shape.IsTls || shape.IsHotStuff || (shape.Network is { IsPlain: true } && !shape.IsPlaintext);
+        _servers = new ServerCluster(scratch.Path, new()
         {
-            uint number = (uint)(i + 1);
-            IPAddress address = AddressOf(shape, number);
-            string place = shape.DataPlace?.Invoke(number) ?? scratch.Path;
-            var client = new IPEndPoint(address, ports[shape.Replicas + i]);
-            replicas[i] = new NemesisReplica(number, Path.Combine(place, $"data-{number}"), scratch.Path, client)
-            {
-                Through = Launcher(shape, number),
-                IsForked = shape.IsFabric,
-                Tool = shape.Tool,
-                Flags = number == shape.Equivocator ? ["--equivocate"] : [],
-                TraceFile = shape.IsTraced ? Path.Combine(scratch.Path, $"trace-{number}.ndjson") : null,
-            };
-        }
+            Replicas = shape.Replicas,
+            SegmentBytes = shape.SegmentBytes,
+            CertificateLifetime = needsTls ? TimeSpan.FromDays(100) : null,
+            IsHotStuff = shape.IsHotStuff,
+            Settings = Settings(needsTls),
+            CreateReplica = id => CreateReplica(scratch, id),
+            OpenSocket = OpenSocket,
 
-        var cluster = new NemesisCluster(shape, replicas);
-        foreach (NemesisReplica replica in replicas)
-        {
-            cluster.Format(replica);
-            bool needsTls = shape.IsTls || shape.IsHotStuff
-                || (shape.Network is { IsPlain: true } && !shape.IsPlaintext);
-            string remote = needsTls ? cluster.OffLoopback(replica, scratch) : string.Empty;
-            remote += NetworkSettings(shape);
-            File.WriteAllText(replica.ConfigFile, cluster.Configuration(replica, ports, remote));
-        }
-
-        if (shape.IsHotStuff)
-        {
-            _ = KeysCommand.CreateAll(scratch.Sub(DemoCluster.KeyFolder), shape.Replicas);
-        }
-
-        return cluster;
+            // A replica that is stopped or cut off must not delay the status of the others for long.
+            StatusTimeout = TimeSpan.FromMilliseconds(400),
+        });
     }
+
+    internal ClusterShape Shape { get; }
+
+    internal ClusterId Id => _servers.Id;
+
+    internal IReadOnlyList<ReplicaProcess> Replicas => _servers.Replicas;
+
+    internal IReadOnlyList<IPEndPoint> Endpoints => _servers.Endpoints;
+
+    /// <summary>Creates sockets in the replicas' network; null on loopback.</summary>
+    internal Func<Socket>? OpenSocket => Shape.Network is null ? null : Shape.Network.OpenSocket;
+
+    /// <summary>Where a replica writes its protocol trace, if the cluster is traced.</summary>
+    internal static string TraceFile(Scratch scratch, uint replica) => scratch.Sub($"trace-{replica}.ndjson");
 
     /// <summary>Formats a replica's directory, which must be empty or missing.</summary>
-    internal void Format(NemesisReplica replica)
-    {
-        if (replica.Tool is null)
-        {
-            Engine.Format(replica.DataDirectory, _cluster, replica.Number, _shape.SegmentBytes);
-            return;
-        }
-
-        string flags = $"--cluster {_cluster} --replica {replica.Number} --segment-bytes {_shape.SegmentBytes}";
-        Shell.Run(replica.Tool, ["format", replica.DataDirectory, .. flags.Split(' ')]);
-    }
+    internal void Format(ReplicaProcess replica) => _servers.Format(replica);
 
     /// <summary>Opens a client connection to a replica.</summary>
-    internal Task<RespConnection> ConnectAsync(NemesisReplica replica, TimeSpan? timeout = null) =>
-        RespConnection.ConnectAsync(
-            replica.Client, timeout ?? Patience, default, _shape.Network is null ? null : _shape.Network.OpenSocket);
+    internal Task<RespConnection> ConnectAsync(ReplicaProcess replica, TimeSpan? timeout = null) =>
+        RespConnection.ConnectAsync(replica.Client, timeout ?? Patience, default, OpenSocket);
 
     /// <summary>Repeats a command that is safe to repeat until its reply is as wanted; by default, no error.</summary>
     internal async Task<RespReply> CallAsync(
-        NemesisReplica replica, string[] command, Predicate<RespReply>? wanted = null)
+        ReplicaProcess replica, string[] command, Predicate<RespReply>? wanted = null)
     {
         using RespConnection connection = await ConnectAsync(replica);
         long deadline = Environment.TickCount64 + (long)Patience.TotalMilliseconds;
@@ -125,7 +92,7 @@ internal sealed class NemesisCluster : IDisposable
             {
                 string text = reply.Type == RespReplyType.Integer ? $"{reply.Integer}" : reply.String ?? "nil";
                 throw new ClusterException(
-                    $"replica {replica.Number} still replies {text} to {command[0]}:\n{replica.Tail()}");
+                    $"replica {replica.Replica} still replies {text} to {command[0]}:\n{replica.Tail()}");
             }
 
             await Task.Delay(LookEvery);
@@ -133,54 +100,46 @@ internal sealed class NemesisCluster : IDisposable
     }
 
     /// <summary>Starts the replicas that do not run.</summary>
-    internal Task StartAllAsync() => Task.WhenAll(
-        Replicas.Where(static replica => !replica.IsRunning).Select(static replica => replica.StartAsync()));
+    internal Task StartAllAsync() => _servers.StartAsync();
 
-    internal Task KillAllAsync() => Task.WhenAll(Replicas.Select(static replica => replica.KillAsync()));
+    internal Task KillAllAsync() => _servers.KillAsync();
 
-    internal NemesisReplica Replica(uint number) => Replicas[(int)number - 1];
+    internal ReplicaProcess Replica(uint number) => Replicas[(int)number - 1];
 
-    internal NemesisReplica[] Others(NemesisReplica one) => [.. Replicas.Where(replica => replica != one)];
+    internal ReplicaProcess[] Others(ReplicaProcess one) => [.. Replicas.Where(replica => replica != one)];
 
     /// <summary>The replica that leads and that a majority knows as the leader of its term.</summary>
     /// <param name="otherThan">One that is not meant, such as the leader before.</param>
-    internal async Task<NemesisReplica> FindLeaderAsync(NemesisReplica? otherThan = null)
+    internal async Task<ReplicaProcess> FindLeaderAsync(ReplicaProcess? otherThan = null)
     {
-        ReplicaView? found = null;
-        await WaitAsync(
-            views =>
-            {
-                found = views.FirstOrDefault(view => view is { IsLeader: true } && view.Replica != otherThan?.Number
-                    && views.Count(other => other?.Leader == view.Replica && other.Term == view.Term)
-                        > views.Length / 2);
-                return found is not null;
-            },
-            otherThan is null ? "no leader that a majority knows" : $"no leader other than replica {otherThan.Number}");
-        return Replica(found!.Replica);
+        ReplicaView?[] found = await WaitAsync(
+            views => ServerCluster.LeaderOf(views) is { } leader && leader.Replica != otherThan?.Replica,
+            otherThan is null ? "no leader that a majority knows" : $"no leader other than replica {otherThan.Replica}");
+        return Replica(ServerCluster.LeaderOf(found)!.Replica);
     }
 
     /// <summary>What one replica says of itself.</summary>
-    internal async Task<ReplicaView> ViewAsync(NemesisReplica replica)
+    internal async Task<ReplicaView> ViewAsync(ReplicaProcess replica)
     {
         ReplicaView?[] views = await WaitAsync(
-            views => views[(int)replica.Number - 1] is not null, $"replica {replica.Number} does not answer");
-        return views[(int)replica.Number - 1]!;
+            views => views[(int)replica.Replica - 1] is not null, $"replica {replica.Replica} does not answer");
+        return views[(int)replica.Replica - 1]!;
     }
 
     /// <summary>Waits until a replica has applied as much as was committed anywhere when this began.</summary>
-    internal async Task CaughtUpAsync(NemesisReplica replica)
+    internal async Task CaughtUpAsync(ReplicaProcess replica)
     {
         ReplicaView?[] now = await WaitAsync(static _ => true, string.Empty);
         ulong goal = now.Max(static view => view?.Committed ?? 0);
         await WaitAsync(
-            views => views[(int)replica.Number - 1] is ReplicaView mine && mine.Applied >= goal,
-            $"replica {replica.Number} has not applied index {goal}");
+            views => views[(int)replica.Replica - 1] is ReplicaView mine && mine.Applied >= goal,
+            $"replica {replica.Replica} has not applied index {goal}");
     }
 
     /// <summary>Waits until these replicas stand still at one index with everything durable and applied.</summary>
-    internal async Task<ReplicaView[]> AtRestAsync(IReadOnlyList<NemesisReplica> replicas)
+    internal async Task<ReplicaView[]> AtRestAsync(IReadOnlyList<ReplicaProcess> replicas)
     {
-        ReplicaView?[] Pick(ReplicaView?[] views) => [.. replicas.Select(replica => views[(int)replica.Number - 1])];
+        ReplicaView?[] Pick(ReplicaView?[] views) => [.. replicas.Select(replica => views[(int)replica.Replica - 1])];
         ReplicaView?[] found = await WaitAsync(
             all =>
             {
@@ -202,89 +161,69 @@ internal sealed class NemesisCluster : IDisposable
     internal async Task<ReplicaView?[]> WaitAsync(
         Predicate<ReplicaView?[]> wanted, string missing, Func<string>? detail = null)
     {
-        long deadline = Environment.TickCount64 + (long)Patience.TotalMilliseconds;
-        while (true)
+        try
         {
-            ReplicaView?[] views = await _views.LookAsync();
-            if (wanted(views))
-            {
-                return views;
-            }
-
-            if (Environment.TickCount64 > deadline)
-            {
-                string said = string.Join('\n', Replicas.Select(one => $"replica {one.Number}: {one.Tail()}"));
-                throw new ClusterException(
-                    $"{missing} within {Patience.TotalSeconds:0} s: {DemoCluster.Describe(views)}"
-                    + $"{detail?.Invoke()}\n{said}");
-            }
-
-            await Task.Delay(LookEvery);
+            return await _servers.WaitAsync(wanted, missing, Patience, default);
+        }
+        catch (ClusterException error)
+        {
+            string logs = string.Join('\n', Replicas.Select(static one => $"replica {one.Replica}: {one.Tail()}"));
+            throw new ClusterException($"{error.Message}{detail?.Invoke()}\n{logs}", error);
         }
     }
 
-    public void Dispose()
+    public void Dispose() => _servers.Dispose();
+
+    private ReplicaProcess CreateReplica(Scratch scratch, uint id)
     {
-        _views.Dispose();
-        foreach (NemesisReplica replica in Replicas)
+        IPEndPoint[] addresses = Shape.Network?.AddressOf(id) is IPAddress address
+            ? [new(address, PeerPort), new(address, ClientPort)]
+            : FreePorts.Addresses(2);
+        string[] trace = Shape.IsTraced ? ["--protocol-trace", TraceFile(scratch, id)] : [];
+        return new ReplicaProcess(scratch.Path, id, addresses[1])
         {
-            replica.Dispose();
-        }
+            Listen = addresses[0],
+            DataDirectory = Path.Combine(Shape.DataPlace?.Invoke(id) ?? scratch.Path, $"data-{id}"),
+            Through = Launcher(id),
+            Tool = Shape.Tool,
+            Flags = id == Shape.Equivocator ? [.. trace, "--equivocate"] : trace,
+            Timeout = TimeSpan.FromSeconds(30),
+        };
     }
 
-    private static string[] Launcher(ClusterShape shape, uint number) =>
+    private string[] Launcher(uint id) =>
     [
-        .. shape.Network?.Through(number) ?? [],
-        .. shape.IsFabric ? NetworkLab.OwnProcessIds : [],
+        .. Shape.Network?.Through(id) ?? [],
+        .. Shape.IsFabric ? NetworkLab.OwnProcessIds : [],
         "env",
-        .. shape.Environment?.Invoke(number) ?? [],
+        .. Shape.Environment?.Invoke(id) ?? [],
     ];
 
-    private static string NetworkSettings(ClusterShape shape) => shape switch
+    private JsonObject Settings(bool needsTls)
     {
-        { IsFabric: true } =>
-            $"  \"peerTransport\": \"fabric\", \"fabricProvider\": \"{ClusterShape.FabricProvider}\",\n"
-            + "  \"fabricInterface\": \"eth0\", \"trustedNetwork\": true,\n",
-        { IsPlaintext: true } => "  \"remoteClientsInPlaintext\": true, \"trustedNetwork\": true,\n",
-        _ => string.Empty,
-    };
-
-    private static IPAddress AddressOf(ClusterShape shape, uint number) =>
-        shape.Network?.AddressOf(number) ?? IPAddress.Loopback;
-
-    /// <summary>What a replica needs besides where its addresses are no loopback addresses: a certificate for its
-    /// links, and the word that clients come without one.</summary>
-    private string OffLoopback(NemesisReplica replica, Scratch scratch)
-    {
-        var files = new TrialFiles(scratch.Sub("certificates"));
-        files.EnsureAuthority(_cluster);
-        files.Issue(_cluster, replica.Number, TimeSpan.FromDays(100));
-        CredentialFiles own = files.Of(replica.Number);
-        return $"  \"remoteClientsInPlaintext\": true, \"tlsCertificate\": \"{own.Certificate}\",\n"
-            + $"  \"tlsKey\": \"{own.Key}\", \"tlsTrust\": \"{own.Trust}\",\n";
-    }
-
-    private string Configuration(NemesisReplica replica, int[] ports, string remote)
-    {
-        var text = new StringBuilder();
-        IFormatProvider invariant = CultureInfo.InvariantCulture;
-        IPEndPoint Listen(uint number) => new(AddressOf(_shape, number), ports[number - 1]);
-        text.Append(invariant, $"{{ \"replica\": {replica.Number}, \"directory\": \"{replica.DataDirectory}\",\n");
-        text.Append(invariant, $"  \"cluster\": \"{_cluster}\", \"listen\": \"{Listen(replica.Number)}\",\n");
-        text.Append(invariant, $"  \"client\": \"{replica.Client}\", \"segmentBytes\": {_shape.SegmentBytes},\n");
-        text.Append(invariant, $"  \"heartbeatMs\": {_shape.HeartbeatMs}, ");
-        text.Append(invariant, $"\"electionMinMs\": {_shape.ElectionMinMs}, ");
-        text.Append(invariant, $"\"electionMaxMs\": {_shape.ElectionMaxMs},\n");
-        text.Append(remote);
-        text.Append(_shape.IsHotStuff ? $"  \"protocol\": \"hotstuff\", \"keys\": \"{DemoCluster.KeyFolder}\",\n" : "");
-        text.Append(invariant, $"  \"diskRing\": \"{(_shape.AreCallsSeen ? "portable" : "auto")}\",\n");
-        text.Append(invariant, $"  \"proposalTimeoutMs\": {_shape.ProposalTimeoutMs}, \"peers\": [\n");
-        foreach (NemesisReplica other in Others(replica))
+        var settings = new JsonObject
         {
-            text.Append(
-                invariant, $"    {{ \"replica\": {other.Number}, \"address\": \"{Listen(other.Number)}\" }},\n");
+            ["heartbeatMs"] = Shape.HeartbeatMs,
+            ["electionMinMs"] = Shape.ElectionMinMs,
+            ["electionMaxMs"] = Shape.ElectionMaxMs,
+            ["diskRing"] = Shape.AreCallsSeen ? "portable" : "auto",
+            ["proposalTimeoutMs"] = Shape.ProposalTimeoutMs,
+        };
+        if (needsTls)
+        {
+            settings["remoteClientsInPlaintext"] = true;
         }
 
-        return text.Append("  ] }\n").ToString();
+        if (Shape.IsFabric)
+        {
+            (settings["peerTransport"], settings["fabricProvider"]) = ("fabric", ClusterShape.FabricProvider);
+            (settings["fabricInterface"], settings["trustedNetwork"]) = ("eth0", true);
+        }
+        else if (Shape.IsPlaintext)
+        {
+            (settings["remoteClientsInPlaintext"], settings["trustedNetwork"]) = (true, true);
+        }
+
+        return settings;
     }
 }

@@ -53,7 +53,7 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
     /// <summary>Checks that every replica has every acknowledged write. The load must have stopped.</summary>
     internal async Task VerifyAsync()
     {
-        foreach (NemesisReplica replica in cluster.Replicas)
+        foreach (ReplicaProcess replica in cluster.Replicas)
         {
             foreach ((long key, long version) in _acknowledged)
             {
@@ -63,7 +63,7 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
                 if (found != version && !(found % Keys == key && _unknown.Contains(found)))
                 {
                     throw new ClusterException(
-                        $"replica {replica.Number}: large:{key} has version {found}, but {version} was acknowledged");
+                        $"replica {replica.Replica}: large:{key} has version {found}, but {version} was acknowledged");
                 }
             }
 

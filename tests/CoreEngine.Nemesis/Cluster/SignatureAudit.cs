@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Threading.Tasks;
 using CoreEngine.Cli.Cluster;
-using CoreEngine.Cli.Demo;
 using CoreEngine.Crypto;
 using CoreEngine.Model.Signing;
 using CoreEngine.Nemesis.Machine;
@@ -18,15 +17,15 @@ internal static class SignatureAudit
     /// <exception cref="ClusterException">A check failed.</exception>
     internal static async Task<string> RunAsync(NemesisCluster cluster, Scratch scratch)
     {
-        TrustedKeys keys = KeyFiles.LoadTrusted(scratch.Sub(DemoCluster.KeyFolder));
+        TrustedKeys keys = KeyFiles.LoadTrusted(scratch.Sub(ServerCluster.KeyFolder));
         uint equivocator = cluster.Shape.Equivocator;
         int records = 0;
-        foreach (NemesisReplica replica in cluster.Replicas)
+        foreach (ReplicaProcess replica in cluster.Replicas)
         {
             async Task<JsonNode> AdminAsync(string what) =>
                 JsonNode.Parse((await cluster.CallAsync(replica, ["CE.ADMIN", what])).String!)!;
 
-            string value = $"replica {replica.Number}";
+            string value = $"replica {replica.Replica}";
             Require((bool)(await AdminAsync("STATUS"))["voting"]!, $"{value} no longer votes");
             _ = await cluster.CallAsync(replica, ["SET", "audit", value]);
             var proof = CommitProof.Parse(BytesOf(await AdminAsync("PROOF")));

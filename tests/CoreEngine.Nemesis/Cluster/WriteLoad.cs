@@ -35,7 +35,7 @@ internal sealed class WriteLoad : IDisposable
 
         // The rounds of a soak leave most of the processor time to its overwrites.
         int slowdown = round == 0 ? 1 : 10;
-        Func<System.Net.Sockets.Socket>? open = cluster.Shape.Network is null ? null : cluster.Shape.Network.OpenSocket;
+        Func<System.Net.Sockets.Socket>? open = cluster.OpenSocket;
         var options = new WorkloadOptions
         {
             Endpoints = cluster.Endpoints,

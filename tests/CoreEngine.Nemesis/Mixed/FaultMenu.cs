@@ -4,6 +4,7 @@ using System.Globalization;
 using System.IO;
 using System.Linq;
 using System.Threading.Tasks;
+using CoreEngine.Cli.Cluster;
 using CoreEngine.Model;
 using CoreEngine.Nemesis.Cluster;
 using CoreEngine.Nemesis.Machine;
@@ -60,7 +61,7 @@ internal sealed class FaultMenu(
     {
         await Cluster.StartAllAsync();
         await Cluster.FindLeaderAsync();
-        foreach (NemesisReplica replica in Cluster.Replicas)
+        foreach (ReplicaProcess replica in Cluster.Replicas)
         {
             await Cluster.CaughtUpAsync(replica);
         }
@@ -68,17 +69,17 @@ internal sealed class FaultMenu(
         await stage.Load.GoesOnAsync();
     }
 
-    private Task<NemesisReplica> LeaderAsync() => Cluster.FindLeaderAsync();
+    private Task<ReplicaProcess> LeaderAsync() => Cluster.FindLeaderAsync();
 
-    private Task<NemesisReplica> AnyoneAsync() =>
+    private Task<ReplicaProcess> AnyoneAsync() =>
         Task.FromResult(Cluster.Replicas[(int)prng.Between(0, Cluster.Replicas.Count)]);
 
-    private static string Name(NemesisReplica replica) =>
-        string.Create(CultureInfo.InvariantCulture, $"replica {replica.Number}");
+    private static string Name(ReplicaProcess replica) =>
+        string.Create(CultureInfo.InvariantCulture, $"replica {replica.Replica}");
 
-    private async Task<string> KillAsync(Func<Task<NemesisReplica>> choose)
+    private async Task<string> KillAsync(Func<Task<ReplicaProcess>> choose)
     {
-        NemesisReplica victim = await choose();
+        ReplicaProcess victim = await choose();
         await victim.KillAsync();
         await stage.Load.GoesOnAsync(WritesHeld);
         return Name(victim);
@@ -90,17 +91,17 @@ internal sealed class FaultMenu(
         return "everyone";
     }
 
-    private async Task<string> PauseAsync(Func<Task<NemesisReplica>> choose)
+    private async Task<string> PauseAsync(Func<Task<ReplicaProcess>> choose)
     {
-        NemesisReplica victim = await choose();
+        ReplicaProcess victim = await choose();
         await HoldAsync(victim.Pause, victim.Resume);
         return Name(victim);
     }
 
     private async Task<string> FreezeAsync()
     {
-        NemesisReplica victim = await LeaderAsync();
-        using var freezer = new FreezerGroup(stage.Scratch, victim.ProcessId);
+        ReplicaProcess victim = await LeaderAsync();
+        using var freezer = new FreezerGroup(stage.Scratch, victim.ProcessId());
         await HoldAsync(freezer.Freeze, freezer.Thaw);
         return Name(victim);
     }
@@ -121,10 +122,10 @@ internal sealed class FaultMenu(
 
     private async Task<string> CutAsync(Action<NetworkLab, uint, uint> cut)
     {
-        NemesisReplica leader = await LeaderAsync();
-        foreach (NemesisReplica other in Cluster.Others(leader))
+        ReplicaProcess leader = await LeaderAsync();
+        foreach (ReplicaProcess other in Cluster.Others(leader))
         {
-            cut(network!, leader.Number, other.Number);
+            cut(network!, leader.Replica, other.Replica);
         }
 
         await Cluster.FindLeaderAsync(otherThan: leader);
@@ -135,17 +136,17 @@ internal sealed class FaultMenu(
 
     private async Task<string> CutPairAsync()
     {
-        NemesisReplica one = await AnyoneAsync();
-        NemesisReplica other = Cluster.Others(one)[(int)prng.Between(0, Cluster.Replicas.Count - 1)];
-        await HoldAsync(() => network!.Cut(one.Number, other.Number), network!.Heal);
+        ReplicaProcess one = await AnyoneAsync();
+        ReplicaProcess other = Cluster.Others(one)[(int)prng.Between(0, Cluster.Replicas.Count - 1)];
+        await HoldAsync(() => network!.Cut(one.Replica, other.Replica), network!.Heal);
         return $"{Name(one)} and {Name(other)}";
     }
 
     private async Task<string> AllApartAsync()
     {
-        foreach (NemesisReplica replica in Cluster.Replicas)
+        foreach (ReplicaProcess replica in Cluster.Replicas)
         {
-            network!.Isolate(replica.Number);
+            network!.Isolate(replica.Replica);
         }
 
         await stage.Load.StandsStillAsync();
@@ -155,26 +156,26 @@ internal sealed class FaultMenu(
 
     private async Task<string> PullCableAsync()
     {
-        NemesisReplica leader = await LeaderAsync();
+        ReplicaProcess leader = await LeaderAsync();
         await HoldAsync(
-            () => network!.SetCable(leader.Number, isPlugged: false),
-            () => network!.SetCable(leader.Number, isPlugged: true));
+            () => network!.SetCable(leader.Replica, isPlugged: false),
+            () => network!.SetCable(leader.Replica, isPlugged: true));
         return Name(leader);
     }
 
     private async Task<string> CutPowerAsync(bool all)
     {
-        NemesisReplica[] victims = all ? [.. Cluster.Replicas] : [await AnyoneAsync()];
+        ReplicaProcess[] victims = all ? [.. Cluster.Replicas] : [await AnyoneAsync()];
         bool flushesJournal = prng.Chance(1, 3);
-        foreach (NemesisReplica victim in victims)
+        foreach (ReplicaProcess victim in victims)
         {
-            disks[victim.Number].CutPower(flushesJournal);
+            disks[victim.Replica].CutPower(flushesJournal);
         }
 
-        foreach (NemesisReplica victim in victims)
+        foreach (ReplicaProcess victim in victims)
         {
             await victim.KillAsync();
-            disks[victim.Number].RestorePower();
+            disks[victim.Replica].RestorePower();
         }
 
         return string.Join(", ", victims.Select(Name));
@@ -183,14 +184,14 @@ internal sealed class FaultMenu(
     /// <summary>The disk stays full until the leader has refused a write for that, or leads no more.</summary>
     private async Task<string> FillAsync()
     {
-        NemesisReplica victim = await LeaderAsync();
+        ReplicaProcess victim = await LeaderAsync();
         int Refusals() => stage.Load.Book.Refused.Count(
             static one => one.Reason.Contains("free space", StringComparison.Ordinal));
         int before = Refusals();
         using (new Ballast(Path.GetDirectoryName(victim.DataDirectory)!))
         {
             await Cluster.WaitAsync(
-                views => Refusals() > before || views[(int)victim.Number - 1] is { IsLeader: false },
+                views => Refusals() > before || views[(int)victim.Replica - 1] is { IsLeader: false },
                 $"{Name(victim)} leads with a full disk and has refused no write");
         }
 
@@ -199,10 +200,10 @@ internal sealed class FaultMenu(
 
     private async Task<string> FailAsync()
     {
-        NemesisReplica victim = await AnyoneAsync();
+        ReplicaProcess victim = await AnyoneAsync();
         string calls = stage.Scratch.Sub("calls");
         using (CallTrace trace = await CallTrace.AttachAsync(
-            victim.ProcessId, calls, "pwritev2,fdatasync,fsync", "pwritev2:error=EIO:when=3"))
+            victim.ProcessId(), calls, "pwritev2,fdatasync,fsync", "pwritev2:error=EIO:when=3"))
         {
             await victim.ExitAsync();
         }
@@ -213,9 +214,9 @@ internal sealed class FaultMenu(
 
     private async Task<string> RollAsync()
     {
-        foreach (NemesisReplica replica in Cluster.Replicas)
+        foreach (ReplicaProcess replica in Cluster.Replicas)
         {
-            await replica.StopAsync();
+            await replica.StopCleanlyAsync();
             await replica.StartAsync();
             await Cluster.CaughtUpAsync(replica);
         }

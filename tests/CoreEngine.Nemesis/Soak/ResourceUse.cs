@@ -10,9 +10,9 @@ using CoreEngine.Nemesis.Machine;
 namespace CoreEngine.Nemesis.Soak;
 
 /// <summary>Samples what one replica process uses, and checks that none of it grows.</summary>
-internal sealed class ResourceUse(NemesisReplica replica)
+internal sealed class ResourceUse(ReplicaProcess replica)
 {
-    private readonly int _process = replica.ProcessId;
+    private readonly int _process = replica.ProcessId();
 
     /// <summary>The tolerances cover the snapshot cycle, garbage collection and reconnecting clients.</summary>
     private readonly (string Name, long Tolerance, List<long> Samples)[] _series =
@@ -30,7 +30,7 @@ internal sealed class ResourceUse(NemesisReplica replica)
 
     /// <summary>The latest sample.</summary>
     public override string ToString() =>
-        $"replica {replica.Number}: {string.Join(", ", _series.Select(static one => $"{one.Name} {one.Samples[^1]}"))}";
+        $"replica {replica.Replica}: {string.Join(", ", _series.Select(static one => $"{one.Name} {one.Samples[^1]}"))}";
 
     /// <summary>Compares the mean of the first half of the samples with that of the second.</summary>
     /// <returns>True if nothing grew by more than its tolerance.</returns>
@@ -42,7 +42,7 @@ internal sealed class ResourceUse(NemesisReplica replica)
             int half = samples.Count > 1 ? samples.Count / 2 : throw new ClusterException("too few samples");
             (double early, double late) = (samples.Take(half).Average(), samples.Skip(half).Average());
             bool grows = late > early + tolerance;
-            say($"replica {replica.Number} {name}: mean {early:0} then {late:0}, peak {samples.Max()}"
+            say($"replica {replica.Replica} {name}: mean {early:0} then {late:0}, peak {samples.Max()}"
                 + (grows ? " GROWS" : string.Empty));
             isFlat &= !grows;
         }

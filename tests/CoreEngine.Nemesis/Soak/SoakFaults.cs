@@ -34,9 +34,9 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
     /// <summary>Drops all packets between replicas, for long enough that TCP backs off.</summary>
     internal Fault SilentPartition(TimeSpan length) => new("silent partition", Need.Network, async () =>
     {
-        foreach (NemesisReplica replica in stage.Cluster.Replicas)
+        foreach (ReplicaProcess replica in stage.Cluster.Replicas)
         {
-            network.Isolate(replica.Number);
+            network.Isolate(replica.Replica);
         }
 
         await Task.Delay(length);
@@ -48,37 +48,37 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
         return recovery <= RecoveryMax ? result : throw new ClusterException(result);
     });
 
-    private Fault AtLeader(string name, Func<NemesisReplica, Task> strike) => new(name, Need.None, async () =>
+    private Fault AtLeader(string name, Func<ReplicaProcess, Task> strike) => new(name, Need.None, async () =>
     {
-        NemesisReplica leader = await stage.Cluster.FindLeaderAsync();
+        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
         await strike(leader);
-        return $"replica {leader.Number}";
+        return $"replica {leader.Replica}";
     });
 
-    private static async Task FillDiskAsync(NemesisReplica victim)
+    private static async Task FillDiskAsync(ReplicaProcess victim)
     {
         using var ballast = new Ballast(Path.GetDirectoryName(victim.DataDirectory)!);
         await Task.Delay(2 * Duration);
     }
 
     /// <summary>The replica is also cut off for a while, so that it needs new sockets.</summary>
-    private async Task ExhaustDescriptorsAsync(NemesisReplica victim)
+    private async Task ExhaustDescriptorsAsync(ReplicaProcess victim)
     {
-        string process = $"--pid={victim.ProcessId}";
+        string process = $"--pid={victim.ProcessId()}";
         Shell.TryRun(out string limit, "prlimit", process, "--nofile", "--output=SOFT", "--noheadings");
         Shell.Run("prlimit", process, "--nofile=16:");
         await Task.Delay(Duration / 2);
-        network.Isolate(victim.Number);
+        network.Isolate(victim.Replica);
         await Task.Delay(Duration);
         network.Heal();
         Shell.Run("prlimit", process, $"--nofile={limit}:");
     }
 
     /// <summary>Installs a certificate without the clientAuth usage, and later a valid one.</summary>
-    private async Task RenewBadlyAsync(NemesisReplica victim)
+    private async Task RenewBadlyAsync(ReplicaProcess victim)
     {
         var files = new TrialFiles(stage.Scratch.Sub("certificates"));
-        CredentialFiles own = files.Of(victim.Number);
+        CredentialFiles own = files.Of(victim.Replica);
         using var root = X509Certificate2.CreateFromPemFile(
             files.Authority, Path.ChangeExtension(files.Authority, "key"));
         using var valid = X509Certificate2.CreateFromPemFile(own.Certificate, own.Key);
@@ -95,17 +95,17 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
         await File.WriteAllTextAsync(own.Certificate, serverOnly.ExportCertificatePem());
         await Task.Delay(TimeSpan.FromSeconds(new ReplicaConfig().TlsReloadSeconds) + Duration);
         await stage.Cluster.CallAsync(victim, ["SET", "renewed", "badly"]);
-        files.Issue(stage.Cluster.Id, victim.Number, TimeSpan.FromDays(100));
+        files.Issue(stage.Cluster.Id, victim.Replica, TimeSpan.FromDays(100));
     }
 
-    private async Task JumpClockAsync(NemesisReplica victim)
+    private async Task JumpClockAsync(ReplicaProcess victim)
     {
-        clocks.Set(victim.Number, "+5y");
+        clocks.Set(victim.Replica, "+5y");
         await Task.Delay(Duration);
-        clocks.Set(victim.Number, "+0");
+        clocks.Set(victim.Replica, "+0");
     }
 
-    private async Task ProbeAsync(NemesisReplica victim)
+    private async Task ProbeAsync(ReplicaProcess victim)
     {
         for (int i = 0; i < 200; i++)
         {
@@ -115,7 +115,7 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
     }
 
     /// <summary>The reply may be a refusal, but there must be one.</summary>
-    private async Task SendHugeSequenceAsync(NemesisReplica victim)
+    private async Task SendHugeSequenceAsync(ReplicaProcess victim)
     {
         using RespConnection first = await stage.Cluster.ConnectAsync(victim);
         using RespConnection second = await stage.Cluster.ConnectAsync(victim);

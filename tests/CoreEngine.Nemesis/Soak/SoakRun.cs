@@ -66,9 +66,9 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         }
         finally
         {
-            foreach (NemesisReplica replica in stage.Cluster.Replicas)
+            foreach (ReplicaProcess replica in stage.Cluster.Replicas)
             {
-                File.Copy(replica.LogFile, Path.Combine(Scratch.Root, $"soak-{replica.Number}.log"), overwrite: true);
+                File.Copy(replica.LogFile, Path.Combine(Scratch.Root, $"soak-{replica.Replica}.log"), overwrite: true);
             }
 
             say($"the replicas' logs are {Path.Combine(Scratch.Root, "soak-*.log")}");
@@ -147,7 +147,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
 
     private async Task StrikeAsync(Fault fault)
     {
-        int[] before = [.. Cluster.Replicas.Select(static replica => replica.ProcessId)];
+        int[] before = [.. Cluster.Replicas.Select(static replica => replica.ProcessId())];
         await MixedRun.StepAsync(menu, fault, say);
         _faults++;
         for (int i = 0; i == 0 || (i < 5 && _overwrites.Bytes < BytesDue()); i++)
@@ -155,11 +155,11 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
             await Task.Delay(Calm, CancellationToken.None);
         }
 
-        foreach (NemesisReplica replica in Cluster.Replicas)
+        foreach (ReplicaProcess replica in Cluster.Replicas)
         {
-            if (!replica.IsRunning || (!fault.Restarts && !before.Contains(replica.ProcessId)))
+            if (!replica.IsRunning || (!fault.Restarts && !before.Contains(replica.ProcessId())))
             {
-                throw new ClusterException($"{fault.Name}: replica {replica.Number} ended");
+                throw new ClusterException($"{fault.Name}: replica {replica.Replica} ended");
             }
         }
 

@@ -51,29 +51,29 @@ internal sealed class UpgradeRun
         await OpenSessionAsync();
         RespReply info = await Cluster.CallAsync(Cluster.Replica(1), ["INFO"]);
         _releaseLacksDeadlines = info.Text.Span.IndexOf("coreengine_version:0.1."u8) >= 0;
-        foreach (NemesisReplica replica in Cluster.Replicas)
+        foreach (ReplicaProcess replica in Cluster.Replicas)
         {
-            await replica.StopAsync();
+            await replica.StopCleanlyAsync();
             replica.Tool = null;
             await replica.StartAsync();
             await Cluster.CaughtUpAsync(replica);
-            say($"replica {replica.Number} runs this build");
-            foreach (NemesisReplica leader in Cluster.Replicas)
+            say($"replica {replica.Replica} runs this build");
+            foreach (ReplicaProcess leader in Cluster.Replicas)
             {
-                NemesisReplica follower = Cluster.Replicas[(int)leader.Number % Cluster.Replicas.Count];
-                await Cluster.CallAsync(await Cluster.FindLeaderAsync(), ["CE.ADMIN", "TRANSFER", $"{leader.Number}"]);
+                ReplicaProcess follower = Cluster.Replicas[(int)leader.Replica % Cluster.Replicas.Count];
+                await Cluster.CallAsync(await Cluster.FindLeaderAsync(), ["CE.ADMIN", "TRANSFER", $"{leader.Replica}"]);
                 await Cluster.WaitAsync(
-                    views => views[leader.Number - 1] is { IsLeader: true }, $"replica {leader.Number} does not lead");
+                    views => views[leader.Replica - 1] is { IsLeader: true }, $"replica {leader.Replica} does not lead");
                 await SendSnapshotAsync(leader, follower);
                 await ContinueSessionAsync(follower);
                 await CheckNewCommandsAsync(replica);
                 await _stage.Load.GoesOnAsync();
-                say($"  replica {leader.Number} led, and replica {follower.Number} caught up from its snapshot");
+                say($"  replica {leader.Replica} led, and replica {follower.Replica} caught up from its snapshot");
             }
         }
     }
 
-    private async Task SendSnapshotAsync(NemesisReplica leader, NemesisReplica follower)
+    private async Task SendSnapshotAsync(ReplicaProcess leader, ReplicaProcess follower)
     {
         await follower.KillAsync();
         ulong followerEnd = (await Cluster.ViewAsync(leader)).Appended;
@@ -87,7 +87,7 @@ internal sealed class UpgradeRun
 
     /// <summary>A replica of 0.1.0 would skip these entries, so they must be refused until none is left. With a later
     /// release they must work throughout.</summary>
-    private async Task CheckNewCommandsAsync(NemesisReplica upgraded)
+    private async Task CheckNewCommandsAsync(ReplicaProcess upgraded)
     {
         string[] command = ["SET", "expiring", "1", "EX", "3600"];
         if (!_releaseLacksDeadlines || upgraded == Cluster.Replicas[^1])
@@ -116,7 +116,7 @@ internal sealed class UpgradeRun
     }
 
     /// <summary>Repeats the session's last increment, which must have no effect, and makes the next one.</summary>
-    private async Task ContinueSessionAsync(NemesisReplica replica)
+    private async Task ContinueSessionAsync(ReplicaProcess replica)
     {
         using RespConnection connection = await Cluster.ConnectAsync(replica);
         RespReply resumed = await connection.CallAsync("SESSION", "RESUME", $"{_session}", $"{_sequence}");

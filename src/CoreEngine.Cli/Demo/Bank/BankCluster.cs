@@ -15,7 +15,7 @@ internal sealed class BankCluster : IDisposable
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
-    private readonly DemoCluster _cluster;
+    private readonly ServerCluster _cluster;
     private readonly BankConnection[] _replicas;
     private readonly CancellationTokenSource _stop;
     private readonly HashSet<uint> _killed = [];
@@ -24,7 +24,7 @@ internal sealed class BankCluster : IDisposable
     internal BankCluster(DemoDirectory directory, bool withTls, CancellationToken stop)
     {
         _cluster = DemoCluster.Format(
-            directory, withTls, withDoor: true, shape: new(ReplicaCount, Partitioned: 2, SegmentBytes: 1024 * 1024));
+            directory, withTls, partitioned: 2, replicas: ReplicaCount, segmentBytes: 1024 * 1024);
         _replicas = [.. _cluster.Replicas.Select(static process => new BankConnection(process))];
         _stop = CancellationTokenSource.CreateLinkedTokenSource(stop);
         Clients = new BankClients(_replicas, Record);
@@ -57,9 +57,9 @@ internal sealed class BankCluster : IDisposable
     }
 
     /// <summary>Separates replicas 4 and 5 from the others. Each side keeps the quorum of a data group.</summary>
-    internal void Partition() => Array.ForEach(_cluster.Proxies, static proxy => proxy.Shut());
+    internal void Partition() => _cluster.Partition();
 
-    internal void Heal() => Array.ForEach(_cluster.Proxies, static proxy => proxy.Open());
+    internal void Heal() => _cluster.Heal();
 
     /// <summary>Moves the last accounts to a new group.</summary>
     internal Task SplitAsync() => UntilAsync(

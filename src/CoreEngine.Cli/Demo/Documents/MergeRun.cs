@@ -41,15 +41,15 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     private readonly MergeResults _results = new();
     private readonly List<DocumentCaller> _editors = [];
     private readonly List<DocumentCaller> _lookers = [];
-    private DemoCluster? _cluster;
+    private ServerCluster? _cluster;
 
-    private DemoCluster Cluster => _cluster!;
+    private ServerCluster Cluster => _cluster!;
 
     /// <summary>Runs all phases.</summary>
     /// <exception cref="ClusterException">Something did not happen in time, or was answered as it must not be.</exception>
     internal async Task<MergeResults> RunAsync(CancellationToken stop)
     {
-        _cluster = DemoCluster.Format(directory, withDoor: true);
+        _cluster = DemoCluster.Format(directory, partitioned: 1);
         await Cluster.StartAsync();
         foreach (ReplicaProcess replica in Cluster.Replicas)
         {
@@ -103,7 +103,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
 
     private async Task CutAsync(CancellationToken stop)
     {
-        Array.ForEach(Cluster.Proxies, static proxy => proxy.Shut());
+        Cluster.Partition();
         await WaitAsync(static views => views[^1].Links == 0, "the partition was not detected", stop);
         screen.Note("replica 3 is partitioned from the others in both directions");
     }
@@ -166,7 +166,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     {
         string token = await _editors[^1].TextAsync("C.TOKEN");
         long start = Stopwatch.GetTimestamp();
-        Array.ForEach(Cluster.Proxies, static proxy => proxy.Open());
+        Cluster.Heal();
         screen.Note("the partition has healed");
         _results.Merged = await WaitAsync(AreEqual, "the replicas did not converge again", stop);
         _results.MergeTime = Stopwatch.GetElapsedTime(start);

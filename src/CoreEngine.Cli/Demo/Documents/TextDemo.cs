@@ -19,12 +19,12 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     private readonly List<DocumentCaller> _callers = [];
-    private DemoCluster? _cluster;
+    private ServerCluster? _cluster;
 
     /// <returns>The checks that failed.</returns>
     internal async Task<IReadOnlyList<string>> RunAsync(CancellationToken stop)
     {
-        DemoCluster cluster = _cluster = DemoCluster.Format(directory, withDoor: true);
+        ServerCluster cluster = _cluster = DemoCluster.Format(directory, partitioned: 1);
         await cluster.StartAsync();
         foreach (ReplicaProcess replica in cluster.Replicas)
         {
@@ -37,12 +37,12 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
         await UntilAsync("the draft did not replicate", AreEqualAsync, stop);
         _ = await ShowAsync("Three processes share one text");
 
-        Array.ForEach(cluster.Proxies, static proxy => proxy.Shut());
+        cluster.Partition();
         await UntilAsync("no partition was detected", async () => (await _callers[^1].LookAsync())?.Links == 0, stop);
         await TypeAsync(stop);
         string[] apart = await ShowAsync("Replica 3 is partitioned. Each typed before the full stop; 3 also deleted");
 
-        Array.ForEach(cluster.Proxies, static proxy => proxy.Open());
+        cluster.Heal();
         await UntilAsync("the replicas did not converge", AreEqualAsync, stop);
         return Report(apart, await ShowAsync("The partition has healed"));
     }

@@ -25,7 +25,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await StartOnMemoryAsync(stage);
-        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
+        ServerProcess leader = await stage.Cluster.FindLeaderAsync();
         using (new Ballast(Path.GetDirectoryName(leader.DataDirectory)!))
         {
             await stage.Cluster.WaitAsync(
@@ -44,7 +44,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await StartOnMemoryAsync(stage);
-        ReplicaProcess follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
+        ServerProcess follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
         using (new Ballast(Path.GetDirectoryName(follower.DataDirectory)!))
         {
             // More than the segments hold that it had prepared.
@@ -62,7 +62,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync(new ClusterShape { AreCallsSeen = true });
-        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
+        ServerProcess leader = await stage.Cluster.FindLeaderAsync();
         await FailAsync(stage, leader, "pwritev2:error=EIO:when=5");
         await stage.Cluster.FindLeaderAsync(otherThan: leader);
         await stage.Load.GoesOnAsync();
@@ -77,7 +77,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
         using var stage = new Stage();
         var shape = new ClusterShape { SegmentBytes = SegmentBytes, AreCallsSeen = true };
         await stage.StartAsync(shape, pipeline: 2, ValueBytes);
-        ReplicaProcess follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
+        ServerProcess follower = stage.Cluster.Others(await stage.Cluster.FindLeaderAsync())[0];
 
         // A sync comes with every new segment; log writes carry their own.
         await FailAsync(stage, follower, "fdatasync:error=EIO:when=1");
@@ -92,9 +92,9 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
-        ReplicaProcess[] others = stage.Cluster.Others(leader);
-        ReplicaProcess wiped = others[0];
+        ServerProcess leader = await stage.Cluster.FindLeaderAsync();
+        ServerProcess[] others = stage.Cluster.Others(leader);
+        ServerProcess wiped = others[0];
         await wiped.KillAsync();
         Directory.Delete(wiped.DataDirectory, recursive: true);
         stage.Cluster.Format(wiped);
@@ -125,7 +125,7 @@ public sealed class DiskFaultTests(ITestOutputHelper notes)
     /// <param name="stage">Where it runs.</param>
     /// <param name="replica">Whose calls.</param>
     /// <param name="inject">What is to fail, in strace's words.</param>
-    private static async Task FailAsync(Stage stage, ReplicaProcess replica, string inject)
+    private static async Task FailAsync(Stage stage, ServerProcess replica, string inject)
     {
         using CallTrace trace = await CallTrace.AttachAsync(
             replica.ProcessId(), stage.Scratch.Sub("calls"), Writes, inject);

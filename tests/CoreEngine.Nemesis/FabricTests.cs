@@ -36,7 +36,7 @@ public sealed class FabricTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage, new ClusterShape { IsFabric = true });
-        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        ServerProcess old = await stage.Cluster.FindLeaderAsync();
         network.Isolate(old.Replica);
         await stage.Cluster.FindLeaderAsync(otherThan: old);
         await stage.Load.GoesOnAsync();
@@ -53,8 +53,8 @@ public sealed class FabricTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage, new ClusterShape { IsFabric = true });
-        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
-        foreach (ReplicaProcess other in stage.Cluster.Others(old))
+        ServerProcess old = await stage.Cluster.FindLeaderAsync();
+        foreach (ServerProcess other in stage.Cluster.Others(old))
         {
             network.DropAllBut(NemesisCluster.PeerPort, old.Replica, other.Replica);
             network.DropAllBut(NemesisCluster.PeerPort, other.Replica, old.Replica);

@@ -20,7 +20,7 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage);
-        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        ServerProcess old = await stage.Cluster.FindLeaderAsync();
         network.Isolate(old.Replica);
         await stage.Cluster.FindLeaderAsync(otherThan: old);
         await stage.Load.GoesOnAsync();
@@ -37,8 +37,8 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage);
-        ReplicaProcess mute = await stage.Cluster.FindLeaderAsync();
-        foreach (ReplicaProcess other in stage.Cluster.Others(mute))
+        ServerProcess mute = await stage.Cluster.FindLeaderAsync();
+        foreach (ServerProcess other in stage.Cluster.Others(mute))
         {
             network.DropOneWay(mute.Replica, other.Replica);
         }
@@ -48,8 +48,8 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
         network.Heal();
         await stage.Cluster.CaughtUpAsync(mute);
 
-        ReplicaProcess deaf = await stage.Cluster.FindLeaderAsync();
-        foreach (ReplicaProcess other in stage.Cluster.Others(deaf))
+        ServerProcess deaf = await stage.Cluster.FindLeaderAsync();
+        foreach (ServerProcess other in stage.Cluster.Others(deaf))
         {
             network.DropOneWay(other.Replica, deaf.Replica);
         }
@@ -66,11 +66,11 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage);
-        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
+        ServerProcess leader = await stage.Cluster.FindLeaderAsync();
         network.Cut(leader.Replica, stage.Cluster.Others(leader)[0].Replica);
         await stage.Load.GoesOnAsync(200);
 
-        foreach (ReplicaProcess replica in stage.Cluster.Replicas)
+        foreach (ServerProcess replica in stage.Cluster.Replicas)
         {
             network.Isolate(replica.Replica);
         }
@@ -78,7 +78,7 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
         await stage.Load.StandsStillAsync();
         network.Heal();
         await stage.Load.GoesOnAsync();
-        foreach (ReplicaProcess replica in stage.Cluster.Replicas)
+        foreach (ServerProcess replica in stage.Cluster.Replicas)
         {
             await stage.Cluster.CaughtUpAsync(replica);
         }
@@ -91,7 +91,7 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         NetworkLab network = await StartAsync(stage);
-        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        ServerProcess old = await stage.Cluster.FindLeaderAsync();
         network.SetCable(old.Replica, isPlugged: false);
         await stage.Cluster.FindLeaderAsync(otherThan: old);
         await stage.Load.GoesOnAsync();
@@ -109,7 +109,7 @@ public sealed class NetworkFaultTests(ITestOutputHelper notes)
     }
 
     /// <summary>A replica without a quorum must not say that a write is done, nor what is written.</summary>
-    private static async Task DeniesAsync(Stage stage, ReplicaProcess replica, params string[] command)
+    private static async Task DeniesAsync(Stage stage, ServerProcess replica, params string[] command)
     {
         using RespConnection connection = await RespConnection.ConnectAsync(
             replica.Client, NemesisCluster.Patience, default, stage.Cluster.Shape.Network!.OpenSocket);

@@ -140,7 +140,7 @@ public sealed class PowerCutTests(ITestOutputHelper notes)
     private static async Task<WriteBook> CutOnceAsync(NemesisCluster cluster, LoopDisk disk, int cut, Prng prng)
     {
         const int Writers = 3;
-        ReplicaProcess replica = cluster.Replicas[0];
+        ServerProcess replica = cluster.Replicas[0];
         var book = new WriteBook((int)prng.Between(1, 150));
         using var stop = new CancellationTokenSource();
         Task writers = Task.WhenAll(Enumerable.Range(0, Writers).Select(number => Task.Run(() => new UniqueWriter(

@@ -21,14 +21,14 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
+        ServerProcess leader = await stage.Cluster.FindLeaderAsync();
         await leader.KillAsync();
-        ReplicaProcess next = await stage.Cluster.FindLeaderAsync(otherThan: leader);
+        ServerProcess next = await stage.Cluster.FindLeaderAsync(otherThan: leader);
         await stage.Load.GoesOnAsync();
         await leader.StartAsync();
         await stage.Cluster.CaughtUpAsync(leader);
 
-        ReplicaProcess follower = stage.Cluster.Others(next)[0];
+        ServerProcess follower = stage.Cluster.Others(next)[0];
         await follower.KillAsync();
         await stage.Load.GoesOnAsync();
         await follower.StartAsync();
@@ -46,7 +46,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync(new ClusterShape { IsTraced = true });
-        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
+        ServerProcess leader = await stage.Cluster.FindLeaderAsync();
         await leader.KillAsync();
         await stage.Cluster.FindLeaderAsync(otherThan: leader);
         await stage.Load.GoesOnAsync();
@@ -80,7 +80,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        ServerProcess old = await stage.Cluster.FindLeaderAsync();
         await SleepThroughAsync(stage, old, old.Pause, old.Resume);
         notes.WriteLine(await stage.JudgeAsync());
     }
@@ -91,7 +91,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        ReplicaProcess old = await stage.Cluster.FindLeaderAsync();
+        ServerProcess old = await stage.Cluster.FindLeaderAsync();
         using (var freezer = new FreezerGroup(stage.Scratch, old.ProcessId()))
         {
             await SleepThroughAsync(stage, old, freezer.Freeze, freezer.Thaw);
@@ -106,7 +106,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     {
         using var stage = new Stage();
         await stage.StartAsync();
-        foreach (ReplicaProcess replica in stage.Cluster.Replicas)
+        foreach (ServerProcess replica in stage.Cluster.Replicas)
         {
             await replica.StopCleanlyAsync();
             await stage.Load.GoesOnAsync();
@@ -119,7 +119,7 @@ public sealed class ProcessFaultTests(ITestOutputHelper notes)
     }
 
     /// <summary>A leader that sleeps through an election and wakes up in its old belief.</summary>
-    private static async Task SleepThroughAsync(Stage stage, ReplicaProcess old, Action sleep, Action wake)
+    private static async Task SleepThroughAsync(Stage stage, ServerProcess old, Action sleep, Action wake)
     {
         ulong term = (await stage.Cluster.ViewAsync(old)).Term;
         sleep();

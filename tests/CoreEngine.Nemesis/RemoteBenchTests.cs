@@ -40,7 +40,7 @@ public sealed class RemoteBenchTests
         Assert.Contains("the replicas agree", output, StringComparison.Ordinal);
 
         // Whoever runs such a replica is told what that means.
-        ReplicaProcess first = cluster.Replicas[0];
+        ServerProcess first = cluster.Replicas[0];
         await first.StopCleanlyAsync();
         Assert.Contains(
             string.Create(CultureInfo.InvariantCulture, $"serving remote clients at {first.Client} in plaintext"),

@@ -57,7 +57,7 @@ internal sealed class Stage : IDisposable
     }
 
     /// <summary>Judges the run.</summary>
-    internal Task<string> JudgeAsync(IReadOnlyList<ReplicaProcess>? members = null) =>
+    internal Task<string> JudgeAsync(IReadOnlyList<ServerProcess>? members = null) =>
         Judgement.PassAsync(Cluster, Load, Scratch, members);
 
     public void Dispose()

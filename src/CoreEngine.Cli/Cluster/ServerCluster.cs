@@ -35,8 +35,8 @@ internal sealed record ServerClusterOptions
     /// <summary>More keys for the configuration file of each replica.</summary>
     internal JsonObject Settings { get; init; } = [];
 
-    /// <summary>Creates the replica with an ID; null for <see cref="ReplicaProcess.OnLoopback"/>.</summary>
-    internal Func<uint, ReplicaProcess>? CreateReplica { get; init; }
+    /// <summary>Creates the replica with an ID; null for <see cref="ServerProcess.OnLoopback"/>.</summary>
+    internal Func<uint, ServerProcess>? CreateReplica { get; init; }
 
     /// <summary>Creates the sockets that ask replicas for their status; null for ordinary ones.</summary>
     internal Func<Socket>? OpenSocket { get; init; }
@@ -67,11 +67,11 @@ internal sealed class ServerCluster : IDisposable
     internal ServerCluster(string directory, ServerClusterOptions options)
     {
         (_directory, _options) = (Path.GetFullPath(directory), options);
-        Func<uint, ReplicaProcess> create = options.CreateReplica ?? (id => ReplicaProcess.OnLoopback(_directory, id));
+        Func<uint, ServerProcess> create = options.CreateReplica ?? (id => ServerProcess.OnLoopback(_directory, id));
         Replicas = [.. Enumerable.Range(1, options.Replicas).Select(id => create((uint)id))];
         _views = new ViewSource(Endpoints, options.StatusTimeout, options.OpenSocket);
         _proxies = options.Partitioned > 0 ? [.. Replicas.Select(static replica => new TcpProxy(replica.Listen!))] : [];
-        foreach (ReplicaProcess replica in Replicas)
+        foreach (ServerProcess replica in Replicas)
         {
             Format(replica);
             File.WriteAllText(replica.ConfigFile, Configure(replica).ToJsonString(Indented) + "\n");
@@ -85,7 +85,7 @@ internal sealed class ServerCluster : IDisposable
 
     internal ClusterId Id { get; } = ClusterId.Read(RandomNumberGenerator.GetBytes(ClusterId.Bytes));
 
-    internal IReadOnlyList<ReplicaProcess> Replicas { get; }
+    internal IReadOnlyList<ServerProcess> Replicas { get; }
 
     /// <summary>Where clients connect.</summary>
     internal IReadOnlyList<IPEndPoint> Endpoints => [.. Replicas.Select(static replica => replica.Client)];
@@ -105,7 +105,7 @@ internal sealed class ServerCluster : IDisposable
                 + $"{view.Applied} C {view.Committed}")));
 
     /// <summary>Formats an empty or missing data directory, with the build that will run on it.</summary>
-    internal void Format(ReplicaProcess replica)
+    internal void Format(ServerProcess replica)
     {
         if (replica.Tool is null)
         {
@@ -128,7 +128,7 @@ internal sealed class ServerCluster : IDisposable
 
     internal void Heal() => Array.ForEach(_proxies, static proxy => proxy.Unblock());
 
-    internal async Task<ReplicaProcess> FindLeaderAsync(TimeSpan timeout, CancellationToken stop)
+    internal async Task<ServerProcess> FindLeaderAsync(TimeSpan timeout, CancellationToken stop)
     {
         ReplicaView?[] found = await WaitAsync(
             static views => LeaderOf(views) is not null, "no leader is known to a majority", timeout, stop);
@@ -161,7 +161,7 @@ internal sealed class ServerCluster : IDisposable
     public void Dispose()
     {
         _views.Dispose();
-        foreach (ReplicaProcess replica in Replicas)
+        foreach (ServerProcess replica in Replicas)
         {
             replica.Dispose();
         }
@@ -169,7 +169,7 @@ internal sealed class ServerCluster : IDisposable
         Array.ForEach(_proxies, static proxy => proxy.Dispose());
     }
 
-    private JsonObject Configure(ReplicaProcess replica)
+    private JsonObject Configure(ServerProcess replica)
     {
         var config = new JsonObject
         {
@@ -204,8 +204,8 @@ internal sealed class ServerCluster : IDisposable
         return config;
     }
 
-    private IPEndPoint? Route(ReplicaProcess from, ReplicaProcess to) =>
+    private IPEndPoint? Route(ServerProcess from, ServerProcess to) =>
         IsPartitioned(from) == IsPartitioned(to) ? to.Listen : _proxies[to.Replica - 1].Endpoint;
 
-    private bool IsPartitioned(ReplicaProcess replica) => replica.Replica > Replicas.Count - _options.Partitioned;
+    private bool IsPartitioned(ServerProcess replica) => replica.Replica > Replicas.Count - _options.Partitioned;
 }

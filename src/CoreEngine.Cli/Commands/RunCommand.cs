@@ -152,7 +152,7 @@ internal static class RunCommand
 
         console.Print(string.Create(
             CultureInfo.InvariantCulture,
-            $"{ReplicaProcess.ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, "
+            $"{ServerProcess.ReadyWord} replica {engine.Replica} serves clients at {server.Endpoint}, "
             + $"replicas at {config.Listen}, "
             + $"acknowledges at {group.Durability}"));
         return await ServeAsync(engine, group, console, stop);

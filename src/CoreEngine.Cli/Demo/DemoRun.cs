@@ -101,7 +101,7 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
     private async Task StartAsync(CancellationToken stop)
     {
         await Cluster.StartAsync();
-        ReplicaProcess leader = await Cluster.FindLeaderAsync(Patience, stop);
+        ServerProcess leader = await Cluster.FindLeaderAsync(Patience, stop);
         screen.Note($"three replicas run as three processes; replica {leader.Replica} leads");
         _clients = DemoClients.Start(directory, Cluster.Endpoints);
         screen.Note($"clients: {DemoClients.Description}");
@@ -121,13 +121,13 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
 
     private async Task KillLeaderAsync(CancellationToken stop)
     {
-        ReplicaProcess leader = await Cluster.FindLeaderAsync(Patience, stop);
+        ServerProcess leader = await Cluster.FindLeaderAsync(Patience, stop);
         long killed = FailoverWindow.Now();
         await leader.KillAsync();
         screen.Note($"SIGKILL to the leader, replica {leader.Replica}");
         await MeasureAsync($"leader (replica {leader.Replica}) killed", killed,
             [.. Others(leader).Select(static other => other.Client)], stop);
-        ReplicaProcess next = await Cluster.FindLeaderAsync(Patience, stop);
+        ServerProcess next = await Cluster.FindLeaderAsync(Patience, stop);
         screen.Note($"replica {next.Replica} leads now");
         await Task.Delay(options.Part(WithoutOnePart), stop);
         await RestartAsync(leader, stop);
@@ -135,9 +135,9 @@ internal sealed class DemoRun(DemoOptions options, DemoDirectory directory, Demo
         Clients.RequireAlive();
     }
 
-    private IEnumerable<ReplicaProcess> Others(ReplicaProcess one) => Cluster.Replicas.Where(replica => replica != one);
+    private IEnumerable<ServerProcess> Others(ServerProcess one) => Cluster.Replicas.Where(replica => replica != one);
 
-    private async Task RestartAsync(ReplicaProcess replica, CancellationToken stop)
+    private async Task RestartAsync(ServerProcess replica, CancellationToken stop)
     {
         ReplicaView?[] views = await Cluster.WaitAsync(
             static views => views.Any(static view => view is { IsLeader: true }), "no leader", Patience, stop);

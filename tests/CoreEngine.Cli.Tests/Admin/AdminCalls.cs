@@ -33,7 +33,7 @@ internal static class AdminCalls
     }
 
     /// <summary>One 'coreengine admin' with --json at a replica, which must succeed.</summary>
-    internal static async Task<JsonElement> AdminAsync(ReplicaProcess at, params string[] words)
+    internal static async Task<JsonElement> AdminAsync(ServerProcess at, params string[] words)
     {
         (int code, string text) = await ToolAsync(["admin", .. words, "--json", "--connect", at.Client.ToString()]);
         Assert.True(code == ExitCode.Ok, $"admin {string.Join(' ', words)} at replica {at.Replica}: {code} {text}");
@@ -43,7 +43,7 @@ internal static class AdminCalls
 
     /// <summary>Waits until a replica knows exactly these voters and nobody else, out of any joint
     /// configuration.</summary>
-    internal static async Task VotersAsync(ReplicaProcess at, params uint[] wanted)
+    internal static async Task VotersAsync(ServerProcess at, params uint[] wanted)
     {
         string expected = string.Join(' ', wanted.Select(static replica => $"{replica}:voter"));
         long end = Environment.TickCount64 + (long)Patience.TotalMilliseconds;
@@ -71,11 +71,11 @@ internal static class AdminCalls
     /// <param name="founder">The other replica's settings.</param>
     /// <param name="listen">Where it is to be reached by replicas.</param>
     /// <param name="hasField">Says that it joins in its settings; otherwise who starts it must.</param>
-    internal static ReplicaProcess FormatJoiner(
+    internal static ServerProcess FormatJoiner(
         DemoDirectory directory, uint replica, string founder, out IPEndPoint listen, bool hasField = true)
     {
         ReplicaConfig member = ReplicaConfigReader.Load(founder);
-        var joiner = ReplicaProcess.OnLoopback(directory.Path, replica);
+        var joiner = ServerProcess.OnLoopback(directory.Path, replica);
         listen = joiner.Listen!;
         Engine.Format(joiner.DataDirectory, member.Cluster!.Value, replica, member.SegmentBytes);
         IEnumerable<Peer> peers = member.Peers.Append(new Peer(member.Replica, member.Listen));

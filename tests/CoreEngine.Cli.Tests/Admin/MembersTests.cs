@@ -26,12 +26,12 @@ public sealed class MembersTests : IDisposable
         var directory = DemoDirectory.Create(_path);
         using ServerCluster cluster = DemoCluster.Format(directory);
         await cluster.StartAsync();
-        ReplicaProcess asked = await cluster.FindLeaderAsync(Patience, default);
+        ServerProcess asked = await cluster.FindLeaderAsync(Patience, default);
         using RespConnection client = await RespConnection.ConnectAsync(asked.Client, Patience, default);
         Assert.Equal("OK", (await client.CallAsync("SET", "greeting", "hello")).String);
         await AdminCalls.VotersAsync(asked, 1, 2, 3);
 
-        using ReplicaProcess joiner = AdminCalls.FormatJoiner(directory, 4, asked.ConfigFile, out IPEndPoint listen);
+        using ServerProcess joiner = AdminCalls.FormatJoiner(directory, 4, asked.ConfigFile, out IPEndPoint listen);
         await joiner.StartAsync();
         JsonElement before = await AdminCalls.AdminAsync(asked, "members");
         JsonElement added = await AdminCalls.AdminAsync(asked, "add", "4", $"localhost:{listen.Port}");
@@ -62,9 +62,9 @@ public sealed class MembersTests : IDisposable
         var directory = DemoDirectory.Create(_path);
         using ServerCluster cluster = DemoCluster.Format(directory);
         await cluster.StartAsync();
-        ReplicaProcess survivor = await cluster.FindLeaderAsync(Patience, default);
+        ServerProcess survivor = await cluster.FindLeaderAsync(Patience, default);
         await DocumentOpensAsync(survivor);
-        foreach (ReplicaProcess replica in cluster.Replicas)
+        foreach (ServerProcess replica in cluster.Replicas)
         {
             await replica.KillAsync();
         }
@@ -72,7 +72,7 @@ public sealed class MembersTests : IDisposable
         await survivor.StartAsync();
         await AdminCalls.AdminAsync(survivor, "force-recover", "--accept-data-loss");
 
-        using ReplicaProcess joiner = AdminCalls.FormatJoiner(directory, 4, survivor.ConfigFile, out IPEndPoint listen);
+        using ServerProcess joiner = AdminCalls.FormatJoiner(directory, 4, survivor.ConfigFile, out IPEndPoint listen);
         await joiner.StartAsync();
         await AdminCalls.AdminAsync(survivor, "add", "4", listen.ToString());
         await DocumentOpensAsync(joiner);
@@ -86,7 +86,7 @@ public sealed class MembersTests : IDisposable
         }
     }
 
-    private static async Task DocumentOpensAsync(ReplicaProcess at)
+    private static async Task DocumentOpensAsync(ServerProcess at)
     {
         using var timeout = new CancellationTokenSource(Patience);
         using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
@@ -97,7 +97,7 @@ public sealed class MembersTests : IDisposable
         }
     }
 
-    private static async Task RefusedAsync(ReplicaProcess at, string kind, params string[] words)
+    private static async Task RefusedAsync(ServerProcess at, string kind, params string[] words)
     {
         (int code, string text) = await AdminCalls.ToolAsync(
             ["admin", .. words, "--json", "--connect", at.Client.ToString()]);

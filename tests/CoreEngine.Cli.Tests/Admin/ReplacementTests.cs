@@ -37,15 +37,15 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
     {
         var directory = DemoDirectory.Create(_path);
         using ServerCluster cluster = DemoCluster.Format(directory);
-        IReadOnlyList<ReplicaProcess> founders = cluster.Replicas;
+        IReadOnlyList<ServerProcess> founders = cluster.Replicas;
         string settings = founders[0].ConfigFile;
-        using ReplicaProcess fourth = AdminCalls.FormatJoiner(directory, 4, settings, out IPEndPoint atFourth);
-        using ReplicaProcess fifth = AdminCalls.FormatJoiner(directory, 5, fourth.ConfigFile, out IPEndPoint atFifth);
-        using ReplicaProcess sixth = AdminCalls.FormatJoiner(directory, 6, fifth.ConfigFile, out IPEndPoint atSixth);
-        ReplicaProcess[] heirs = [fourth, fifth, sixth];
+        using ServerProcess fourth = AdminCalls.FormatJoiner(directory, 4, settings, out IPEndPoint atFourth);
+        using ServerProcess fifth = AdminCalls.FormatJoiner(directory, 5, fourth.ConfigFile, out IPEndPoint atFifth);
+        using ServerProcess sixth = AdminCalls.FormatJoiner(directory, 6, fifth.ConfigFile, out IPEndPoint atSixth);
+        ServerProcess[] heirs = [fourth, fifth, sixth];
         await cluster.StartAsync();
-        ReplicaProcess leader = await cluster.FindLeaderAsync(Patience, default);
-        ReplicaProcess[] others = [.. founders.Where(replica => replica != leader)];
+        ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
+        ServerProcess[] others = [.. founders.Where(replica => replica != leader)];
 
         using var stop = new CancellationTokenSource();
         string history = Path.Combine(_path, "history.jsonl");
@@ -90,10 +90,10 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
     };
 
     /// <summary>The five, without those that are gone.</summary>
-    private static uint[] Left(params ReplicaProcess[] gone) =>
+    private static uint[] Left(params ServerProcess[] gone) =>
         [.. new uint[] { 1, 2, 3, 4, 5 }.Except(gone.Select(static replica => replica.Replica))];
 
-    private async Task AddAsync(ReplicaProcess joiner, IPEndPoint listen, ReplicaProcess asked, params uint[] voters)
+    private async Task AddAsync(ServerProcess joiner, IPEndPoint listen, ServerProcess asked, params uint[] voters)
     {
         await joiner.StartAsync();
         string number = joiner.Replica.ToString(CultureInfo.InvariantCulture);
@@ -103,7 +103,7 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
     }
 
     private async Task RemoveAsync(
-        ReplicaProcess leaving, ReplicaProcess asked, ReplicaProcess witness, params uint[] voters)
+        ServerProcess leaving, ServerProcess asked, ServerProcess witness, params uint[] voters)
     {
         JsonElement status = await AdminCalls.AdminAsync(leaving, "status");
         string number = leaving.Replica.ToString(CultureInfo.InvariantCulture);
@@ -117,9 +117,9 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
                 $"stopped in {Stopwatch.GetElapsedTime(stopping).TotalMilliseconds:0} ms"));
     }
 
-    private async Task SnapshotAsync(params ReplicaProcess[] members)
+    private async Task SnapshotAsync(params ServerProcess[] members)
     {
-        foreach (ReplicaProcess member in members)
+        foreach (ServerProcess member in members)
         {
             JsonElement taken = await AdminCalls.AdminAsync(member, "snapshot");
             Note($"snapshot at replica {member.Replica}: {taken}");
@@ -127,9 +127,9 @@ public sealed class ReplacementTests(ITestOutputHelper output) : IDisposable
     }
 
     /// <summary>The new members alone: they agree who they are, and hold all that was acknowledged.</summary>
-    private async Task JudgeAsync(string history, ReplicaProcess[] heirs)
+    private async Task JudgeAsync(string history, ServerProcess[] heirs)
     {
-        foreach (ReplicaProcess heir in heirs)
+        foreach (ServerProcess heir in heirs)
         {
             await AdminCalls.VotersAsync(heir, 4, 5, 6);
         }

@@ -30,7 +30,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
     public async Task Cli_RollingRestart_CostsNoElectionTimeoutAndNoWrite()
     {
         using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path));
-        foreach (ReplicaProcess replica in cluster.Replicas)
+        foreach (ServerProcess replica in cluster.Replicas)
         {
             string config = await File.ReadAllTextAsync(replica.ConfigFile);
             await File.WriteAllTextAsync(replica.ConfigFile, config
@@ -39,7 +39,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
         }
 
         await cluster.StartAsync();
-        ReplicaProcess leader = await cluster.FindLeaderAsync(Patience, default);
+        ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
         string history = Path.Combine(_path, "history.jsonl");
         using var stop = new CancellationTokenSource();
         var options = new WorkloadOptions
@@ -52,10 +52,10 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
             Patience = TimeSpan.FromSeconds(5),
         };
         Task load = WorkloadRun.RunAsync(options, TextWriter.Null, stop.Token);
-        ReplicaProcess[] order = [.. cluster.Replicas.Where(replica => replica != leader), leader];
-        foreach (ReplicaProcess replica in order)
+        ServerProcess[] order = [.. cluster.Replicas.Where(replica => replica != leader), leader];
+        foreach (ServerProcess replica in order)
         {
-            ReplicaProcess witness = cluster.Replicas.First(other => other != replica && other != leader);
+            ServerProcess witness = cluster.Replicas.First(other => other != replica && other != leader);
             TimeSpan gap = await GapAsync(witness, async () => Assert.Equal(0, await replica.StopAsync()));
             output.WriteLine(string.Create(
                 CultureInfo.InvariantCulture,
@@ -76,7 +76,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
 
         // The same without good order: somebody has to notice the silence.
         leader = await cluster.FindLeaderAsync(Patience, default);
-        ReplicaProcess left = cluster.Replicas.First(other => other != leader);
+        ServerProcess left = cluster.Replicas.First(other => other != leader);
         TimeSpan killed = await GapAsync(left, leader.KillAsync);
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture, $"the leader killed: {killed.TotalMilliseconds:0} ms"));
@@ -93,9 +93,9 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
 
     private static async Task AskAdminAsync(ServerCluster cluster)
     {
-        ReplicaProcess leader = await cluster.FindLeaderAsync(Patience, default);
-        ReplicaProcess follower = cluster.Replicas.First(replica => replica != leader);
-        ReplicaProcess target = cluster.Replicas.First(replica => replica != leader && replica != follower);
+        ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
+        ServerProcess follower = cluster.Replicas.First(replica => replica != leader);
+        ServerProcess target = cluster.Replicas.First(replica => replica != leader && replica != follower);
         using RespConnection connection = await RespConnection.ConnectAsync(follower.Client, Patience, default);
         using (JsonDocument status = JsonDocument.Parse((await connection.CallAsync("CE.ADMIN", "status")).String!))
         {
@@ -128,7 +128,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
 
     /// <summary>Writes one after another at a replica that stays, while something is done to another one, until writes
     /// flow again.</summary>
-    private static async Task<TimeSpan> GapAsync(ReplicaProcess at, Func<Task> act)
+    private static async Task<TimeSpan> GapAsync(ServerProcess at, Func<Task> act)
     {
         using RespConnection connection = await RespConnection.ConnectAsync(at.Client, Patience, default);
         Task? acting = null;
@@ -157,7 +157,7 @@ public sealed class RollingRestartTests(ITestOutputHelper output) : IDisposable
         return TimeSpan.FromSeconds((double)longest / Stopwatch.Frequency);
     }
 
-    private static async Task CaughtUpAsync(ReplicaProcess replica, ReplicaProcess witness)
+    private static async Task CaughtUpAsync(ServerProcess replica, ServerProcess witness)
     {
         using RespConnection one = await RespConnection.ConnectAsync(replica.Client, Patience, default);
         using RespConnection other = await RespConnection.ConnectAsync(witness.Client, Patience, default);

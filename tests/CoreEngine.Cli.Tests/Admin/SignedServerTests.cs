@@ -39,7 +39,7 @@ public sealed class SignedServerTests : IDisposable
         using ServerCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
         cluster.Replicas[0].Flags = ["--equivocate"];
         await cluster.StartAsync();
-        ReplicaProcess[] honest = [.. cluster.Replicas.Skip(1)];
+        ServerProcess[] honest = [.. cluster.Replicas.Skip(1)];
         await UntilAsync(async () =>
         {
             await CallAsync(honest[0], "SET", "greeting", "hello");
@@ -71,7 +71,7 @@ public sealed class SignedServerTests : IDisposable
     [InlineData(true)]
     public async Task A_client_proves_its_own_write_after_a_key_rotation(bool hotStuff)
     {
-        using ReplicaProcess replica = FormatSingle(hotStuff);
+        using ServerProcess replica = FormatSingle(hotStuff);
         await replica.StartAsync();
         await UntilAsync(async () => await CallAsync(replica, "SET", "first", "write") == "OK");
         await ToolAsync("keys", "add", "--replica", "1", "--dir", KeyPath);
@@ -121,8 +121,8 @@ public sealed class SignedServerTests : IDisposable
     {
         using ServerCluster cluster = DemoCluster.Format(_directory, withTls: true, hotStuff: true);
         await cluster.StartAsync();
-        (ReplicaProcess first, ReplicaProcess last) = (cluster.Replicas[0], cluster.Replicas[3]);
-        async Task<bool> RepliesAsync(string start, ReplicaProcess replica, params string[] words) =>
+        (ServerProcess first, ServerProcess last) = (cluster.Replicas[0], cluster.Replicas[3]);
+        async Task<bool> RepliesAsync(string start, ServerProcess replica, params string[] words) =>
             (await CallAsync(replica, words)).StartsWith(start, StringComparison.Ordinal);
         Task RunAsync(params string[] words) => UntilAsync(
             async () => (await ToolAsync(["admin", .. words, "--connect", $"{first.Client}"])).Code == ExitCode.Ok);
@@ -141,7 +141,7 @@ public sealed class SignedServerTests : IDisposable
         await UntilAsync(() => RepliesAsync("while removed", last, "GET", "key"));
     }
 
-    private static async Task<string> CallAsync(ReplicaProcess replica, params string[] words)
+    private static async Task<string> CallAsync(ServerProcess replica, params string[] words)
     {
         using RespConnection connection = await RespConnection.ConnectAsync(replica.Client, Timeout, default);
         return (await connection.CallAsync(words)).String ?? string.Empty;
@@ -155,9 +155,9 @@ public sealed class SignedServerTests : IDisposable
         return commit;
     }
 
-    private ReplicaProcess FormatSingle(bool hotStuff)
+    private ServerProcess FormatSingle(bool hotStuff)
     {
-        var replica = ReplicaProcess.OnLoopback(_directory.Path, 1);
+        var replica = ServerProcess.OnLoopback(_directory.Path, 1);
         Engine.Format(replica.DataDirectory, new ClusterId(1, 2), 1, 4 << 20);
         _ = KeysCommand.CreateAll(KeyPath, 1);
         File.WriteAllText(replica.ConfigFile, $$"""

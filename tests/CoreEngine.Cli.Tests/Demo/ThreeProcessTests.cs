@@ -27,13 +27,13 @@ public sealed class ThreeProcessTests : IDisposable
     {
         using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path));
         await cluster.StartAsync();
-        ReplicaProcess leader = await cluster.FindLeaderAsync(Patience, default);
+        ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
         await WriteAsync(leader, "first");
 
         await leader.KillAsync();
-        ReplicaProcess[] others = [.. cluster.Replicas.Where(replica => replica != leader)];
+        ServerProcess[] others = [.. cluster.Replicas.Where(replica => replica != leader)];
         await LeaderProbe.WaitForWriteAsync([.. others.Select(static replica => replica.Client)], Patience, default);
-        foreach (ReplicaProcess other in others)
+        foreach (ServerProcess other in others)
         {
             await ReadAsync(other, "first");
         }
@@ -45,7 +45,7 @@ public sealed class ThreeProcessTests : IDisposable
         await Task.WhenAll(cluster.Replicas.Select(static replica => replica.KillAsync()));
         await cluster.StartAsync();
         await LeaderProbe.WaitForWriteAsync(cluster.Endpoints, Patience, default);
-        foreach (ReplicaProcess replica in cluster.Replicas)
+        foreach (ServerProcess replica in cluster.Replicas)
         {
             await ReadAsync(replica, "second");
         }
@@ -58,7 +58,7 @@ public sealed class ThreeProcessTests : IDisposable
     {
         using ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(_path), withTls: true);
         await cluster.StartAsync();
-        ReplicaProcess leader = await cluster.FindLeaderAsync(Patience, default);
+        ServerProcess leader = await cluster.FindLeaderAsync(Patience, default);
         await WriteAsync(leader, "first");
 
         string name = Path.Combine(_path, ServerCluster.CertificateFolder);
@@ -69,20 +69,20 @@ public sealed class ThreeProcessTests : IDisposable
             files.Issue(id, replica, TimeSpan.FromDays(1));
         }
 
-        foreach (ReplicaProcess replica in cluster.Replicas)
+        foreach (ServerProcess replica in cluster.Replicas)
         {
             await UntilLoggedAsync(replica, "credentials were renewed");
         }
 
         await LeaderProbe.WaitForWriteAsync(cluster.Endpoints, Patience, default);
         await WriteAsync(await cluster.FindLeaderAsync(Patience, default), "second");
-        foreach (ReplicaProcess replica in cluster.Replicas)
+        foreach (ServerProcess replica in cluster.Replicas)
         {
             await ReadAsync(replica, "second");
         }
 
         // Replica 3 with the files of replica 2: its own process says so, and does not start.
-        ReplicaProcess third = cluster.Replicas[2];
+        ServerProcess third = cluster.Replicas[2];
         await third.KillAsync();
         string config = await File.ReadAllTextAsync(third.ConfigFile);
         await File.WriteAllTextAsync(
@@ -93,7 +93,7 @@ public sealed class ThreeProcessTests : IDisposable
         Assert.Contains("belongs to replica 2", error.Message, StringComparison.Ordinal);
     }
 
-    private static Task UntilLoggedAsync(ReplicaProcess replica, string text) => UntilAsync(
+    private static Task UntilLoggedAsync(ServerProcess replica, string text) => UntilAsync(
         async () => (await ReadSharedAsync(replica.LogFile)).Contains(text, StringComparison.Ordinal),
         $"replica {replica.Replica} to log: {text}",
         Patience);
@@ -113,7 +113,7 @@ public sealed class ThreeProcessTests : IDisposable
         }
     }
 
-    private static async Task WriteAsync(ReplicaProcess replica, string value)
+    private static async Task WriteAsync(ServerProcess replica, string value)
     {
         using RespConnection connection = await RespConnection.ConnectAsync(replica.Client, Patience, default);
         for (int i = 0; i < Keys; i++)
@@ -134,7 +134,7 @@ public sealed class ThreeProcessTests : IDisposable
     /// <summary>
     /// A read is refused while no leader is known or proven; such a refusal is asked again, a wrong value is not.
     /// </summary>
-    private static async Task ReadAsync(ReplicaProcess replica, string value)
+    private static async Task ReadAsync(ServerProcess replica, string value)
     {
         using RespConnection connection = await RespConnection.ConnectAsync(replica.Client, Patience, default);
         long deadline = Environment.TickCount64 + (long)Patience.TotalMilliseconds;

@@ -121,8 +121,8 @@ public sealed class LockToolTests
         using (ServerCluster cluster = DemoCluster.Format(DemoDirectory.Create(path)))
         {
             await cluster.StartAsync();
-            ReplicaProcess leader = await cluster.FindLeaderAsync(LockProcess.Limit, default);
-            ReplicaProcess[] others = [.. cluster.Replicas.Where(replica => replica != leader)];
+            ServerProcess leader = await cluster.FindLeaderAsync(LockProcess.Limit, default);
+            ServerProcess[] others = [.. cluster.Replicas.Where(replica => replica != leader)];
             using var holder = new LockProcess(
                 $"a --connect {leader.Client},{others[0].Client}", "sh", "-c", $"{PrintToken}; read x");
             _ = await holder.ReadLineAsync();

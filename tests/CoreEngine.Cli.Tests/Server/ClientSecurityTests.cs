@@ -94,7 +94,7 @@ public sealed class ClientSecurityTests : IDisposable
     public async Task StackExchangeRedis_WorksOverTls_BeforeAndAfterABackupIsRestored()
     {
         var client = new IPEndPoint(IPAddress.Loopback, FreePorts.Find(1)[0]);
-        using var replica = new ReplicaProcess(DemoDirectory.Create(_files.File("run")).Path, 1, client);
+        using var replica = new ServerProcess(DemoDirectory.Create(_files.File("run")).Path, 1, client);
         ReplicaConfig config = Load(Tls + Passwords, $"{client}");
         Array.ForEach(Directory.GetFiles(_files.Path), file =>
             File.Copy(file, Path.Combine(Path.GetDirectoryName(replica.ConfigFile)!, Path.GetFileName(file))));

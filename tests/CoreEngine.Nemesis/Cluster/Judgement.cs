@@ -32,7 +32,7 @@ internal static class Judgement
     /// <returns>What was found, in one line.</returns>
     /// <exception cref="ClusterException">Names what is wrong.</exception>
     internal static async Task<string> PassAsync(
-        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<ReplicaProcess>? members = null)
+        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<ServerProcess>? members = null)
     {
         members ??= cluster.Replicas;
         await load.StopAsync();
@@ -43,7 +43,7 @@ internal static class Judgement
 
     /// <summary>The same checks without the restart. All clients must have stopped.</summary>
     internal static async Task<string> VerifyAsync(
-        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<ReplicaProcess> members)
+        NemesisCluster cluster, WriteLoad load, Scratch scratch, IReadOnlyList<ServerProcess> members)
     {
         ReplicaView[] views = await cluster.AtRestAsync(members);
         if (views.Any(view => view.StateDigest != views[0].StateDigest))
@@ -52,7 +52,7 @@ internal static class Judgement
                 "replicas at one index differ: " + string.Join(", ", views.Select(static view => view.StateDigest)));
         }
 
-        foreach (ReplicaProcess member in members)
+        foreach (ServerProcess member in members)
         {
             await VerifyUniqueAsync(cluster, member, load.Book);
         }
@@ -68,7 +68,7 @@ internal static class Judgement
     }
 
     /// <summary>Asks one replica for every unique write.</summary>
-    internal static async Task VerifyUniqueAsync(NemesisCluster cluster, ReplicaProcess replica, WriteBook book)
+    internal static async Task VerifyUniqueAsync(NemesisCluster cluster, ServerProcess replica, WriteBook book)
     {
         var wanted = book.Acknowledged.Select(static one => (one.Key, Value: (string?)one.Value))
             .Concat(book.Refused.Select(static one => (one.Key, Value: (string?)null)));
@@ -100,7 +100,7 @@ internal static class Judgement
     }
 
     private static async Task<LinearizabilityVerdict> JudgeHistoryAsync(
-        NemesisCluster cluster, string history, IReadOnlyList<ReplicaProcess> members, Scratch scratch)
+        NemesisCluster cluster, string history, IReadOnlyList<ServerProcess> members, Scratch scratch)
     {
         string last = scratch.Sub("history-final.jsonl");
         string[] keys =

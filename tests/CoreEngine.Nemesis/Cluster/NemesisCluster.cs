@@ -57,7 +57,7 @@ internal sealed class NemesisCluster : IDisposable
 
     internal ClusterId Id => _servers.Id;
 
-    internal IReadOnlyList<ReplicaProcess> Replicas => _servers.Replicas;
+    internal IReadOnlyList<ServerProcess> Replicas => _servers.Replicas;
 
     internal IReadOnlyList<IPEndPoint> Endpoints => _servers.Endpoints;
 
@@ -68,15 +68,15 @@ internal sealed class NemesisCluster : IDisposable
     internal static string TraceFile(Scratch scratch, uint replica) => scratch.Sub($"trace-{replica}.ndjson");
 
     /// <summary>Formats a replica's directory, which must be empty or missing.</summary>
-    internal void Format(ReplicaProcess replica) => _servers.Format(replica);
+    internal void Format(ServerProcess replica) => _servers.Format(replica);
 
     /// <summary>Opens a client connection to a replica.</summary>
-    internal Task<RespConnection> ConnectAsync(ReplicaProcess replica, TimeSpan? timeout = null) =>
+    internal Task<RespConnection> ConnectAsync(ServerProcess replica, TimeSpan? timeout = null) =>
         RespConnection.ConnectAsync(replica.Client, timeout ?? Patience, default, OpenSocket);
 
     /// <summary>Repeats a command that is safe to repeat until its reply is as wanted; by default, no error.</summary>
     internal async Task<RespReply> CallAsync(
-        ReplicaProcess replica, string[] command, Predicate<RespReply>? wanted = null)
+        ServerProcess replica, string[] command, Predicate<RespReply>? wanted = null)
     {
         using RespConnection connection = await ConnectAsync(replica);
         long deadline = Environment.TickCount64 + (long)Patience.TotalMilliseconds;
@@ -104,13 +104,13 @@ internal sealed class NemesisCluster : IDisposable
 
     internal Task KillAllAsync() => _servers.KillAsync();
 
-    internal ReplicaProcess Replica(uint number) => Replicas[(int)number - 1];
+    internal ServerProcess Replica(uint number) => Replicas[(int)number - 1];
 
-    internal ReplicaProcess[] Others(ReplicaProcess one) => [.. Replicas.Where(replica => replica != one)];
+    internal ServerProcess[] Others(ServerProcess one) => [.. Replicas.Where(replica => replica != one)];
 
     /// <summary>The replica that leads and that a majority knows as the leader of its term.</summary>
     /// <param name="otherThan">One that is not meant, such as the leader before.</param>
-    internal async Task<ReplicaProcess> FindLeaderAsync(ReplicaProcess? otherThan = null)
+    internal async Task<ServerProcess> FindLeaderAsync(ServerProcess? otherThan = null)
     {
         ReplicaView?[] found = await WaitAsync(
             views => ServerCluster.LeaderOf(views) is { } leader && leader.Replica != otherThan?.Replica,
@@ -119,7 +119,7 @@ internal sealed class NemesisCluster : IDisposable
     }
 
     /// <summary>What one replica says of itself.</summary>
-    internal async Task<ReplicaView> ViewAsync(ReplicaProcess replica)
+    internal async Task<ReplicaView> ViewAsync(ServerProcess replica)
     {
         ReplicaView?[] views = await WaitAsync(
             views => views[(int)replica.Replica - 1] is not null, $"replica {replica.Replica} does not answer");
@@ -127,7 +127,7 @@ internal sealed class NemesisCluster : IDisposable
     }
 
     /// <summary>Waits until a replica has applied as much as was committed anywhere when this began.</summary>
-    internal async Task CaughtUpAsync(ReplicaProcess replica)
+    internal async Task CaughtUpAsync(ServerProcess replica)
     {
         ReplicaView?[] now = await WaitAsync(static _ => true, string.Empty);
         ulong goal = now.Max(static view => view?.Committed ?? 0);
@@ -137,7 +137,7 @@ internal sealed class NemesisCluster : IDisposable
     }
 
     /// <summary>Waits until these replicas stand still at one index with everything durable and applied.</summary>
-    internal async Task<ReplicaView[]> AtRestAsync(IReadOnlyList<ReplicaProcess> replicas)
+    internal async Task<ReplicaView[]> AtRestAsync(IReadOnlyList<ServerProcess> replicas)
     {
         ReplicaView?[] Pick(ReplicaView?[] views) => [.. replicas.Select(replica => views[(int)replica.Replica - 1])];
         ReplicaView?[] found = await WaitAsync(
@@ -174,13 +174,13 @@ internal sealed class NemesisCluster : IDisposable
 
     public void Dispose() => _servers.Dispose();
 
-    private ReplicaProcess CreateReplica(Scratch scratch, uint id)
+    private ServerProcess CreateReplica(Scratch scratch, uint id)
     {
         IPEndPoint[] addresses = Shape.Network?.AddressOf(id) is IPAddress address
             ? [new(address, PeerPort), new(address, ClientPort)]
             : FreePorts.Addresses(2);
         string[] trace = Shape.IsTraced ? ["--protocol-trace", TraceFile(scratch, id)] : [];
-        return new ReplicaProcess(scratch.Path, id, addresses[1])
+        return new ServerProcess(scratch.Path, id, addresses[1])
         {
             Listen = addresses[0],
             DataDirectory = Path.Combine(Shape.DataPlace?.Invoke(id) ?? scratch.Path, $"data-{id}"),

@@ -53,7 +53,7 @@ internal sealed class OverwriteLoad(NemesisCluster cluster)
     /// <summary>Checks that every replica has every acknowledged write. The load must have stopped.</summary>
     internal async Task VerifyAsync()
     {
-        foreach (ReplicaProcess replica in cluster.Replicas)
+        foreach (ServerProcess replica in cluster.Replicas)
         {
             foreach ((long key, long version) in _acknowledged)
             {

@@ -11,7 +11,7 @@ namespace CoreEngine.Nemesis.Cluster;
 internal static class ReplicaFaults
 {
     /// <summary>The ID of the replica itself. If its launcher forks, that is the launcher's child.</summary>
-    internal static int ProcessId(this ReplicaProcess replica)
+    internal static int ProcessId(this ServerProcess replica)
     {
         int id = replica.Process.Id;
         return !replica.Through.Contains("--fork") ? id : Shell.TryRun(out string child, "pgrep", "-P", $"{id}")
@@ -20,7 +20,7 @@ internal static class ReplicaFaults
     }
 
     /// <summary>Asks the process to shut down, and requires exit code 0.</summary>
-    internal static async Task StopCleanlyAsync(this ReplicaProcess replica)
+    internal static async Task StopCleanlyAsync(this ServerProcess replica)
     {
         if (await replica.StopAsync() is not 0 and int code)
         {
@@ -30,12 +30,12 @@ internal static class ReplicaFaults
     }
 
     /// <summary>SIGSTOP: the process does nothing more, its sockets stay open.</summary>
-    internal static void Pause(this ReplicaProcess replica) => Signal(replica, NativeMethods.SignalStop);
+    internal static void Pause(this ServerProcess replica) => Signal(replica, NativeMethods.SignalStop);
 
     /// <summary>SIGCONT.</summary>
-    internal static void Resume(this ReplicaProcess replica) => Signal(replica, NativeMethods.SignalContinue);
+    internal static void Resume(this ServerProcess replica) => Signal(replica, NativeMethods.SignalContinue);
 
-    private static void Signal(ReplicaProcess replica, int signal)
+    private static void Signal(ServerProcess replica, int signal)
     {
         if (NativeMethods.Kill(replica.ProcessId(), signal) != 0)
         {

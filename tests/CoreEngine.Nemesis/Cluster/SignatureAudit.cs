@@ -20,7 +20,7 @@ internal static class SignatureAudit
         TrustedKeys keys = KeyFiles.LoadTrusted(scratch.Sub(ServerCluster.KeyFolder));
         uint equivocator = cluster.Shape.Equivocator;
         int records = 0;
-        foreach (ReplicaProcess replica in cluster.Replicas)
+        foreach (ServerProcess replica in cluster.Replicas)
         {
             async Task<JsonNode> AdminAsync(string what) =>
                 JsonNode.Parse((await cluster.CallAsync(replica, ["CE.ADMIN", what])).String!)!;

@@ -61,7 +61,7 @@ internal sealed class FaultMenu(
     {
         await Cluster.StartAllAsync();
         await Cluster.FindLeaderAsync();
-        foreach (ReplicaProcess replica in Cluster.Replicas)
+        foreach (ServerProcess replica in Cluster.Replicas)
         {
             await Cluster.CaughtUpAsync(replica);
         }
@@ -69,17 +69,17 @@ internal sealed class FaultMenu(
         await stage.Load.GoesOnAsync();
     }
 
-    private Task<ReplicaProcess> LeaderAsync() => Cluster.FindLeaderAsync();
+    private Task<ServerProcess> LeaderAsync() => Cluster.FindLeaderAsync();
 
-    private Task<ReplicaProcess> AnyoneAsync() =>
+    private Task<ServerProcess> AnyoneAsync() =>
         Task.FromResult(Cluster.Replicas[(int)prng.Between(0, Cluster.Replicas.Count)]);
 
-    private static string Name(ReplicaProcess replica) =>
+    private static string Name(ServerProcess replica) =>
         string.Create(CultureInfo.InvariantCulture, $"replica {replica.Replica}");
 
-    private async Task<string> KillAsync(Func<Task<ReplicaProcess>> choose)
+    private async Task<string> KillAsync(Func<Task<ServerProcess>> choose)
     {
-        ReplicaProcess victim = await choose();
+        ServerProcess victim = await choose();
         await victim.KillAsync();
         await stage.Load.GoesOnAsync(WritesHeld);
         return Name(victim);
@@ -91,16 +91,16 @@ internal sealed class FaultMenu(
         return "everyone";
     }
 
-    private async Task<string> PauseAsync(Func<Task<ReplicaProcess>> choose)
+    private async Task<string> PauseAsync(Func<Task<ServerProcess>> choose)
     {
-        ReplicaProcess victim = await choose();
+        ServerProcess victim = await choose();
         await HoldAsync(victim.Pause, victim.Resume);
         return Name(victim);
     }
 
     private async Task<string> FreezeAsync()
     {
-        ReplicaProcess victim = await LeaderAsync();
+        ServerProcess victim = await LeaderAsync();
         using var freezer = new FreezerGroup(stage.Scratch, victim.ProcessId());
         await HoldAsync(freezer.Freeze, freezer.Thaw);
         return Name(victim);
@@ -122,8 +122,8 @@ internal sealed class FaultMenu(
 
     private async Task<string> CutAsync(Action<NetworkLab, uint, uint> cut)
     {
-        ReplicaProcess leader = await LeaderAsync();
-        foreach (ReplicaProcess other in Cluster.Others(leader))
+        ServerProcess leader = await LeaderAsync();
+        foreach (ServerProcess other in Cluster.Others(leader))
         {
             cut(network!, leader.Replica, other.Replica);
         }
@@ -136,15 +136,15 @@ internal sealed class FaultMenu(
 
     private async Task<string> CutPairAsync()
     {
-        ReplicaProcess one = await AnyoneAsync();
-        ReplicaProcess other = Cluster.Others(one)[(int)prng.Between(0, Cluster.Replicas.Count - 1)];
+        ServerProcess one = await AnyoneAsync();
+        ServerProcess other = Cluster.Others(one)[(int)prng.Between(0, Cluster.Replicas.Count - 1)];
         await HoldAsync(() => network!.Cut(one.Replica, other.Replica), network!.Heal);
         return $"{Name(one)} and {Name(other)}";
     }
 
     private async Task<string> AllApartAsync()
     {
-        foreach (ReplicaProcess replica in Cluster.Replicas)
+        foreach (ServerProcess replica in Cluster.Replicas)
         {
             network!.Isolate(replica.Replica);
         }
@@ -156,7 +156,7 @@ internal sealed class FaultMenu(
 
     private async Task<string> PullCableAsync()
     {
-        ReplicaProcess leader = await LeaderAsync();
+        ServerProcess leader = await LeaderAsync();
         await HoldAsync(
             () => network!.SetCable(leader.Replica, isPlugged: false),
             () => network!.SetCable(leader.Replica, isPlugged: true));
@@ -165,14 +165,14 @@ internal sealed class FaultMenu(
 
     private async Task<string> CutPowerAsync(bool all)
     {
-        ReplicaProcess[] victims = all ? [.. Cluster.Replicas] : [await AnyoneAsync()];
+        ServerProcess[] victims = all ? [.. Cluster.Replicas] : [await AnyoneAsync()];
         bool flushesJournal = prng.Chance(1, 3);
-        foreach (ReplicaProcess victim in victims)
+        foreach (ServerProcess victim in victims)
         {
             disks[victim.Replica].CutPower(flushesJournal);
         }
 
-        foreach (ReplicaProcess victim in victims)
+        foreach (ServerProcess victim in victims)
         {
             await victim.KillAsync();
             disks[victim.Replica].RestorePower();
@@ -184,7 +184,7 @@ internal sealed class FaultMenu(
     /// <summary>The disk stays full until the leader has refused a write for that, or leads no more.</summary>
     private async Task<string> FillAsync()
     {
-        ReplicaProcess victim = await LeaderAsync();
+        ServerProcess victim = await LeaderAsync();
         int Refusals() => stage.Load.Book.Refused.Count(
             static one => one.Reason.Contains("free space", StringComparison.Ordinal));
         int before = Refusals();
@@ -200,7 +200,7 @@ internal sealed class FaultMenu(
 
     private async Task<string> FailAsync()
     {
-        ReplicaProcess victim = await AnyoneAsync();
+        ServerProcess victim = await AnyoneAsync();
         string calls = stage.Scratch.Sub("calls");
         using (CallTrace trace = await CallTrace.AttachAsync(
             victim.ProcessId(), calls, "pwritev2,fdatasync,fsync", "pwritev2:error=EIO:when=3"))
@@ -214,7 +214,7 @@ internal sealed class FaultMenu(
 
     private async Task<string> RollAsync()
     {
-        foreach (ReplicaProcess replica in Cluster.Replicas)
+        foreach (ServerProcess replica in Cluster.Replicas)
         {
             await replica.StopCleanlyAsync();
             await replica.StartAsync();

@@ -10,7 +10,7 @@ using CoreEngine.Nemesis.Machine;
 namespace CoreEngine.Nemesis.Soak;
 
 /// <summary>Samples what one replica process uses, and checks that none of it grows.</summary>
-internal sealed class ResourceUse(ReplicaProcess replica)
+internal sealed class ResourceUse(ServerProcess replica)
 {
     private readonly int _process = replica.ProcessId();
 

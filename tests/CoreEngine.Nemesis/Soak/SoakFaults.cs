@@ -34,7 +34,7 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
     /// <summary>Drops all packets between replicas, for long enough that TCP backs off.</summary>
     internal Fault SilentPartition(TimeSpan length) => new("silent partition", Need.Network, async () =>
     {
-        foreach (ReplicaProcess replica in stage.Cluster.Replicas)
+        foreach (ServerProcess replica in stage.Cluster.Replicas)
         {
             network.Isolate(replica.Replica);
         }
@@ -48,21 +48,21 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
         return recovery <= RecoveryMax ? result : throw new ClusterException(result);
     });
 
-    private Fault AtLeader(string name, Func<ReplicaProcess, Task> strike) => new(name, Need.None, async () =>
+    private Fault AtLeader(string name, Func<ServerProcess, Task> strike) => new(name, Need.None, async () =>
     {
-        ReplicaProcess leader = await stage.Cluster.FindLeaderAsync();
+        ServerProcess leader = await stage.Cluster.FindLeaderAsync();
         await strike(leader);
         return $"replica {leader.Replica}";
     });
 
-    private static async Task FillDiskAsync(ReplicaProcess victim)
+    private static async Task FillDiskAsync(ServerProcess victim)
     {
         using var ballast = new Ballast(Path.GetDirectoryName(victim.DataDirectory)!);
         await Task.Delay(2 * Duration);
     }
 
     /// <summary>The replica is also cut off for a while, so that it needs new sockets.</summary>
-    private async Task ExhaustDescriptorsAsync(ReplicaProcess victim)
+    private async Task ExhaustDescriptorsAsync(ServerProcess victim)
     {
         string process = $"--pid={victim.ProcessId()}";
         Shell.TryRun(out string limit, "prlimit", process, "--nofile", "--output=SOFT", "--noheadings");
@@ -75,7 +75,7 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
     }
 
     /// <summary>Installs a certificate without the clientAuth usage, and later a valid one.</summary>
-    private async Task RenewBadlyAsync(ReplicaProcess victim)
+    private async Task RenewBadlyAsync(ServerProcess victim)
     {
         var files = new TrialFiles(stage.Scratch.Sub("certificates"));
         CredentialFiles own = files.Of(victim.Replica);
@@ -98,14 +98,14 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
         files.Issue(stage.Cluster.Id, victim.Replica, TimeSpan.FromDays(100));
     }
 
-    private async Task JumpClockAsync(ReplicaProcess victim)
+    private async Task JumpClockAsync(ServerProcess victim)
     {
         clocks.Set(victim.Replica, "+5y");
         await Task.Delay(Duration);
         clocks.Set(victim.Replica, "+0");
     }
 
-    private async Task ProbeAsync(ReplicaProcess victim)
+    private async Task ProbeAsync(ServerProcess victim)
     {
         for (int i = 0; i < 200; i++)
         {
@@ -115,7 +115,7 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
     }
 
     /// <summary>The reply may be a refusal, but there must be one.</summary>
-    private async Task SendHugeSequenceAsync(ReplicaProcess victim)
+    private async Task SendHugeSequenceAsync(ServerProcess victim)
     {
         using RespConnection first = await stage.Cluster.ConnectAsync(victim);
         using RespConnection second = await stage.Cluster.ConnectAsync(victim);

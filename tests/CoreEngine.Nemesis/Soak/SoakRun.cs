@@ -66,7 +66,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
         }
         finally
         {
-            foreach (ReplicaProcess replica in stage.Cluster.Replicas)
+            foreach (ServerProcess replica in stage.Cluster.Replicas)
             {
                 File.Copy(replica.LogFile, Path.Combine(Scratch.Root, $"soak-{replica.Replica}.log"), overwrite: true);
             }
@@ -155,7 +155,7 @@ internal sealed class SoakRun(Stage stage, FaultMenu menu, Prng prng, Action<str
             await Task.Delay(Calm, CancellationToken.None);
         }
 
-        foreach (ReplicaProcess replica in Cluster.Replicas)
+        foreach (ServerProcess replica in Cluster.Replicas)
         {
             if (!replica.IsRunning || (!fault.Restarts && !before.Contains(replica.ProcessId())))
             {

@@ -51,16 +51,16 @@ internal sealed class UpgradeRun
         await OpenSessionAsync();
         RespReply info = await Cluster.CallAsync(Cluster.Replica(1), ["INFO"]);
         _releaseLacksDeadlines = info.Text.Span.IndexOf("coreengine_version:0.1."u8) >= 0;
-        foreach (ReplicaProcess replica in Cluster.Replicas)
+        foreach (ServerProcess replica in Cluster.Replicas)
         {
             await replica.StopCleanlyAsync();
             replica.Tool = null;
             await replica.StartAsync();
             await Cluster.CaughtUpAsync(replica);
             say($"replica {replica.Replica} runs this build");
-            foreach (ReplicaProcess leader in Cluster.Replicas)
+            foreach (ServerProcess leader in Cluster.Replicas)
             {
-                ReplicaProcess follower = Cluster.Replicas[(int)leader.Replica % Cluster.Replicas.Count];
+                ServerProcess follower = Cluster.Replicas[(int)leader.Replica % Cluster.Replicas.Count];
                 await Cluster.CallAsync(await Cluster.FindLeaderAsync(), ["CE.ADMIN", "TRANSFER", $"{leader.Replica}"]);
                 await Cluster.WaitAsync(
                     views => views[leader.Replica - 1] is { IsLeader: true }, $"replica {leader.Replica} does not lead");
@@ -73,7 +73,7 @@ internal sealed class UpgradeRun
         }
     }
 
-    private async Task SendSnapshotAsync(ReplicaProcess leader, ReplicaProcess follower)
+    private async Task SendSnapshotAsync(ServerProcess leader, ServerProcess follower)
     {
         await follower.KillAsync();
         ulong followerEnd = (await Cluster.ViewAsync(leader)).Appended;
@@ -87,7 +87,7 @@ internal sealed class UpgradeRun
 
     /// <summary>A replica of 0.1.0 would skip these entries, so they must be refused until none is left. With a later
     /// release they must work throughout.</summary>
-    private async Task CheckNewCommandsAsync(ReplicaProcess upgraded)
+    private async Task CheckNewCommandsAsync(ServerProcess upgraded)
     {
         string[] command = ["SET", "expiring", "1", "EX", "3600"];
         if (!_releaseLacksDeadlines || upgraded == Cluster.Replicas[^1])
@@ -116,7 +116,7 @@ internal sealed class UpgradeRun
     }
 
     /// <summary>Repeats the session's last increment, which must have no effect, and makes the next one.</summary>
-    private async Task ContinueSessionAsync(ReplicaProcess replica)
+    private async Task ContinueSessionAsync(ServerProcess replica)
     {
         using RespConnection connection = await Cluster.ConnectAsync(replica);
         RespReply resumed = await connection.CallAsync("SESSION", "RESUME", $"{_session}", $"{_sequence}");

@@ -12,14 +12,14 @@ internal sealed class BankConnection
     private readonly ConcurrentDictionary<string, TaskCompletionSource<string[]>> _pending = new();
     private long _lastId;
 
-    internal BankConnection(ReplicaProcess process)
+    internal BankConnection(ServerProcess process)
     {
         Process = process;
         process.Command = BankServer.CommandName;
         process.OnOutput = Receive;
     }
 
-    internal ReplicaProcess Process { get; }
+    internal ServerProcess Process { get; }
 
     /// <returns>The status and the fields after it. The status is unknown if the process is down or dies.</returns>
     /// <exception cref="ClusterException">The request threw an unexpected exception in the replica.</exception>

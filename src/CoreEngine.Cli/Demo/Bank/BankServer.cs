@@ -87,7 +87,7 @@ internal sealed class BankServer(ShardedStore store)
         await using ShardedStore store = await ShardedStore.OpenAsync(engine, "bank", Layout);
         var server = new BankServer(store);
         using var input = new StreamReader(Console.OpenStandardInput());
-        await Console.Out.WriteLineAsync($"{ReplicaProcess.ReadyWord} replica {engine.Replica}");
+        await Console.Out.WriteLineAsync($"{ServerProcess.ReadyWord} replica {engine.Replica}");
         while (await input.ReadLineAsync() is { } line)
         {
             _ = server.ReplyAsync(line.Split('\t'));

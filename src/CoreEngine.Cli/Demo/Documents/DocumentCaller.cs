@@ -25,7 +25,7 @@ internal sealed class DocumentCaller : IDisposable
 
     internal uint Replica { get; }
 
-    internal static async Task<DocumentCaller> ConnectAsync(ReplicaProcess replica, CancellationToken stop) =>
+    internal static async Task<DocumentCaller> ConnectAsync(ServerProcess replica, CancellationToken stop) =>
         new(replica.Replica, await RespConnection.ConnectAsync(replica.Client, Patience, stop));
 
     /// <summary>One command that must succeed, and answers a number.</summary>

@@ -51,7 +51,7 @@ internal sealed class MergeRun(DemoDirectory directory, MergeScreen screen) : ID
     {
         _cluster = DemoCluster.Format(directory, partitioned: 1);
         await Cluster.StartAsync();
-        foreach (ReplicaProcess replica in Cluster.Replicas)
+        foreach (ServerProcess replica in Cluster.Replicas)
         {
             _editors.Add(await DocumentCaller.ConnectAsync(replica, stop));
             _lookers.Add(await DocumentCaller.ConnectAsync(replica, stop));

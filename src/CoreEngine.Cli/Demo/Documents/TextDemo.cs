@@ -26,7 +26,7 @@ internal sealed class TextDemo(DemoDirectory directory, TextWriter output) : IDi
     {
         ServerCluster cluster = _cluster = DemoCluster.Format(directory, partitioned: 1);
         await cluster.StartAsync();
-        foreach (ReplicaProcess replica in cluster.Replicas)
+        foreach (ServerProcess replica in cluster.Replicas)
         {
             _callers.Add(await DocumentCaller.ConnectAsync(replica, stop));
         }

@@ -8,7 +8,7 @@ using CoreEngine.Cli.Cluster;
 namespace CoreEngine.Cli.Cluster;
 
 /// <summary>One replica of a cluster: its files, its addresses, and its current process, if any.</summary>
-internal sealed class ReplicaProcess(string directory, uint replica, IPEndPoint client) : IDisposable
+internal sealed class ServerProcess(string directory, uint replica, IPEndPoint client) : IDisposable
 {
     /// <summary>Begins the line of standard output by which a replica reports that it serves clients.</summary>
     internal const string ReadyWord = "ready:";
@@ -58,10 +58,10 @@ internal sealed class ReplicaProcess(string directory, uint replica, IPEndPoint 
     /// <param name="directory">For its files.</param>
     /// <param name="replica">Its ID.</param>
     /// <param name="tool">See <see cref="Tool"/>.</param>
-    internal static ReplicaProcess OnLoopback(string directory, uint replica, string? tool = null)
+    internal static ServerProcess OnLoopback(string directory, uint replica, string? tool = null)
     {
         IPEndPoint[] addresses = FreePorts.Addresses(2);
-        return new ReplicaProcess(directory, replica, addresses[0]) { Listen = addresses[1], Tool = tool };
+        return new ServerProcess(directory, replica, addresses[0]) { Listen = addresses[1], Tool = tool };
     }
 
     /// <summary>Starts the process and waits until it serves clients.</summary>

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Generic;
+using System.ComponentModel;
 using System.IO.Pipelines;
 using System.Threading;
 using System.Threading.Tasks;
@@ -13,6 +14,7 @@ namespace CoreEngine.Simulation;
 /// A state machine that records every command and its index, so that checkers can compare replicas.
 /// </summary>
 /// <remarks>Commands are eight bytes; the reply is how many were applied before.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class JournalMachine : IKeyedMachine
 {
     /// <summary>Values with these upper 32 bits get a reply that exceeds the limit.</summary>

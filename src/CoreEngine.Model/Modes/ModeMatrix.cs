@@ -1,11 +1,13 @@
 using System;
 using System.Collections.Generic;
+using System.ComponentModel;
 using CoreEngine.Model.Guarantees;
 
 namespace CoreEngine.Model.Modes;
 
 /// <summary>The operations that a mode allows.</summary>
 [Flags]
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum ModeOperations : byte
 {
     /// <summary>Nothing.</summary>
@@ -30,6 +32,7 @@ public enum ModeOperations : byte
 /// <summary>A transition out of a mode.</summary>
 /// <param name="Evidence">The condition that causes the transition.</param>
 /// <param name="To">The mode that follows.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ModeExit(string Evidence, Mode To);
 
 /// <summary>One row of a <see cref="ModeMatrix"/>.</summary>
@@ -39,6 +42,7 @@ public sealed record ModeExit(string Evidence, Mode To);
 /// <param name="Allowed">The allowed operations.</param>
 /// <param name="Guarantee">The strongest guarantee available.</param>
 /// <param name="Promise">A readable description of the service.</param>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ModeRow(
     Mode Mode,
     IReadOnlyList<string> Entry,
@@ -49,6 +53,7 @@ public sealed record ModeRow(
 
 /// <summary>Describes the four modes and the transitions between them.</summary>
 /// <remarks>Safety holds in every mode. Lease reads need Target, and commits need at least Degraded.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ModeMatrix
 {
     private readonly ModeRow[] _rows;

@@ -1,9 +1,11 @@
 using System;
+using System.ComponentModel;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Time;
 
 /// <summary>The result of a write to a dotted version vector set.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public enum DottedWrite : byte
 {
     /// <summary>The value was stored, alongside any values that its writer had not read.</summary>
@@ -22,6 +24,7 @@ public enum DottedWrite : byte
 /// <remarks>A context lists the highest <see cref="Dot.Value"/> seen from each actor, in ascending order. Each server
 /// must use its own actor ID and persist the set before sharing it. This class is not thread-safe.</remarks>
 /// <typeparam name="TValue">Values are kept as they are, not copied.</typeparam>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class DottedVersionVectorSet<TValue>
 {
     /// <summary>The number of concurrent values at which writes are refused. A merge may exceed it.</summary>

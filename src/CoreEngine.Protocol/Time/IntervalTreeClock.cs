@@ -1,4 +1,5 @@
 using System;
+using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 
 namespace CoreEngine.Protocol.Time;
@@ -7,6 +8,7 @@ namespace CoreEngine.Protocol.Time;
 /// Fonte, 2008). Each participant owns part of an interval.</summary>
 /// <remarks>Instances are immutable. After an operation, record events only on the new clock. Persist a clock before
 /// sharing its events.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class IntervalTreeClock
 {
     /// <summary>Bytes of the longest encoded form.</summary>

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using CoreEngine.Model;
 
 namespace CoreEngine.Protocol.Time;
@@ -6,6 +7,7 @@ namespace CoreEngine.Protocol.Time;
 /// Break ties by node ID.</summary>
 /// <remarks>This is a mutable struct: keep it in one field. It is not thread-safe. After a restart, call
 /// <see cref="TryObserve"/> with the highest time that other nodes may have seen.</remarks>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public struct LamportClock
 {
     /// <summary>The largest accepted jump, so that one bad message cannot exhaust the range.</summary>

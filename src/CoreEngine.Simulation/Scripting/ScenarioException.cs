@@ -1,8 +1,10 @@
 using System;
+using System.ComponentModel;
 
 namespace CoreEngine.Simulation.Scripting;
 
 /// <summary>A scripted simulation failed the expectation named in the message.</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ScenarioException : Exception
 {
     /// <summary>Creates an exception without a message.</summary>

@@ -9,6 +9,7 @@
 #   ./build.sh test-monitoring  runs only the long tests that use Chromium and Prometheus
 #   ./build.sh test-hosts       runs "bench hosts" across namespaces, for each protocol and transport; needs root
 #   ./build.sh pack             builds the NuGet packages into out/packages
+#   ./build.sh api-docs         builds a browsable API reference into out/api-docs, with docfx
 #   ./build.sh bench [args]     builds, then runs the load tool
 #   ./build.sh bench crdt-peers [sections]
 #                               measures documents beside other CRDT libraries, and at ten times the size
@@ -123,6 +124,24 @@ platforms() {
     done
 }
 
+# docfx reads the built libraries and their XML comments. Its default filter omits EditorBrowsable(Never) types.
+api_docs() {
+    local version=2.81.0 work=$root/out/api-docs-work library
+    local docfx=$root/out/tools/docfx-$version/docfx
+    build_project src/CoreEngine.Hosting
+    build_project src/CoreEngine.Simulation
+    [ -x "$docfx" ] || dotnet tool install docfx --version "$version" --tool-path "$(dirname "$docfx")" >&2 \
+        || stop "docfx $version could not be installed; check that NuGet is reachable"
+    rm -rf "$work" "$root/out/api-docs"
+    mkdir -p "$work/assemblies" "$work/references"
+    cp "$root"/tools/api-docs/* "$work"
+    for library in CoreEngine{,.Model,.Protocol,.IO,.Crypto,.Recipes,.Hosting,.Simulation}; do
+        cp "$root/src/$library/bin/$configuration/$framework/$library".{dll,xml} "$work/assemblies"
+    done
+    "$docfx" "$work/docfx.json" --logLevel warning || stop "docfx failed"
+    say "to browse the reference, run: $docfx serve $root/out/api-docs"
+}
+
 lint() {
     need_sdk
     want "the shell scripts cannot be checked" shellcheck:shellcheck
@@ -222,6 +241,7 @@ main() {
     case $command in
         build) build ;;
         pack) pack ;;
+        api-docs) api_docs ;;
         platforms) platforms "$@" ;;
         demo)
             build_project src/CoreEngine.Cli
@@ -306,7 +326,7 @@ main() {
             lint
             build
             ;;
-        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring test-hosts pack platforms bench types mutants test-mutants twins nemesis soak acceptance postgres rdma upgrade fuzz lint check" ;;
+        *) stop "unknown command \"$command\"; one of: build demo test test-long test-monitoring test-hosts pack api-docs platforms bench types mutants test-mutants twins nemesis soak acceptance postgres rdma upgrade fuzz lint check" ;;
     esac
 }
 

@@ -81,10 +81,25 @@ public class ManualTests
         select $"{page}: {link}");
 
     [Fact]
-    public void The_readme_is_short_and_links_to_every_page()
+    public void The_readme_is_short_and_its_index_links_to_every_page()
     {
+        const string Index = "docs/README.md";
         Assert.InRange(Regex.Count(Repository.Read("README.md"), @"\S+"), 1, 900);
-        AssertNone(Repository.Pages.Except(["README.md", .. Links("README.md")]));
+        Assert.Contains(Index, Links("README.md"));
+        IEnumerable<string> indexed = Links(Index)
+            .Select(link => link.StartsWith("../", StringComparison.Ordinal) ? link[3..] : $"docs/{link}");
+        AssertNone(Repository.Pages.Except(["README.md", Index, .. indexed]));
+    }
+
+    [Fact]
+    public void The_api_page_has_one_row_for_every_refusal_code()
+    {
+        using ModuleDefinition module = ModuleDefinition.ReadModule(Repository.AssemblyOf("CoreEngine.Model"));
+        IEnumerable<string> codes = module.GetType("CoreEngine.Model.RefusalCode").Fields
+            .Where(field => field.HasConstant && field.Name != "None").Select(field => field.Name);
+        IEnumerable<string> listed = Captures(Repository.Read("docs/reference/api.md"), @"(?m)^(.*)\| (?:Yes|No) \|")
+            .SelectMany(cell => Captures(cell, @"`(\w+)`"));
+        Assert.Equal(codes.Order(StringComparer.Ordinal), listed.Order(StringComparer.Ordinal));
     }
 
     [Fact]

@@ -129,7 +129,8 @@ api_docs() {
     local version=2.81.0 work=$root/out/api-docs-work library
     local docfx=$root/out/tools/docfx-$version/docfx
     build_project src/CoreEngine.Hosting
-    build_project src/CoreEngine.Simulation
+    # Building the tool also builds the simulator, and collects the third-party libraries.
+    build_project src/CoreEngine.Cli
     [ -x "$docfx" ] || dotnet tool install docfx --version "$version" --tool-path "$(dirname "$docfx")" >&2 \
         || stop "docfx $version could not be installed; check that NuGet is reachable"
     rm -rf "$work" "$root/out/api-docs"
@@ -138,6 +139,7 @@ api_docs() {
     for library in CoreEngine{,.Model,.Protocol,.IO,.Crypto,.Recipes,.Hosting,.Simulation}; do
         cp "$root/src/$library/bin/$configuration/$framework/$library".{dll,xml} "$work/assemblies"
     done
+    cp "$root/src/CoreEngine.Cli/bin/$configuration/$framework"/{DistributedLock,K4os,NSec}.*.dll "$work/references"
     "$docfx" "$work/docfx.json" --logLevel warning || stop "docfx failed"
     say "to browse the reference, run: $docfx serve $root/out/api-docs"
 }

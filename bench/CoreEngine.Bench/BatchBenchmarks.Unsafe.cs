@@ -59,7 +59,7 @@ public class BatchBenchmarks
     {
         _buffer.Begin(LogFormat.FirstLsn, 0, 0, _noRuns);
         _buffer.AppendRun(_records, _index);
-        _buffer.Finish(0, BatchFlags.None, 1, new SegmentLife(Salt));
+        _buffer.Finish(0, BatchFlags.None, 1, new SegmentGeneration(Salt));
         return _buffer.Checksum;
     }
 
@@ -67,7 +67,7 @@ public class BatchBenchmarks
     [Benchmark(OperationsPerInvoke = Records)]
     public int ReadBack()
     {
-        _assembler.Begin(LogFormat.FirstLsn, new SegmentLife(Salt));
+        _assembler.Begin(LogFormat.FirstLsn, new SegmentGeneration(Salt));
         for (int page = 0; !_assembler.IsComplete; page++)
         {
             _assembler.Add(_pages.AsSpan(page * LogFormat.PageBytes, LogFormat.PageBytes));

@@ -30,14 +30,14 @@ public class PageBenchmarks
     private readonly byte[] _command = new byte[16];
     private readonly byte[] _record = new byte[EntryCodec.RecordSize(EntryFlags.None, 16)];
 
-    public PageBenchmarks() => Page.Seal(_sealed, new SegmentLife(Salt), LogFormat.FirstLsn);
+    public PageBenchmarks() => Page.Seal(_sealed, new SegmentGeneration(Salt), LogFormat.FirstLsn);
 
     /// <summary>Stamps, tag and checksum.</summary>
     [Benchmark]
-    public uint SealPage() => Page.Seal(_page, new SegmentLife(Salt), LogFormat.FirstLsn);
+    public uint SealPage() => Page.Seal(_page, new SegmentGeneration(Salt), LogFormat.FirstLsn);
 
     [Benchmark]
-    public bool CheckPage() => Page.Check(_sealed, new SegmentLife(Salt), LogFormat.FirstLsn) == PageFinding.Sound;
+    public bool CheckPage() => Page.Check(_sealed, new SegmentGeneration(Salt), LogFormat.FirstLsn) == PageFinding.Sound;
 
     /// <summary>A command of 16 bytes as disk and followers take it.</summary>
     [Benchmark]

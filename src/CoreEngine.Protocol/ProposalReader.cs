@@ -7,9 +7,9 @@ namespace CoreEngine.Protocol;
 
 /// <summary>Identifies a forwarded proposal, so that its origin can complete the caller on applying it.</summary>
 /// <param name="Replica">The proposing replica; 0 if the entry has no origin.</param>
-/// <param name="Life">That replica's random boot ID, so that old entries complete no callers after a restart.</param>
+/// <param name="BootId">That replica's random boot ID, so that old entries complete no callers after a restart.</param>
 /// <param name="Correlation">The origin's ID for the proposal.</param>
-internal readonly record struct EntryOrigin(uint Replica, uint Life, ulong Correlation);
+internal readonly record struct EntryOrigin(uint Replica, uint BootId, ulong Correlation);
 
 /// <summary>One proposal of a batch.</summary>
 internal readonly ref struct Proposal(
@@ -99,7 +99,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         int length = identity.Bytes + command.Length;
         Invariant.Holds(target.Length == SizeOf(length));
         BinaryPrimitives.WriteUInt64LittleEndian(target, (uint)length | ((ulong)origin.Replica << 32));
-        BinaryPrimitives.WriteUInt32LittleEndian(target[8..], origin.Life);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[8..], origin.BootId);
         BinaryPrimitives.WriteUInt64LittleEndian(target[16..], origin.Correlation);
         identity.Write(target[HeaderBytes..]);
         command.CopyTo(target[(HeaderBytes + identity.Bytes)..]);

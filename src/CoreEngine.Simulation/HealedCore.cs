@@ -231,7 +231,7 @@ internal sealed class HealedCore
         ulong heard = 0;
         foreach (SimulatedReplica other in _world.Replicas)
         {
-            bool isHeard = !met.IsSilenced(other.Number) && met.Knows(other.Number, other.Incarnation);
+            bool isHeard = !met.IsSilenced(other.Number) && met.IsAccepted(other.Number, other.Incarnation);
             heard |= isHeard ? 1UL << (int)other.Number : 0;
         }
 

@@ -161,7 +161,7 @@ internal sealed class SimulatedDisk(PageArena arena)
         pages.RemoveAll(place =>
         {
             _ = place.File.Read(place.Offset, page);
-            if (!Page.TryReadUse(page, out SegmentUse use))
+            if (!Page.TryReadGeneration(page, out PreviousGeneration use))
             {
                 return false;
             }

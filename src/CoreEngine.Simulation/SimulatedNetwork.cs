@@ -200,7 +200,7 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
     internal bool TryRepeat(uint from, uint to)
     {
         SimulatedLink link = LinkOf(from, to);
-        if (link.Oldest is not { } old || !IsOfThisLife(link))
+        if (link.Oldest is not { } old || !IsOfThisBoot(link))
         {
             return false;
         }
@@ -212,12 +212,12 @@ internal sealed class SimulatedNetwork(ulong seed, int replicas, Func<long> cloc
         return true;
     }
 
-    private bool IsOfThisLife(SimulatedLink link) =>
+    private bool IsOfThisBoot(SimulatedLink link) =>
         _ends.GetValueOrDefault(link.From) == link.FromEnd && _ends.GetValueOrDefault(link.To) == link.ToEnd;
 
     private void KeepOldest(SimulatedLink link, SimulatedTransport end, in FrameHeader header, SimulatedFrame frame)
     {
-        if (link.Oldest is { } old && !IsOfThisLife(link))
+        if (link.Oldest is { } old && !IsOfThisBoot(link))
         {
             Release(old);
             link.Oldest = null;

@@ -28,7 +28,7 @@ internal sealed partial class SimulatedReplica
     internal void FormatToJoin()
     {
         Invariant.Holds(Loop is null);
-        FormatAnew();
+        Reformat();
         Disk.Mishaps.Harm = DiskHarm.None;
         Joins = true;
     }

@@ -40,7 +40,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     internal uint Number => number;
 
     /// <summary>Counts the starts.</summary>
-    internal int Life { get; private set; }
+    internal int BootId { get; private set; }
 
     internal SimulatedDisk Disk { get; private set; } = new(world.Memory.Pages);
 
@@ -115,7 +115,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     }
 
     /// <summary>The directory is wiped and formatted again under the old number.</summary>
-    internal void FormatAnew()
+    internal void Reformat()
     {
         Invariant.Holds(Loop is null);
         Disk = new SimulatedDisk(world.Memory.Pages);
@@ -167,12 +167,12 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     internal LogOpenResult Recover()
     {
         Invariant.Holds(Loop is null);
-        Life++;
+        BootId++;
         PausedUntil = 0;
         Disk.Mishaps.ForgetFailedReads();
 
         // Chance of its own for each life: what the disk did before does not decide what comes.
-        var chances = new Prng(unchecked(world.Options.Seed + ((ulong)Life << 32) + number));
+        var chances = new Prng(unchecked(world.Options.Seed + ((ulong)BootId << 32) + number));
         _ring = new SimulatedRing(Disk, chance, () => world.Now, Timing);
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
         LogOpenResult result = SegmentedLog.Open(_ring, LogOptionsOf(chances.Next()), number, world.Cluster, recovery);
@@ -201,9 +201,9 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         world.Monitors.Rare.Sometimes(
             RareState.WipedRefused, Disk.Mishaps.Harm == DiskHarm.Wiped && world.Network.Refused > refused);
         EngineOptions options = OptionsOf();
-        uint life = unchecked((uint)chances.Next());
+        uint bootId = unchecked((uint)chances.Next());
         options = options with { Taps = new EngineTaps(Tap, static transport => transport) };
-        var setup = new LoopSetup(options, life, _ring, _transport, _log, _workers, recovery.Peers)
+        var setup = new LoopSetup(options, bootId, _ring, _transport, _log, _workers, recovery.Peers)
         {
             Scratch = world.Memory.ScratchOf(number),
             Clock = () => Clock.Local(world.Now),
@@ -228,7 +228,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         Opening?.Invoke(Loop, recovery, GroupOptionsOf(), membership);
         _ring.Ended = (token, result) =>
             world.Trace.Add(world.Now, TraceKind.Completed, number, token, unchecked((ulong)result));
-        world.Trace.Add(world.Now, TraceKind.Started, number, (ulong)Life, _log.Identity.Incarnation);
+        world.Trace.Add(world.Now, TraceKind.Started, number, (ulong)BootId, _log.Identity.Incarnation);
         _group = new Group(runtime);
         _again = true;
         return result;

@@ -12,7 +12,7 @@ using CoreEngine.Threading;
 namespace CoreEngine;
 
 /// <summary>The dependencies of a shard's loop.</summary>
-/// <param name="Life">
+/// <param name="BootId">
 /// The boot ID, random at every start, so that a replayed entry of an earlier process cannot complete a proposal of
 /// this one.
 /// </param>
@@ -20,7 +20,7 @@ namespace CoreEngine;
 /// <param name="Peers">The peers' incarnations, as recovered from the log.</param>
 internal sealed record LoopSetup(
     EngineOptions Options,
-    uint Life,
+    uint BootId,
     IIoRing Ring,
     ITransport Transport,
     SegmentedLog Log,

@@ -13,10 +13,10 @@ internal static class FoundingScenarios
         using var script = new Script(new WorldOptions { Seed = seed, Replicas = 3 });
         script[1].Start();
         script[2].Start();
-        script.Until(() => script[2].PeersMet.MetLife(1) == script[1].Incarnation, "the second has met the first");
+        script.Until(() => script[2].PeersMet.AcceptedIncarnation(1) == script[1].Incarnation, "the second has met the first");
         script.World.RunFor(Script.Second);
         script[1].Kill();
-        script[1].FormatAnew();
+        script[1].Reformat();
         script[1].Start();
         script[3].Start();
         script.Throughout(
@@ -28,7 +28,7 @@ internal static class FoundingScenarios
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
             replica.Kill();
-            replica.FormatAnew();
+            replica.Reformat();
             replica.Start();
         }
 

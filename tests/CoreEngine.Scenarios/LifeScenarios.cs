@@ -70,7 +70,7 @@ internal static class LifeScenarios
         script.World.Network.Heal();
         script.Throughout(
             2 * Script.Second,
-            () => !script[4].PeersMet.Knows(1, script[1].Incarnation),
+            () => !script[4].PeersMet.IsAccepted(1, script[1].Incarnation),
             "nobody's word makes a life count that the group has not agreed on");
         script.Holds(asked > 0, $"replica 4 has asked nobody");
         script.Holds(!change.IsCompleted, $"the change was agreed on");
@@ -137,8 +137,8 @@ internal static class LifeScenarios
         });
         script.Throughout(
             5 * Script.Second,
-            () => script.Leaders() == 0 && !script[3].PeersMet.Knows(1, script[1].Incarnation)
-                && !script[3].PeersMet.Knows(2, script[2].Incarnation),
+            () => script.Leaders() == 0 && !script[3].PeersMet.IsAccepted(1, script[1].Incarnation)
+                && !script[3].PeersMet.IsAccepted(2, script[2].Incarnation),
             "nobody counts on a wiped directory");
         script.Holds(asked > 0, $"replica 3 has asked nobody");
     }

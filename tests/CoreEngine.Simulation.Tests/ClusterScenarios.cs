@@ -78,7 +78,7 @@ public sealed class ClusterScenarios
         SimulatedReplica leader = world.Leader!;
         SimulatedReplica witness = world[6 - forgetful.Number - leader.Number];
         forgetful.Kill();
-        forgetful.FormatAnew();
+        forgetful.Reformat();
         forgetful.Start();
         leader.Kill();
         world.RunFor(5 * Second);

@@ -96,7 +96,7 @@ public sealed class FaultKindTests
         using World world = Filled(33);
         SimulatedReplica wiped = world[world.Leader!.Number == 1 ? 2u : 1u];
         wiped.Kill();
-        wiped.FormatAnew();
+        wiped.Reformat();
         Assert.True(wiped.TryStart());
         Propose(world, 3);
         world.RunFor(2 * Second);

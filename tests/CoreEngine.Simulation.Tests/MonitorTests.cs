@@ -140,7 +140,7 @@ public sealed class MonitorTests
             if (replica != leader)
             {
                 replica.Kill();
-                replica.FormatAnew();
+                replica.Reformat();
                 replica.Start();
             }
         }

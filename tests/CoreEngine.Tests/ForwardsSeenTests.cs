@@ -33,7 +33,7 @@ public sealed class ForwardsSeenTests
     [Fact]
     public void LongestSilentLife_IsForgotten()
     {
-        for (ulong life = 1; life <= ForwardDeduplicator.Lives; life++)
+        for (ulong life = 1; life <= ForwardDeduplicator.BootsKept; life++)
         {
             Assert.True(_seen.IsNew(0, life, 1));
         }

@@ -12,7 +12,7 @@ internal static class LogTargets
 {
     private const int SuperblockBodyBytes = 128;
 
-    private static readonly SegmentLife Life = new(7);
+    private static readonly SegmentGeneration Life = new(7);
 
     internal static IReadOnlyList<Target> List { get; } =
     [
@@ -102,7 +102,7 @@ internal static class LogTargets
     {
         byte[] page = new byte[LogFormat.PageBytes];
         bytes[..int.Min(bytes.Length, page.Length)].CopyTo(page);
-        _ = IO.Log.Page.TryReadUse(page, out _);
+        _ = IO.Log.Page.TryReadGeneration(page, out _);
         _ = SegmentHeader.TryRead(page, out _, out _, out _);
         return IO.Log.Page.Check(page, in Life, LogFormat.FirstLsn) == PageFinding.Sound;
     }

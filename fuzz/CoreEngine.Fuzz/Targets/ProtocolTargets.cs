@@ -27,7 +27,7 @@ internal static class ProtocolTargets
         static bytes => RepairReplyBody.TryRead(bytes, out _, out _),
         static bytes => TimeoutNowBody.TryRead(bytes, out _),
         static bytes => TransferBody.TryRead(bytes, out _),
-        static bytes => LifeBody.TryRead(bytes, out _),
+        static bytes => IncarnationBody.TryRead(bytes, out _),
         static bytes => DigestBody.TryRead(bytes, out _),
         static bytes => FoundReplyBody.TryRead(bytes, out _),
         static bytes => QuiesceBody.TryRead(bytes, out _),

@@ -14,7 +14,7 @@ internal sealed class LogAudit : ILogScanObserver
     private readonly Dictionary<uint, BlockAudit> _groups = [];
     private ClusterId _cluster;
 
-    public void OnSegment(in SegmentHeader header, in SegmentLife life)
+    public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
     {
     }
 

@@ -14,7 +14,7 @@ internal sealed class BatchAssembler
     private byte[] _stream = new byte[PagesFirst * LogFormat.StreamBytes];
     private BatchHeader _header;
     private ulong _lsn;
-    private SegmentLife _life;
+    private SegmentGeneration _generation;
     private int _pages;
     private int _pagesTotal;
     private int _badFirst;
@@ -50,10 +50,10 @@ internal sealed class BatchAssembler
     /// <summary>The copy of the previous batch's runs; empty if its pages are lost.</summary>
     internal RunList PreviousRuns { get; } = new();
 
-    internal void Begin(ulong lsn, in SegmentLife life)
+    internal void Begin(ulong lsn, in SegmentGeneration generation)
     {
         _lsn = lsn;
-        _life = life;
+        _generation = generation;
         _pages = 0;
         _pagesTotal = 1;
         _badFirst = -1;
@@ -69,7 +69,7 @@ internal sealed class BatchAssembler
     internal void Add(ReadOnlySpan<byte> page)
     {
         Invariant.Holds(!IsComplete);
-        PageFinding finding = Page.Check(page, in _life, NextLsn);
+        PageFinding finding = Page.Check(page, in _generation, NextLsn);
         if (finding == PageFinding.Sound)
         {
             Page.CopyStream(page, _stream.AsSpan(_pages * LogFormat.StreamBytes));

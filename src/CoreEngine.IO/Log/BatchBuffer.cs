@@ -166,7 +166,7 @@ internal sealed class BatchBuffer : IDisposable
     }
 
     /// <summary>Writes the run list and header, zeroes the rest of the last page and seals every page.</summary>
-    internal void Finish(ulong durableLsn, BatchFlags flags, long time, in SegmentLife life)
+    internal void Finish(ulong durableLsn, BatchFlags flags, long time, in SegmentGeneration generation)
     {
         Invariant.Holds(!IsFinished);
         Invariant.Holds(durableLsn <= Lsn);
@@ -194,7 +194,7 @@ internal sealed class BatchBuffer : IDisposable
         for (int page = 0; page < pages; page++)
         {
             Span<byte> bytes = memory.Slice(page * LogFormat.PageBytes, LogFormat.PageBytes);
-            uint one = Page.Seal(bytes, in life, Lsn + ((ulong)page * LogFormat.StreamBytes));
+            uint one = Page.Seal(bytes, in generation, Lsn + ((ulong)page * LogFormat.StreamBytes));
             System.Buffers.Binary.BinaryPrimitives.WriteUInt32LittleEndian(four, one);
             checksum = Crc32C.Compute(four, checksum);
         }

@@ -314,7 +314,7 @@ internal sealed class LogCursor : IDisposable
 
             bool found = _log.Segments.TryFind(_batchLsn, out _segment);
             Invariant.Holds(found);
-            _batch.Begin(_batchLsn, _segment.Life);
+            _batch.Begin(_batchLsn, _segment.Generation);
             _isBatchBegun = true;
         }
 

@@ -44,8 +44,8 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
                 0,
                 0,
                 options.SegmentBytes);
-            var life = new SegmentLife(SaltFrom(new Prng(options.Seed)));
-            result = WriteHeader(file, in header, in life);
+            var generation = new SegmentGeneration(SaltFrom(new Prng(options.Seed)));
+            result = WriteHeader(file, in header, in generation);
             _ = _io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
         }
 
@@ -84,10 +84,10 @@ internal sealed class LogFormatter(IIoRing ring, LogOptions options)
     }
 
     /// <summary>Writes a segment's header pages durably.</summary>
-    internal int WriteHeader(int file, in SegmentHeader header, in SegmentLife life)
+    internal int WriteHeader(int file, in SegmentHeader header, in SegmentGeneration generation)
     {
         using var slab = new AlignedSlab(LogFormat.HeaderPages * LogFormat.PageBytes);
-        header.Write(slab.GetSpan(), in life);
+        header.Write(slab.GetSpan(), in generation);
         int result = _io.Run(new IoOp(IoKind.Write, IoFlags.Durable, file, 0, slab.Address, slab.Length));
         result = result >= 0 && result != slab.Length ? -Errno.Io : result;
         return result;

@@ -66,15 +66,15 @@ internal static class LogInspector
 
     private sealed class DumpObserver(TextWriter writer) : ILogScanObserver
     {
-        public void OnSegment(in SegmentHeader header, in SegmentLife life) => Write(
+        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation) => Write(
             writer,
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"{LogFormat.SegmentName(header.Sequence)}: from lsn {header.BaseLsn}, salt {life.Salt:x8}, ")
+                $"{LogFormat.SegmentName(header.Sequence)}: from lsn {header.BaseLsn}, salt {generation.Salt:x8}, ")
             + string.Create(CultureInfo.InvariantCulture, $"previous batch {header.PreviousBatch}")
-            + (life.Distance == 0
+            + (generation.Distance == 0
                 ? string.Empty
-                : string.Create(CultureInfo.InvariantCulture, $", file used before with salt {life.PreviousSalt:x8}"))
+                : string.Create(CultureInfo.InvariantCulture, $", file used before with salt {generation.PreviousSalt:x8}"))
             + (header.IsCompressed ? ", compressed" : string.Empty));
 
         public void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs)
@@ -147,7 +147,7 @@ internal static class LogVerifier
 
     private sealed class SilentObserver : ILogScanObserver
     {
-        public void OnSegment(in SegmentHeader header, in SegmentLife life)
+        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
         {
         }
 

@@ -12,7 +12,7 @@ internal sealed class LogOpener : IDisposable
         + "nothing to recover from. Remove it from its group and add it again with an empty directory.";
 
     /// <summary>A placeholder for missing segments, whose pages are never read.</summary>
-    private static readonly SegmentLife NoLife = new(1);
+    private static readonly SegmentGeneration NoGeneration = new(1);
 
     private readonly IIoRing _ring;
     private readonly LogOptions _options;
@@ -181,7 +181,7 @@ internal sealed class LogOpener : IDisposable
             bool isKnown = live.First == PageFinding.Sound || live.Second == PageFinding.Sound;
             _newestBytes = live.Header.SegmentBytes;
             bool isPlain = isKnown && !live.Header.IsCompressed && _newestBytes == superblock.SegmentBytes;
-            segments.Add(live.Header.Sequence, live.Header.BaseLsn, live.Life, isPlain);
+            segments.Add(live.Header.Sequence, live.Header.BaseLsn, live.Generation, isPlain);
 
             // Skip one salt per segment, so that the same seed does not repeat those in use.
             _ = _salts.Next();
@@ -252,7 +252,7 @@ internal sealed class LogOpener : IDisposable
     {
         while (segments.Count > 0 && segments.Newest.Sequence + 1 < next)
         {
-            segments.Add(segments.Newest.Sequence + 1, baseLsn, in NoLife);
+            segments.Add(segments.Newest.Sequence + 1, baseLsn, in NoGeneration);
         }
     }
 
@@ -307,7 +307,7 @@ internal sealed class LogOpener : IDisposable
         int result = 0;
         foreach (ulong sequence in map.Spares)
         {
-            SegmentUse before = default;
+            PreviousGeneration before = default;
             int file = _io.Run(new IoOp(IoKind.Open, IoFlags.Direct, 0, 0, 0, 0, LogFormat.SegmentName(sequence)));
             if (file < 0)
             {
@@ -328,7 +328,7 @@ internal sealed class LogOpener : IDisposable
                 read = Zero(file, segmentBytes);
             }
 
-            read = read < 0 ? read : ReadUse(slab, file, segmentBytes, out before);
+            read = read < 0 ? read : ReadGeneration(slab, file, segmentBytes, out before);
             if (read < 0)
             {
                 _ = _io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
@@ -343,11 +343,11 @@ internal sealed class LogOpener : IDisposable
     }
 
     /// <summary>Reads a spare's previous generation from its first data page; zeroes the file if it cannot.</summary>
-    private int ReadUse(AlignedSlab slab, int file, long segmentBytes, out SegmentUse before)
+    private int ReadGeneration(AlignedSlab slab, int file, long segmentBytes, out PreviousGeneration before)
     {
         const int Offset = LogFormat.HeaderPages * LogFormat.PageBytes;
         int result = _io.Run(new IoOp(IoKind.Read, IoFlags.None, file, Offset, slab.Address, slab.Length));
-        bool isUsed = Page.TryReadUse(result == slab.Length ? slab.GetSpan() : default, out before)
+        bool isUsed = Page.TryReadGeneration(result == slab.Length ? slab.GetSpan() : default, out before)
             && before.Base < _scanner.Report.EndLsn;
         if (!isUsed && !(result == slab.Length && Page.IsZero(slab.GetSpan())))
         {
@@ -415,14 +415,14 @@ internal sealed class LogOpener : IDisposable
             _scanner.PreviousLsn,
             _scanner.PreviousChecksum,
             _newestBytes);
-        var life = SegmentLife.After(spare.Before, end, LogFormatter.SaltFrom(_salts));
-        int result = _formatter.WriteHeader(file, in header, in life);
+        var generation = SegmentGeneration.After(spare.Before, end, LogFormatter.SaltFrom(_salts));
+        int result = _formatter.WriteHeader(file, in header, in generation);
         if (result < 0)
         {
             return result;
         }
 
-        segments.Add(sequence, end, in life, isPlain: _newestBytes == superblock.SegmentBytes);
+        segments.Add(sequence, end, in generation, isPlain: _newestBytes == superblock.SegmentBytes);
         return file;
     }
 
@@ -461,7 +461,7 @@ internal sealed class LogOpener : IDisposable
 
         internal CarriedRecords Carried { get; } = new();
 
-        public void OnSegment(in SegmentHeader header, in SegmentLife life)
+        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
         {
         }
 

@@ -8,7 +8,7 @@ namespace CoreEngine.IO.Log;
 /// <summary>Receives what a scan finds, in log order.</summary>
 internal interface ILogScanObserver
 {
-    void OnSegment(in SegmentHeader header, in SegmentLife life);
+    void OnSegment(in SegmentHeader header, in SegmentGeneration generation);
 
     void OnBatch(in BatchHeader header, ulong segment, long offset, RunList runs);
 
@@ -20,7 +20,7 @@ internal interface ILogScanObserver
 
 /// <summary>A segment's header, and the state of its two header pages.</summary>
 internal readonly record struct LiveSegment(
-    SegmentHeader Header, SegmentLife Life, PageFinding First, PageFinding Second);
+    SegmentHeader Header, SegmentGeneration Generation, PageFinding First, PageFinding Second);
 
 /// <summary>A directory's segments, classified by their headers.</summary>
 internal sealed class SegmentMap
@@ -136,7 +136,7 @@ internal sealed class LogScanner : IDisposable
                 return;
             }
 
-            _observer.OnSegment(_segment.Header, _segment.Life);
+            _observer.OnSegment(_segment.Header, _segment.Generation);
             WalkSegment(end);
             Release(file);
         }
@@ -186,7 +186,7 @@ internal sealed class LogScanner : IDisposable
         if (first == PageFinding.Sound || second == PageFinding.Sound)
         {
             ReadOnlySpan<byte> page = _reader.Read(first == PageFinding.Sound ? 0 : 1);
-            if (!SegmentHeader.TryRead(page, out SegmentHeader header, out SegmentLife life, out foreign))
+            if (!SegmentHeader.TryRead(page, out SegmentHeader header, out SegmentGeneration generation, out foreign))
             {
                 return;
             }
@@ -197,7 +197,7 @@ internal sealed class LogScanner : IDisposable
                 return;
             }
 
-            map.Live.Add(new LiveSegment(header, life, first, second));
+            map.Live.Add(new LiveSegment(header, generation, first, second));
             if (first != second)
             {
                 PageFinding bad = first == PageFinding.Sound ? second : first;
@@ -231,7 +231,7 @@ internal sealed class LogScanner : IDisposable
         lowest = sequence >= superblock.NewestSegment ? Math.Max(lowest, superblock.DurableLsn) : lowest;
         ReadOnlySpan<byte> page = _reader.Read(LogFormat.HeaderPages);
         Span<byte> stream = stackalloc byte[BatchHeader.Bytes];
-        if (!Page.TryReadUse(page, out SegmentUse use) || use.Base < lowest)
+        if (!Page.TryReadGeneration(page, out PreviousGeneration use) || use.Base < lowest)
         {
             return false;
         }
@@ -251,26 +251,26 @@ internal sealed class LogScanner : IDisposable
             batch.PreviousLsn,
             batch.PreviousChecksum,
             superblock.SegmentBytes);
-        SegmentLife life = FindLife(file, in use, superblock.SegmentBytes);
-        map.Live.Add(new LiveSegment(header, life, PageFinding.Damaged, PageFinding.Damaged));
+        SegmentGeneration generation = FindGeneration(file, in use, superblock.SegmentBytes);
+        map.Live.Add(new LiveSegment(header, generation, PageFinding.Damaged, PageFinding.Damaged));
         return true;
     }
 
     /// <summary>Derives the file's previous generation from the first stale page after the end of the log.</summary>
-    private SegmentLife FindLife(int file, in SegmentUse use, long segmentBytes)
+    private SegmentGeneration FindGeneration(int file, in PreviousGeneration use, long segmentBytes)
     {
         _reader.Attach(file, segmentBytes);
         ulong lsn = use.Base;
         for (int page = LogFormat.HeaderPages + 1; page < segmentBytes / LogFormat.PageBytes; page++)
         {
             lsn += LogFormat.StreamBytes;
-            if (Page.TryReadUse(_reader.Read(page), out SegmentUse left) && left.Salt != use.Salt && left.Base < lsn)
+            if (Page.TryReadGeneration(_reader.Read(page), out PreviousGeneration left) && left.Salt != use.Salt && left.Base < lsn)
             {
-                return new SegmentLife(use.Salt, use.IsTurned, left.Salt, lsn - left.Base);
+                return new SegmentGeneration(use.Salt, use.HasEvenTags, left.Salt, lsn - left.Base);
             }
         }
 
-        return new SegmentLife(use.Salt, use.IsTurned);
+        return new SegmentGeneration(use.Salt, use.HasEvenTags);
     }
 
     private static bool IsUnreached(PageFinding finding) => finding is PageFinding.Torn or PageFinding.Unwritten;
@@ -398,7 +398,7 @@ internal sealed class LogScanner : IDisposable
 
     private PageFinding ReadBatch(ulong lsn)
     {
-        _batch.Begin(lsn, _segment.Life);
+        _batch.Begin(lsn, _segment.Generation);
         while (!_batch.IsComplete)
         {
             _batch.Add(ReadPage(_batch.NextLsn));
@@ -459,7 +459,7 @@ internal sealed class LogScanner : IDisposable
         for (ulong at = lsn + LogFormat.StreamBytes; end is null ? HasPage(at) : at < end; at += LogFormat.StreamBytes)
         {
             ReadOnlySpan<byte> page = ReadPage(at);
-            PageFinding finding = Page.Check(page, _segment.Life, at);
+            PageFinding finding = Page.Check(page, _segment.Generation, at);
             Report.Bytes += LogFormat.PageBytes;
             dirtyEnd = finding == PageFinding.Unwritten ? dirtyEnd : at + LogFormat.StreamBytes;
             if (finding != PageFinding.Sound)

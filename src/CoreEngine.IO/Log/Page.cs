@@ -42,21 +42,21 @@ internal static class Page
     private const int SaltOffset = 4;
     private const int LsnOffset = 8;
     private const int EndsOffset = 16;
-    private const int StampBytes = 2;
+    private const int SectorTagBytes = 2;
 
     /// <summary>Adds the sector tags and page tag to a filled page, and returns its checksum.</summary>
-    internal static uint Seal(Span<byte> page, in SegmentLife life, ulong lsn)
+    internal static uint Seal(Span<byte> page, in SegmentGeneration generation, ulong lsn)
     {
         Invariant.Holds(page.Length == LogFormat.PageBytes);
-        Invariant.Holds(life.Salt != 0);
-        BinaryPrimitives.WriteUInt32LittleEndian(page[SaltOffset..], life.Salt);
+        Invariant.Holds(generation.Salt != 0);
+        BinaryPrimitives.WriteUInt32LittleEndian(page[SaltOffset..], generation.Salt);
         BinaryPrimitives.WriteUInt64LittleEndian(page[LsnOffset..], lsn);
-        ushort stamp = life.StampOf(lsn);
+        ushort sectorTag = generation.SectorTagOf(lsn);
         for (int sector = 0; sector < LogFormat.SectorsPerPage; sector++)
         {
-            Span<byte> end = page.Slice(SectorEnd(sector), StampBytes);
-            end.CopyTo(page[(EndsOffset + (sector * StampBytes))..]);
-            BinaryPrimitives.WriteUInt16LittleEndian(end, stamp);
+            Span<byte> end = page.Slice(SectorEnd(sector), SectorTagBytes);
+            end.CopyTo(page[(EndsOffset + (sector * SectorTagBytes))..]);
+            BinaryPrimitives.WriteUInt16LittleEndian(end, sectorTag);
         }
 
         uint checksum = Crc32C.Compute(page[SaltOffset..]);
@@ -65,7 +65,7 @@ internal static class Page
     }
 
     /// <summary>Validates a page that was read from the position of <paramref name="lsn"/>.</summary>
-    internal static PageFinding Check(ReadOnlySpan<byte> page, in SegmentLife life, ulong lsn)
+    internal static PageFinding Check(ReadOnlySpan<byte> page, in SegmentGeneration generation, ulong lsn)
     {
         if (page.IsEmpty)
         {
@@ -83,18 +83,18 @@ internal static class Page
         if (Crc32C.Compute(page[SaltOffset..]) == ChecksumOf(page))
         {
             (uint salt, ulong at) = OriginOf(page);
-            return salt == life.Salt && at == lsn ? PageFinding.Sound
-                : life.HasLeft(salt, at, lsn) ? PageFinding.Unwritten
+            return salt == generation.Salt && at == lsn ? PageFinding.Sound
+                : generation.IsStalePage(salt, at, lsn) ? PageFinding.Unwritten
                 : PageFinding.Misdirected;
         }
 
         int unreached = 0;
-        ushort left = life.LeftStampOf(lsn);
+        ushort staleTag = generation.StaleTagOf(lsn);
         for (int sector = 0; sector < LogFormat.SectorsPerPage; sector++)
         {
-            ushort stamp = BinaryPrimitives.ReadUInt16LittleEndian(page[SectorEnd(sector)..]);
+            ushort sectorTag = BinaryPrimitives.ReadUInt16LittleEndian(page[SectorEnd(sector)..]);
             bool isZero = IsZero(page.Slice(sector * LogFormat.SectorBytes, LogFormat.SectorBytes));
-            unreached += isZero || (left != 0 && stamp == left) ? 1 : 0;
+            unreached += isZero || (staleTag != 0 && sectorTag == staleTag) ? 1 : 0;
         }
 
         return unreached switch
@@ -109,13 +109,13 @@ internal static class Page
     internal static PageFinding CheckHeader(ReadOnlySpan<byte> page, ulong lsn, out uint salt)
     {
         salt = page.IsEmpty ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(page[SaltOffset..]);
-        return Check(page, new SegmentLife(salt), lsn);
+        return Check(page, new SegmentGeneration(salt), lsn);
     }
 
     /// <summary>
     /// Reads a file's generation from its first data page; false unless that is an intact stream page.
     /// </summary>
-    internal static bool TryReadUse(ReadOnlySpan<byte> page, out SegmentUse use)
+    internal static bool TryReadGeneration(ReadOnlySpan<byte> page, out PreviousGeneration use)
     {
         use = default;
         if (page.IsEmpty || IsZero(page) || Crc32C.Compute(page[SaltOffset..]) != ChecksumOf(page))
@@ -124,7 +124,7 @@ internal static class Page
         }
 
         (uint salt, ulong lsn) = OriginOf(page);
-        use = new SegmentUse(salt, lsn, (page[SectorEnd(0)] & 1) == 0);
+        use = new PreviousGeneration(salt, lsn, (page[SectorEnd(0)] & 1) == 0);
         return salt != 0 && lsn > 0 && lsn % LogFormat.StreamBytes == 0;
     }
 
@@ -143,12 +143,12 @@ internal static class Page
         page[LogFormat.TagBytes..].CopyTo(target);
         for (int sector = 0; sector < LogFormat.SectorsPerPage; sector++)
         {
-            page.Slice(EndsOffset + (sector * StampBytes), StampBytes)
+            page.Slice(EndsOffset + (sector * SectorTagBytes), SectorTagBytes)
                 .CopyTo(target[(SectorEnd(sector) - LogFormat.TagBytes)..]);
         }
     }
 
     internal static bool IsZero(ReadOnlySpan<byte> bytes) => bytes.IndexOfAnyExcept((byte)0) < 0;
 
-    private static int SectorEnd(int sector) => ((sector + 1) * LogFormat.SectorBytes) - StampBytes;
+    private static int SectorEnd(int sector) => ((sector + 1) * LogFormat.SectorBytes) - SectorTagBytes;
 }

@@ -40,7 +40,7 @@ internal sealed class PinnedLog(Superblock bounds)
     private sealed class Filter(ILogVisitor visitor, Func<uint, bool> isWanted, CancellationToken stop)
         : ILogScanObserver
     {
-        public void OnSegment(in SegmentHeader header, in SegmentLife life)
+        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
         {
         }
 

@@ -317,7 +317,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         {
             ulong lsn = _segment.Base + ((before + (ulong)page - LogFormat.HeaderPages) * LogFormat.StreamBytes);
             ReadOnlySpan<byte> bytes = raw.Slice(page * LogFormat.PageBytes, LogFormat.PageBytes);
-            if (Page.Check(bytes, _segment.Life, lsn) != PageFinding.Sound)
+            if (Page.Check(bytes, _segment.Generation, lsn) != PageFinding.Sound)
             {
                 return false;
             }
@@ -333,12 +333,12 @@ internal sealed class SegmentCompression(SegmentedLog log)
         ReadOnlySpan<byte> page = pages[..LogFormat.PageBytes];
         ulong lsn = LogFormat.HeaderLsn(_segment.Sequence);
         if (Page.CheckHeader(page, lsn, out _) != PageFinding.Sound
-            || !SegmentHeader.TryRead(page, out SegmentHeader header, out SegmentLife life, out _))
+            || !SegmentHeader.TryRead(page, out SegmentHeader header, out SegmentGeneration generation, out _))
         {
             return false;
         }
 
-        (header with { IsCompressed = true }).Write(pages, in life);
+        (header with { IsCompressed = true }).Write(pages, in generation);
         return true;
     }
 

@@ -31,7 +31,7 @@ internal readonly record struct SegmentHeader(
     private const ulong Magic = 0x31_54_4D_47_45_53_45_43;
 
     /// <summary>Fills and seals both header pages.</summary>
-    internal void Write(Span<byte> pages, in SegmentLife life)
+    internal void Write(Span<byte> pages, in SegmentGeneration generation)
     {
         Invariant.Holds(pages.Length == LogFormat.HeaderPages * LogFormat.PageBytes);
         Invariant.Holds(BaseLsn == PreviousEnd);
@@ -44,13 +44,13 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(body[80..], PreviousEnd);
         BinaryPrimitives.WriteUInt64LittleEndian(body[88..], PreviousBatch);
         BinaryPrimitives.WriteInt64LittleEndian(body[96..], SegmentBytes);
-        BinaryPrimitives.WriteUInt32LittleEndian(body[104..], life.PreviousSalt);
-        BinaryPrimitives.WriteUInt32LittleEndian(body[108..], life.IsTurned ? 1u : 0u);
-        BinaryPrimitives.WriteUInt64LittleEndian(body[112..], life.Distance);
+        BinaryPrimitives.WriteUInt32LittleEndian(body[104..], generation.PreviousSalt);
+        BinaryPrimitives.WriteUInt32LittleEndian(body[108..], generation.HasEvenTags ? 1u : 0u);
+        BinaryPrimitives.WriteUInt64LittleEndian(body[112..], generation.Distance);
         BinaryPrimitives.WriteUInt32LittleEndian(body[120..], IsCompressed ? 1u : 0u);
 
         // Recycling zeroes the header pages, so they use the sector tags of a first generation.
-        var own = new SegmentLife(life.Salt);
+        var own = new SegmentGeneration(generation.Salt);
         pages[..LogFormat.PageBytes].CopyTo(pages[LogFormat.PageBytes..]);
         _ = Page.Seal(pages[..LogFormat.PageBytes], own, LogFormat.HeaderLsn(Sequence));
         _ = Page.Seal(pages[LogFormat.PageBytes..], own, LogFormat.HeaderLsn(Sequence));
@@ -58,7 +58,7 @@ internal readonly record struct SegmentHeader(
 
     /// <summary>Parses an intact page; false, with a reason, if it is not a supported segment header.</summary>
     internal static bool TryRead(
-        ReadOnlySpan<byte> page, out SegmentHeader header, out SegmentLife life, out string reason)
+        ReadOnlySpan<byte> page, out SegmentHeader header, out SegmentGeneration generation, out string reason)
     {
         Span<byte> body = stackalloc byte[124];
         page.Slice(LogFormat.TagBytes, body.Length).CopyTo(body);
@@ -73,7 +73,7 @@ internal readonly record struct SegmentHeader(
             BinaryPrimitives.ReadUInt32LittleEndian(body[FilePrefix.Bytes..]),
             BinaryPrimitives.ReadInt64LittleEndian(body[96..]),
             BinaryPrimitives.ReadUInt32LittleEndian(body[120..]) != 0);
-        life = new SegmentLife(
+        generation = new SegmentGeneration(
             Page.OriginOf(page).Salt,
             BinaryPrimitives.ReadUInt32LittleEndian(body[108..]) != 0,
             BinaryPrimitives.ReadUInt32LittleEndian(body[104..]),

@@ -170,9 +170,9 @@ internal sealed partial class SegmentedLog
         while (_dropped.TryPeek(out SegmentEntry old) && MayRecycle(in old))
         {
             long end = LogFormat.FileOffset(old.Base, old.End);
-            SegmentUse use = old.End == old.Base
+            PreviousGeneration use = old.End == old.Base
                 ? default
-                : new SegmentUse(old.Life.Salt, old.Base, old.Life.IsTurned);
+                : new PreviousGeneration(old.Generation.Salt, old.Base, old.Generation.HasEvenTags);
             if (!_spares.TryRecycle(new SpareSegments.Used(old.Sequence, end, use)))
             {
                 return;

@@ -72,7 +72,7 @@ internal sealed partial class SegmentedLog : IDisposable
     private uint _previousChecksum;
 
     /// <summary>The generation of <see cref="_rolling"/>.</summary>
-    private SegmentLife _rollingLife;
+    private SegmentGeneration _rollingGeneration;
 
     /// <summary>A new segment's header is being written. No batch is in flight meanwhile.</summary>
     private bool _isRolling;
@@ -369,7 +369,7 @@ internal sealed partial class SegmentedLog : IDisposable
         if (!Staging.IsFinished)
         {
             Staging.FileOffset = NextOffset;
-            Staging.Finish(DurableEnd, flags, WallClockNs, _segments.Newest.Life);
+            Staging.Finish(DurableEnd, flags, WallClockNs, _segments.Newest.Generation);
         }
     }
 
@@ -388,7 +388,7 @@ internal sealed partial class SegmentedLog : IDisposable
         Invariant.Holds(DurableEnd == Staging.Lsn);
         bool taken = _spares.TryTake(out _rolling);
         Invariant.Holds(taken);
-        _rollingLife = SegmentLife.After(_rolling.Before, DurableEnd, LogFormatter.SaltFrom(_salts));
+        _rollingGeneration = SegmentGeneration.After(_rolling.Before, DurableEnd, LogFormatter.SaltFrom(_salts));
         var header = new SegmentHeader(
             _superblock.Identity,
             _superblock.Shard,
@@ -398,7 +398,7 @@ internal sealed partial class SegmentedLog : IDisposable
             _previousLsn,
             _previousChecksum,
             _rolling.Bytes);
-        header.Write(_headerPages.GetSpan(), in _rollingLife);
+        header.Write(_headerPages.GetSpan(), in _rollingGeneration);
         var write = new IoOp(
             IoKind.Write, IoFlags.Durable, _rolling.File, 0, _headerPages.Address, _headerPages.Length);
         bool queued = _ring.TryEnqueue(in write, LogToken.Of(LogTokenKind.Roll, _rolling.Sequence));
@@ -421,7 +421,7 @@ internal sealed partial class SegmentedLog : IDisposable
         Invariant.Holds(queued);
         _file = _rolling.File;
         _newestBytes = _rolling.Bytes;
-        _segments.Add(_rolling.Sequence, DurableEnd, in _rollingLife, isPlain: _newestBytes == SegmentBytes);
+        _segments.Add(_rolling.Sequence, DurableEnd, in _rollingGeneration, isPlain: _newestBytes == SegmentBytes);
         RequireFeature(_newestBytes == SegmentBytes ? 0 : LogFormat.ReclaimedSpace);
         _isTrimDue = true;
         _superblockWriter.Update(_rolling.Sequence, DurableEnd);

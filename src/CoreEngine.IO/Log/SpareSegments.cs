@@ -10,7 +10,7 @@ namespace CoreEngine.IO.Log;
 /// <remarks>
 /// Shard's thread only; one operation in flight. Overwriting existing blocks keeps durable writes fast and steady. In a
 /// recycled file only the header and the part after the last batch are zeroed, so every page is zero or from the
-/// previous generation (<see cref="SegmentLife"/>). A crash meanwhile leaves a file that the superblock already
+/// previous generation (<see cref="SegmentGeneration"/>). A crash meanwhile leaves a file that the superblock already
 /// excludes.
 /// Zeroing at full speed makes small writes 20 times slower, so it is paced: four bytes per log byte while the log is
 /// busy, one chunk at a time while it is idle, and large chunks if no spare is ready. A full disk shows here long
@@ -59,7 +59,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
 
     /// <summary>The next segment to recycle.</summary>
     private Used? _waiting;
-    private SegmentUse _before;
+    private PreviousGeneration _before;
 
     private enum Step
     {
@@ -81,11 +81,11 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>A ready segment, open for direct writes.</summary>
     /// <param name="Before">The generation of its stale pages; default if the file is zeroed.</param>
     /// <param name="Bytes">The file size.</param>
-    internal readonly record struct Spare(ulong Sequence, int File, SegmentUse Before, long Bytes);
+    internal readonly record struct Spare(ulong Sequence, int File, PreviousGeneration Before, long Bytes);
 
     /// <summary>A trimmed segment whose file can be recycled.</summary>
     /// <param name="End">The file offset after its last batch.</param>
-    internal readonly record struct Used(ulong Sequence, long End, SegmentUse Use);
+    internal readonly record struct Used(ulong Sequence, long End, PreviousGeneration Use);
 
     /// <summary>The number of ready spares.</summary>
     internal int Count => _count;

@@ -58,7 +58,7 @@ internal readonly record struct Superblock(
 
     /// <summary>Adds valid tags and a checksum to a copy, without checking its contents.</summary>
     internal static void SealCopy(Span<byte> page, int copy) =>
-        Page.Seal(page, new SegmentLife(Salt), CopyMark + (ulong)copy);
+        Page.Seal(page, new SegmentGeneration(Salt), CopyMark + (ulong)copy);
 
     /// <summary>Validates and parses one copy.</summary>
     /// <param name="reason">Set if the copy is intact but its format is unsupported.</param>
@@ -67,7 +67,7 @@ internal readonly record struct Superblock(
     {
         superblock = default;
         reason = string.Empty;
-        PageFinding finding = Page.Check(page, new SegmentLife(Salt), CopyMark + (ulong)copy);
+        PageFinding finding = Page.Check(page, new SegmentGeneration(Salt), CopyMark + (ulong)copy);
         if (finding != PageFinding.Sound)
         {
             return finding;

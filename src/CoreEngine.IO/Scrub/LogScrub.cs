@@ -115,7 +115,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
 
         bool isFound = log.Segments.TryFind(_lsn, out _segment);
         Invariant.Holds(isFound);
-        _batch.Begin(_lsn, _segment.Life);
+        _batch.Begin(_lsn, _segment.Generation);
         _isBatchBegun = true;
     }
 
@@ -193,7 +193,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
     {
         Span<byte> stream = stackalloc byte[BatchHeader.Bytes];
         ulong at = _resync;
-        if (Page.Check(page, _segment.Life, at) == PageFinding.Sound)
+        if (Page.Check(page, _segment.Generation, at) == PageFinding.Sound)
         {
             // The header ends before the first sector tag, so it can be read directly.
             page.Slice(LogFormat.TagBytes, BatchHeader.Bytes).CopyTo(stream);

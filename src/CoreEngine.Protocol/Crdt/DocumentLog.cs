@@ -16,18 +16,18 @@ internal static class DocumentLog
     /// <summary>Transactions that one command reapplies.</summary>
     private const int ReturnedPerCommand = 64;
 
-    internal static void WriteBegin(ByteBuffer target, int actor, ulong life)
+    internal static void WriteBegin(ByteBuffer target, int actor, ulong bootId)
     {
         target.Byte((byte)DocumentCommand.Begin);
         Span<byte> body = target.Take(BeginBytes);
         BinaryPrimitives.WriteUInt16LittleEndian(body, (ushort)actor);
-        BinaryPrimitives.WriteUInt64LittleEndian(body[sizeof(ushort)..], life);
+        BinaryPrimitives.WriteUInt64LittleEndian(body[sizeof(ushort)..], bootId);
     }
 
-    internal static void WriteConfirm(ByteBuffer target, ulong life)
+    internal static void WriteConfirm(ByteBuffer target, ulong bootId)
     {
         target.Byte((byte)DocumentCommand.Confirm);
-        BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), life);
+        BinaryPrimitives.WriteUInt64LittleEndian(target.Take(sizeof(ulong)), bootId);
     }
 
     /// <summary>Writes the command for a client's operations.</summary>
@@ -161,13 +161,13 @@ internal static class DocumentLog
         }
 
         int actor = BinaryPrimitives.ReadUInt16LittleEndian(body);
-        ulong life = BinaryPrimitives.ReadUInt64LittleEndian(body[sizeof(ushort)..]);
-        if (actor == 0 || life == 0)
+        ulong bootId = BinaryPrimitives.ReadUInt64LittleEndian(body[sizeof(ushort)..]);
+        if (actor == 0 || bootId == 0)
         {
             return false;
         }
 
-        state.Begin(actor, life);
+        state.Begin(actor, bootId);
         return true;
     }
 }

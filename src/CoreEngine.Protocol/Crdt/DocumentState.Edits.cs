@@ -20,7 +20,7 @@ internal sealed partial class DocumentState
     private readonly ByteBuffer _results = new(64);
 
     /// <summary>The first sequence of this actor's oldest unconfirmed boot; 0 if all are confirmed.</summary>
-    private ulong _openFrom;
+    private ulong _unconfirmedFrom;
 
     /// <summary>
     /// Added to <see cref="Version"/> so that it also rises when a boot is confirmed, and when the state is replaced by
@@ -49,16 +49,16 @@ internal sealed partial class DocumentState
     internal long Lost { get; private set; }
 
     /// <summary>Whether this replica has written in a boot that no peer has confirmed.</summary>
-    internal bool IsOpen => _openFrom != 0;
+    internal bool IsUnconfirmed => _unconfirmedFrom != 0;
 
     /// <summary>The last local sequence that no other writer can have used.</summary>
-    internal ulong ConfirmedThrough => _openFrom == 0 ? Vector[Actor] : _openFrom - 1;
+    internal ulong ConfirmedThrough => _unconfirmedFrom == 0 ? Vector[Actor] : _unconfirmedFrom - 1;
 
     /// <summary>The boot ID of this replica's newest event; 0 if it has no actor.</summary>
-    internal ulong Life => LifeOf(Actor);
+    internal ulong BootId => BootIdOf(Actor);
 
     /// <summary>The boot ID of an actor's newest applied event; 0 if unknown.</summary>
-    internal ulong LifeOf(int actor) => actor == 0 ? 0 : Lives.At(actor, Vector[actor]);
+    internal ulong BootIdOf(int actor) => actor == 0 ? 0 : Boots.At(actor, Vector[actor]);
 
     /// <summary>Whether this state has events that no peer will accept. Its actor must then be retired.</summary>
     internal bool HasStrayed => _hasStrayed || (IsRetired && (Vector[Actor] > CountedOf(Actor) || IsUnknown));
@@ -66,31 +66,31 @@ internal sealed partial class DocumentState
     /// <summary>
     /// Whether the retired actor's last boot is unconfirmed and its end does not say which boots count.
     /// </summary>
-    private bool IsUnknown => IsOpen && _ends[Actor].Lives is null;
+    private bool IsUnknown => IsUnconfirmed && _ends[Actor].Boots is null;
 
     /// <summary>Whether a peer's state may now replace this one.</summary>
     internal bool IsReplaceable => (Actor == 0 || IsRetired) && HasStrayed;
 
     /// <summary>Whether a transaction that must be reapplied was already evicted from <see cref="Edits"/>.</summary>
     internal bool HasLostEdits => IsReplaceable && Actor != 0 && Edits.LostThrough != 0
-        && (!IsKept(new Dot(Edits.LostThrough), Lives)
-            || (IsUnknown && Edits.LostThrough >= new Dot(Actor, _openFrom).Value));
+        && (!IsKept(new Dot(Edits.LostThrough), Boots)
+            || (IsUnknown && Edits.LostThrough >= new Dot(Actor, _unconfirmedFrom).Value));
 
     /// <summary>The last applied sequence of a retired actor that counts towards its end.</summary>
-    internal ulong CountedOf(int actor) => _ends[actor].CountedOf(actor, Vector[actor], Lives);
+    internal ulong CountedOf(int actor) => _ends[actor].CountedOf(actor, Vector[actor], Boots);
 
     /// <summary>
     /// Whether a peer's state has events past a retired actor's final end, or past the provisional end of the peer's
     /// own actor. Other members will reject the former and may reject the latter.
     /// </summary>
-    /// <param name="lives">The boots of the peer's state.</param>
+    /// <param name="boots">The boots of the peer's state.</param>
     /// <param name="writer">The peer's actor ID.</param>
-    internal bool IsBeyondEnds(VersionVector view, ActorLives lives, int writer)
+    internal bool IsBeyondEnds(VersionVector view, ActorBoots boots, int writer)
     {
         bool isBeyond = false;
         foreach ((int actor, ActorEnd end) in _ends)
         {
-            isBeyond |= (end.IsFinal || actor == writer) && view[actor] > end.CountedOf(actor, view[actor], lives);
+            isBeyond |= (end.IsFinal || actor == writer) && view[actor] > end.CountedOf(actor, view[actor], boots);
         }
 
         return isBeyond;
@@ -98,14 +98,14 @@ internal sealed partial class DocumentState
 
     /// <summary>Records that a peer knows the current boot and no other writer's events at its sequences.</summary>
     /// <returns>False if that boot is no longer current or is already confirmed.</returns>
-    internal bool TryConfirm(ulong life)
+    internal bool TryConfirm(ulong bootId)
     {
-        if (!IsOpen || life == 0 || life != Life)
+        if (!IsUnconfirmed || bootId == 0 || bootId != BootId)
         {
             return false;
         }
 
-        _openFrom = 0;
+        _unconfirmedFrom = 0;
         _ahead++;
         return true;
     }
@@ -123,7 +123,7 @@ internal sealed partial class DocumentState
         {
             while (Edits.TryPeek(out ulong last, out ReadOnlySpan<byte> operations))
             {
-                if (!IsKept(new Dot(last), staged.Lives))
+                if (!IsKept(new Dot(last), staged.Boots))
                 {
                     Returning.Append(last, operations);
                 }
@@ -197,7 +197,7 @@ internal sealed partial class DocumentState
         }
 
         // Once the end is final, report even excess or different events: no other copy may remain.
-        bool isHidden = !end.IsFinal && (HasStrayed || (isOwn && IsOpen));
+        bool isHidden = !end.IsFinal && (HasStrayed || (isOwn && IsUnconfirmed));
         return isHidden ? ulong.Min(Vector[actor], Stable[actor]) : Vector[actor];
     }
 
@@ -205,15 +205,15 @@ internal sealed partial class DocumentState
     /// The boots to report: those from the stable cut on, and all known boots of a retired actor while it may still
     /// have to be decided whose events count.
     /// </summary>
-    internal ActorLives LivesToTell()
+    internal ActorBoots BootsToReport()
     {
-        var told = new ActorLives();
+        var told = new ActorBoots();
         for (int actor = 1; actor < Vector.Length; actor++)
         {
             bool isEnding = _ends.TryGetValue(actor, out ActorEnd end);
             if (!isEnding || !end.IsFinal || Stable[actor] < end.Last)
             {
-                told.Adopt(Lives, actor, isEnding ? 0 : Stable[actor]);
+                told.Adopt(Boots, actor, isEnding ? 0 : Stable[actor]);
             }
         }
 
@@ -222,15 +222,15 @@ internal sealed partial class DocumentState
 
     /// <summary>Finds an actor whose events differ on a peer, because two writers used its ID; 0 if none.</summary>
     /// <param name="view">The peer's version vector.</param>
-    /// <param name="lives">The peer's boots.</param>
-    internal int FindApart(VersionVector view, ActorLives lives)
+    /// <param name="boots">The peer's boots.</param>
+    internal int FindApart(VersionVector view, ActorBoots boots)
     {
         for (int actor = 1; actor < int.Min(Vector.Length, view.Length); actor++)
         {
             ulong common = ulong.Min(Vector[actor], view[actor]);
-            bool isAlike = Lives.AgreedThrough(actor, lives, common) == common
+            bool isAlike = Boots.AgreedThrough(actor, boots, common) == common
                 && (_ends.Count == 0 || !_ends.TryGetValue(actor, out ActorEnd end)
-                    || end.CountedOf(actor, common, lives) == ulong.Min(common, end.Last));
+                    || end.CountedOf(actor, common, boots) == ulong.Min(common, end.Last));
             if (!isAlike)
             {
                 return actor;
@@ -261,13 +261,13 @@ internal sealed partial class DocumentState
     /// Whether a local event, under any actor ID, survives in the peer's history: it is not past that actor's end, and
     /// the peer knows no other writer at its sequence.
     /// </summary>
-    private bool IsKept(Dot own, ActorLives theirs)
+    private bool IsKept(Dot own, ActorBoots theirs)
     {
         int actor = own.Actor;
         ulong kept = _ends.TryGetValue(actor, out ActorEnd end)
-            ? end.CountedOf(actor, Vector[actor], Lives)
+            ? end.CountedOf(actor, Vector[actor], Boots)
             : Vector[actor];
-        return own.Sequence <= ulong.Min(kept, Lives.AgreedThrough(actor, theirs, Vector[actor]));
+        return own.Sequence <= ulong.Min(kept, Boots.AgreedThrough(actor, theirs, Vector[actor]));
     }
 
     private void TakeOver(StagedState staged)
@@ -277,7 +277,7 @@ internal sealed partial class DocumentState
         for (int actor = 0; actor < actors; actor++)
         {
             Events.Forget(actor);
-            Lives.Adopt(staged.Lives, actor);
+            Boots.Adopt(staged.Boots, actor);
         }
 
         Store = staged.Store;
@@ -288,7 +288,7 @@ internal sealed partial class DocumentState
         Invariant.Holds(read);
         LatestStamp = ulong.Max(LatestStamp, staged.LatestStamp);
         Actor = 0;
-        _openFrom = 0;
+        _unconfirmedFrom = 0;
         _told.Clear();
         _hasTakenIn = true;
         FindStrayed();
@@ -297,7 +297,7 @@ internal sealed partial class DocumentState
 
     private void WriteEdits(ByteBuffer target)
     {
-        target.Varint(_openFrom);
+        target.Varint(_unconfirmedFrom);
         target.Varint(_ahead);
         target.Varint((ulong)Returned);
         target.Varint((ulong)Lost);
@@ -306,7 +306,7 @@ internal sealed partial class DocumentState
 
     private bool TryReadEdits(scoped ref ByteReader source)
     {
-        bool read = source.TryVarint(out _openFrom) & source.TryVarint(out _ahead)
+        bool read = source.TryVarint(out _unconfirmedFrom) & source.TryVarint(out _ahead)
             & source.TryVarint(out ulong returned) & source.TryVarint(out ulong lost)
             & source.TryVarint(out ulong lostThrough);
         (Returned, Lost) = ((long)returned, (long)lost);

@@ -25,7 +25,7 @@ internal sealed partial class DocumentState
                 ApplyOutcome.Gap, GapActor: actor, GapFirst: known + 1, GapLast: interval.First - 1);
         }
 
-        if (!AreLivesAlike(interval, known))
+        if (!DoBootsMatch(interval, known))
         {
             return Rejected(RejectReason.Forked);
         }
@@ -198,7 +198,7 @@ internal sealed partial class DocumentState
         }
         else if ((view.Flags & EventFlags.Begins) != 0)
         {
-            Lives.Begin(actor, sequence, System.Buffers.Binary.BinaryPrimitives.ReadUInt64LittleEndian(view.Value));
+            Boots.Begin(actor, sequence, System.Buffers.Binary.BinaryPrimitives.ReadUInt64LittleEndian(view.Value));
         }
         else if ((view.Flags & EventFlags.Orders) != 0)
         {
@@ -226,7 +226,7 @@ internal sealed partial class DocumentState
     /// <remarks>Discards it instead if it goes past the end of an actor that was retired during the transfer.</remarks>
     internal void Join(StagedState staged)
     {
-        if (IsBeyondEnds(staged.View, staged.Lives, staged.Writer))
+        if (IsBeyondEnds(staged.View, staged.Boots, staged.Writer))
         {
             staged.End();
             return;
@@ -247,7 +247,7 @@ internal sealed partial class DocumentState
             {
                 // We have the effects of these events, but not the events.
                 Events.Forget(actor);
-                Lives.Adopt(staged.Lives, actor);
+                Boots.Adopt(staged.Boots, actor);
                 Vector[actor] = staged.View[actor];
             }
         }
@@ -282,35 +282,35 @@ internal sealed partial class DocumentState
     internal bool IsCopied(VersionVector theirs) => IsOwn(Actor) && theirs[Actor] > Vector[Actor];
 
     /// <summary>Whether the interval shows that two writers use its actor ID.</summary>
-    internal bool IsForked(in Interval interval) => !AreLivesAlike(interval, Vector[interval.Actor]);
+    internal bool IsForked(in Interval interval) => !DoBootsMatch(interval, Vector[interval.Actor]);
 
     /// <summary>
     /// Whether the interval agrees with the boots known here, including those of a retired actor's end.
     /// </summary>
-    private bool AreLivesAlike(in Interval interval, ulong known) => AreLivesAlike(Lives, interval, known)
-        && (_ends.Count == 0 || !_ends.TryGetValue(interval.Actor, out ActorEnd end) || end.Lives is null
-            || AreLivesAlike(end.Lives, interval, end.Last));
+    private bool DoBootsMatch(in Interval interval, ulong known) => DoBootsMatch(Boots, interval, known)
+        && (_ends.Count == 0 || !_ends.TryGetValue(interval.Actor, out ActorEnd end) || end.Boots is null
+            || DoBootsMatch(end.Boots, interval, end.Last));
 
-    private static bool AreLivesAlike(ActorLives lives, in Interval interval, ulong known)
+    private static bool DoBootsMatch(ActorBoots boots, in Interval interval, ulong known)
     {
         // The boot of an event that has not arrived yet is unknown.
-        ulong before = interval.First - 1 <= known ? lives.At(interval.Actor, interval.First - 1) : 0;
-        if (before != 0 && interval.Life != 0 && before != interval.Life)
+        ulong before = interval.First - 1 <= known ? boots.At(interval.Actor, interval.First - 1) : 0;
+        if (before != 0 && interval.BootId != 0 && before != interval.BootId)
         {
             return false;
         }
 
-        ulong knownFrom = lives.KnownFrom(interval.Actor);
+        ulong knownFrom = boots.KnownFrom(interval.Actor);
         var reader = new ByteReader(interval.Events);
         for (ulong sequence = interval.First; sequence <= ulong.Min(known, interval.Last); sequence++)
         {
             bool read = reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> bytes);
             read &= EventCodec.TryRead(bytes, out EventView view);
             Invariant.Holds(read);
-            ulong life = (view.Flags & EventFlags.Begins) == 0
+            ulong bootId = (view.Flags & EventFlags.Begins) == 0
                 ? 0
                 : System.Buffers.Binary.BinaryPrimitives.ReadUInt64LittleEndian(view.Value);
-            if (knownFrom != 0 && sequence >= knownFrom && life != lives.BegunBy(interval.Actor, sequence))
+            if (knownFrom != 0 && sequence >= knownFrom && bootId != boots.BegunBy(interval.Actor, sequence))
             {
                 return false;
             }

@@ -11,16 +11,16 @@ namespace CoreEngine.Protocol.Crdt;
 /// Whether the control group has fixed the end. Until then it is the sequence that this replica had when it learned of
 /// the retirement.
 /// </param>
-/// <param name="Lives">The boots whose events count; null if unknown.</param>
-internal readonly record struct ActorEnd(ulong Last, bool IsFinal, ActorLives? Lives = null)
+/// <param name="Boots">The boots whose events count; null if unknown.</param>
+internal readonly record struct ActorEnd(ulong Last, bool IsFinal, ActorBoots? Boots = null)
 {
     /// <summary>The last of a state's events that counts: within the end, and not written by an older copy.</summary>
     /// <param name="known">The state's sequence for the actor.</param>
-    /// <param name="lives">The state's boots.</param>
-    internal ulong CountedOf(int actor, ulong known, ActorLives lives)
+    /// <param name="boots">The state's boots.</param>
+    internal ulong CountedOf(int actor, ulong known, ActorBoots boots)
     {
         ulong counted = ulong.Min(known, Last);
-        return Lives is null ? counted : Lives.AgreedThrough(actor, lives, counted);
+        return Boots is null ? counted : Boots.AgreedThrough(actor, boots, counted);
     }
 }
 
@@ -28,7 +28,7 @@ internal readonly record struct ActorEnd(ulong Last, bool IsFinal, ActorLives? L
 internal sealed partial class DocumentState
 {
     /// <summary>Snapshot flag: the boots of an actor's end follow.</summary>
-    private const byte HasLives = 2;
+    private const byte HasBoots = 2;
 
     /// <summary>The end of each retired actor. Actors are never removed, but a final end can be reopened.</summary>
     private readonly SortedDictionary<int, ActorEnd> _ends = [];
@@ -102,7 +102,7 @@ internal sealed partial class DocumentState
                     _ends[reader.Actor] = new ActorEnd(Vector[reader.Actor], false);
                     break;
                 default:
-                    _ends[reader.Actor] = new ActorEnd(reader.Sequence, true, reader.Lives);
+                    _ends[reader.Actor] = new ActorEnd(reader.Sequence, true, reader.Boots);
                     break;
             }
         }
@@ -139,8 +139,8 @@ internal sealed partial class DocumentState
         {
             target.Varint((ulong)actor);
             target.Varint(end.Last);
-            target.Byte((byte)((end.IsFinal ? 1 : 0) | (end.Lives is null ? 0 : HasLives)));
-            end.Lives?.Write(target);
+            target.Byte((byte)((end.IsFinal ? 1 : 0) | (end.Boots is null ? 0 : HasBoots)));
+            end.Boots?.Write(target);
         }
 
         target.Varint((ulong)_orders.Count);
@@ -150,10 +150,10 @@ internal sealed partial class DocumentState
         }
     }
 
-    private static bool TryReadLives(scoped ref ByteReader source, byte flags, out ActorLives? lives)
+    private static bool TryReadBoots(scoped ref ByteReader source, byte flags, out ActorBoots? boots)
     {
-        lives = (flags & HasLives) == 0 ? null : new ActorLives();
-        return lives is null || lives.TryRead(ref source);
+        boots = (flags & HasBoots) == 0 ? null : new ActorBoots();
+        return boots is null || boots.TryRead(ref source);
     }
 
     private bool TryReadNews(scoped ref ByteReader source)
@@ -164,8 +164,8 @@ internal sealed partial class DocumentState
         {
             read = source.TryVarint(out ulong actor) && actor <= CrdtLimits.ActorsMax
                 && source.TryVarint(out ulong last) && source.TryByte(out byte flags)
-                && TryReadLives(ref source, flags, out ActorLives? lives)
-                && _ends.TryAdd((int)actor, new ActorEnd(last, (flags & 1) != 0, lives));
+                && TryReadBoots(ref source, flags, out ActorBoots? boots)
+                && _ends.TryAdd((int)actor, new ActorEnd(last, (flags & 1) != 0, boots));
         }
 
         read = read && source.TryCount(StrictOperations.CountMax, 1, out count);

@@ -65,7 +65,7 @@ internal sealed partial class DocumentState
     internal EventLog Events { get; }
 
     /// <summary>The boot in which each actor wrote each range of its events.</summary>
-    internal ActorLives Lives { get; } = new();
+    internal ActorBoots Boots { get; } = new();
 
     /// <summary>The application's custom types.</summary>
     internal ObjectTypes Types { get; } = new();
@@ -92,21 +92,21 @@ internal sealed partial class DocumentState
 
     /// <summary>Starts a new boot of an actor, under which this replica then writes. The boot is unconfirmed.</summary>
     /// <param name="actor">The ID that the control group assigned.</param>
-    /// <param name="life">The boot ID: random for each process start, and not 0.</param>
-    internal void Begin(int actor, ulong life)
+    /// <param name="bootId">The boot ID: random for each process start, and not 0.</param>
+    internal void Begin(int actor, ulong bootId)
     {
         Invariant.Holds(actor > 0);
-        Invariant.Holds(life != 0);
-        _openFrom = actor == Actor ? _openFrom : 0;
+        Invariant.Holds(bootId != 0);
+        _unconfirmedFrom = actor == Actor ? _unconfirmedFrom : 0;
         Actor = actor;
         _told.Clear();
         _hasTakenIn = true;
         ulong first = Vector[actor] + 1;
-        _openFrom = IsOpen ? _openFrom : first;
-        Lives.Begin(actor, first, life);
+        _unconfirmedFrom = IsUnconfirmed ? _unconfirmedFrom : first;
+        Boots.Begin(actor, first, bootId);
         _mutation.Begin(actor, first, 0);
         Span<byte> value = stackalloc byte[8];
-        System.Buffers.Binary.BinaryPrimitives.WriteUInt64LittleEndian(value, life);
+        System.Buffers.Binary.BinaryPrimitives.WriteUInt64LittleEndian(value, bootId);
         _mutation.Note(EventFlags.Begins, value);
         Commit();
     }
@@ -206,7 +206,7 @@ internal sealed partial class DocumentState
         copy._closing.AddRange(_closing);
         for (int actor = 0; actor < Vector.Length; actor++)
         {
-            copy.Lives.Adopt(Lives, actor);
+            copy.Boots.Adopt(Boots, actor);
         }
 
         return copy;
@@ -224,7 +224,7 @@ internal sealed partial class DocumentState
         Vector.Write(target);
         _told.Write(target);
         WriteCuts(target);
-        Lives.Write(target);
+        Boots.Write(target);
         WriteNews(target);
         WriteEdits(target);
     }
@@ -238,7 +238,7 @@ internal sealed partial class DocumentState
         read &= source.TryByte(out byte hasTakenIn);
         read = read && Vector.TryRead(ref source) && _told.TryRead(ref source) && TryReadCuts(ref source);
         (Actor, LatestStamp, _hasTakenIn) = (read ? (int)actor : 0, stamp, hasTakenIn != 0);
-        return read && Lives.TryRead(ref source) && TryReadNews(ref source) && TryReadEdits(ref source);
+        return read && Boots.TryRead(ref source) && TryReadNews(ref source) && TryReadEdits(ref source);
     }
 
     /// <summary>
@@ -288,7 +288,7 @@ internal sealed partial class DocumentState
 
         _events.Clear();
         int count = Events.Read(actor, first, lengthMax, _events, out ulong stamp);
-        Interval.WriteHead(target, actor, first, count, Lives.At(actor, first - 1), stamp);
+        Interval.WriteHead(target, actor, first, count, Boots.At(actor, first - 1), stamp);
         target.Raw(_events.Written);
         return count;
     }

@@ -55,7 +55,7 @@ internal static class ConfigurationRule
     }
 
     /// <summary>Whether the configuration lists this incarnation for the member, or lists none.</summary>
-    internal static bool IsLifeOf(RaftState state, int place, ulong incarnation)
+    internal static bool HasIncarnation(RaftState state, int place, ulong incarnation)
     {
         ulong named = state.Configuration.Members[place].Incarnation;
         return named == 0 || named == incarnation;
@@ -93,7 +93,7 @@ internal static class ConfigurationRule
         state.RemovedAt <= state.ConfigEpoch
         && (state.Self < 0
             ? IsLeaving(state)
-            : state.Configuration.Members[state.Self].MayLead && IsLifeOf(state, state.Self, state.Incarnation));
+            : state.Configuration.Members[state.Self].MayLead && HasIncarnation(state, state.Self, state.Incarnation));
 
     /// <summary>
     /// Whether this replica's removal is not yet known to be committed. It may be the only data replica with that

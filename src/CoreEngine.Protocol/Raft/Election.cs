@@ -77,7 +77,7 @@ internal static class Election
             return ReceiveResult.Malformed;
         }
 
-        if (!ConfigurationRule.IsLifeOf(state, place, body.Incarnation))
+        if (!ConfigurationRule.HasIncarnation(state, place, body.Incarnation))
         {
             return ReceiveResult.Stranger;
         }
@@ -158,7 +158,7 @@ internal static class Election
             return ReceiveResult.Malformed;
         }
 
-        if (!ConfigurationRule.IsLifeOf(state, place, body.Incarnation))
+        if (!ConfigurationRule.HasIncarnation(state, place, body.Incarnation))
         {
             return ReceiveResult.Stranger;
         }

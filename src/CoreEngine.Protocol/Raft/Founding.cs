@@ -299,11 +299,11 @@ internal static class Founding
         }
 
         uint digest = 0;
-        Span<byte> life = stackalloc byte[sizeof(ulong)];
+        Span<byte> encoded = stackalloc byte[sizeof(ulong)];
         foreach (ulong incarnation in known)
         {
-            BinaryPrimitives.WriteUInt64LittleEndian(life, incarnation);
-            digest = Crc32C.Compute(life, digest);
+            BinaryPrimitives.WriteUInt64LittleEndian(encoded, incarnation);
+            digest = Crc32C.Compute(encoded, digest);
         }
 
         return uint.Max(1, digest);

@@ -206,7 +206,7 @@ internal static class MembershipChange
             return new Refusal(RefusalCode.MemberInvalid, wanted.Replica, wanted.Weight);
         }
 
-        if (!IsLife(wanted, before))
+        if (!IsIncarnationValid(wanted, before))
         {
             return new Refusal(RefusalCode.AnotherIncarnation, wanted.Replica, before?.Incarnation ?? 0);
         }
@@ -232,7 +232,7 @@ internal static class MembershipChange
     /// A new member must name its incarnation, and an existing one cannot change it. A replica with a wiped or replaced
     /// disk must be removed and then added again.
     /// </summary>
-    private static bool IsLife(ConfigurationMember wanted, ConfigurationMember? before) => before is null
+    private static bool IsIncarnationValid(ConfigurationMember wanted, ConfigurationMember? before) => before is null
         ? wanted.Incarnation != 0
         : wanted.Incarnation == 0 || wanted.Incarnation == before.Incarnation;
 

@@ -192,7 +192,7 @@ internal static class Replication
         }
 
         Progress peer = state.Peers[place];
-        if (!ConfigurationRule.IsLifeOf(state, place, body.Incarnation)
+        if (!ConfigurationRule.HasIncarnation(state, place, body.Incarnation)
             || (peer.Incarnation != 0 && peer.Incarnation != body.Incarnation))
         {
             return ReceiveResult.Stranger;
@@ -251,7 +251,7 @@ internal static class Replication
         }
 
         Progress peer = state.Peers[place];
-        if (!ConfigurationRule.IsLifeOf(state, place, body.Incarnation)
+        if (!ConfigurationRule.HasIncarnation(state, place, body.Incarnation)
             || (peer.Incarnation != 0 && peer.Incarnation != body.Incarnation))
         {
             return ReceiveResult.Stranger;

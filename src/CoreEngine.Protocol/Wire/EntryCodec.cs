@@ -95,7 +95,7 @@ internal static class EntryCodec
         if ((flags & EntryFlags.Origin) != 0)
         {
             BinaryPrimitives.WriteUInt32LittleEndian(body, origin.Replica);
-            BinaryPrimitives.WriteUInt32LittleEndian(body[4..], origin.Life);
+            BinaryPrimitives.WriteUInt32LittleEndian(body[4..], origin.BootId);
             BinaryPrimitives.WriteUInt64LittleEndian(body[8..], origin.Correlation);
             body = body[OriginBytes..];
         }

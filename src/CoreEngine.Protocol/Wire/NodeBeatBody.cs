@@ -9,9 +9,9 @@ namespace CoreEngine.Protocol.Wire;
 /// sequence is the sender's round, and its correlation is the sender's boot ID.
 /// </summary>
 /// <param name="Incarnation">Identifies the sender's data directory.</param>
-/// <param name="EchoLife">The receiver's boot ID that the sender last received; 0 if none.</param>
+/// <param name="EchoBootId">The receiver's boot ID that the sender last received; 0 if none.</param>
 /// <param name="EchoRound">The latest round received with that boot ID.</param>
-internal readonly record struct NodeBeatBody(ulong Incarnation, ulong EchoLife, ulong EchoRound)
+internal readonly record struct NodeBeatBody(ulong Incarnation, ulong EchoBootId, ulong EchoRound)
 {
     internal const int Bytes = 24;
 
@@ -19,7 +19,7 @@ internal readonly record struct NodeBeatBody(ulong Incarnation, ulong EchoLife, 
     {
         Invariant.Holds(target.Length >= Bytes);
         BinaryPrimitives.WriteUInt64LittleEndian(target, Incarnation);
-        BinaryPrimitives.WriteUInt64LittleEndian(target[8..], EchoLife);
+        BinaryPrimitives.WriteUInt64LittleEndian(target[8..], EchoBootId);
         BinaryPrimitives.WriteUInt64LittleEndian(target[16..], EchoRound);
     }
 

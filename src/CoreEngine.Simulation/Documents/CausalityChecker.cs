@@ -35,7 +35,7 @@ internal sealed class CausalityChecker(World world)
                 before.Meet(state.Vector);
             }
 
-            Note((state.Actor, state.Life), state.Vector[state.Actor], before);
+            Note((state.Actor, state.BootId), state.Vector[state.Actor], before);
         }
     }
 
@@ -64,7 +64,7 @@ internal sealed class CausalityChecker(World world)
 
     private void Check(SimulatedReplica replica, DocumentState state, int actor, ulong shown)
     {
-        if (!_written.TryGetValue((actor, state.LifeOf(actor)), out List<Written>? written))
+        if (!_written.TryGetValue((actor, state.BootIdOf(actor)), out List<Written>? written))
         {
             return;
         }

@@ -175,7 +175,7 @@ internal sealed class DocumentLoad
 
     private async Task CommitAsync(SimulatedReplica replica, Document document, long amount, int copies)
     {
-        int life = replica.Life;
+        int bootId = replica.BootId;
         var before = new VersionVector(replica.Document!.State.Vector);
 
         // Zero and one copy alternate. More are awaited below, where the wait stays on the simulator's thread.
@@ -186,7 +186,7 @@ internal sealed class DocumentLoad
             replica.Number,
             receipt.Coordinate.Dot.Value,
             ((ulong)receipt.Outcome << 8) | (ulong)receipt.Refusal.Code);
-        if (receipt.Outcome != Outcome.Acknowledged || replica.Life != life)
+        if (receipt.Outcome != Outcome.Acknowledged || replica.BootId != bootId)
         {
             return;
         }

@@ -63,7 +63,7 @@ internal sealed class DocumentMonitors
 
         Seen seen = _seen[replica.Number];
         DocumentState state = part.State;
-        bool isOpened = seen.Life != replica.Life;
+        bool isOpened = seen.BootId != replica.BootId;
         if (isOpened)
         {
             Held.Opened(replica, state);
@@ -72,7 +72,7 @@ internal sealed class DocumentMonitors
 
         if (isOpened || seen.Version != state.Version)
         {
-            seen.Life = replica.Life;
+            seen.BootId = replica.BootId;
             seen.Version = state.Version;
             Tell(replica, state);
             Causality.Observe(replica, state, seen.Vector);
@@ -110,7 +110,7 @@ internal sealed class DocumentMonitors
     {
         if (_world.Trace.Writer is not null)
         {
-            string confirmed = state.IsOpen ? $"confirmed through {state.ConfirmedThrough}" : "confirmed";
+            string confirmed = state.IsUnconfirmed ? $"confirmed through {state.ConfirmedThrough}" : "confirmed";
             _world.Trace.Say(
                 _world.Now,
                 replica.Number,
@@ -149,7 +149,7 @@ internal sealed class DocumentMonitors
     /// <summary>What was seen of a replica at the last look.</summary>
     private sealed class Seen
     {
-        internal int Life { get; set; }
+        internal int BootId { get; set; }
 
         internal ulong Version { get; set; }
 

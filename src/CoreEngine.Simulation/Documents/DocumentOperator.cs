@@ -55,7 +55,7 @@ internal sealed class DocumentOperator(World world)
     {
         // Who was asked may be gone: its answer never comes.
         SimulatedReplica asked = world[uint.Max(1, _askedAt.Replica)];
-        bool isWaiting = _asked is { IsCompleted: false } && asked.IsSound && asked.Life == _askedAt.Life;
+        bool isWaiting = _asked is { IsCompleted: false } && asked.IsSound && asked.BootId == _askedAt.Life;
         if (world.Now < _nextNs || isWaiting)
         {
             return;
@@ -68,7 +68,7 @@ internal sealed class DocumentOperator(World world)
         if (leader?.Document!.ControlLog.Configuration is { IsJoint: false } have
             && Next(have, world.Monitors.Configurations.Newest) is { } change)
         {
-            _askedAt = (leader.Number, leader.Life);
+            _askedAt = (leader.Number, leader.BootId);
             _asked = leader.Document.Document!.Control.ChangeMembersAsync(change);
             leader.Wake();
         }

@@ -16,7 +16,7 @@ internal sealed class NumberChecker(World world)
     {
         foreach (SimulatedReplica other in world.Replicas)
         {
-            _isExcused |= other.Life > 1 || other.Disk.Mishaps.WasHarmed || other.Disk.Mishaps.HasFailedReads;
+            _isExcused |= other.BootId > 1 || other.Disk.Mishaps.WasHarmed || other.Disk.Mishaps.HasFailedReads;
         }
 
         for (int number = 1; number <= part.Control.Actors.Count && !_isExcused; number++)

@@ -36,12 +36,12 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
     /// <summary>A client waits until so many replicas have a change.</summary>
     internal void Await(SimulatedReplica replica, DocumentToken token, VersionVector before, int copies) =>
         _copies[replica.Number].Add(new Copies(
-            replica.Life, token.Dot, before, copies, replica.Document!.Replication!.Waits.ForCopies(token, copies)));
+            replica.BootId, token.Dot, before, copies, replica.Document!.Replication!.Waits.ForCopies(token, copies)));
 
     /// <summary>A client that has seen something elsewhere reads here.</summary>
     internal void Await(SimulatedReplica replica, VersionVector seen, DocumentRead read) =>
         _sessions[replica.Number].Add(new Session(
-            replica.Life, new VersionVector(seen), replica.Document!.Replication!.Waits.ForState(read)));
+            replica.BootId, new VersionVector(seen), replica.Document!.Replication!.Waits.ForState(read)));
 
     /// <summary>A replica has turned: some waits may be over.</summary>
     internal void Observe(SimulatedReplica replica)
@@ -49,7 +49,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
         List<Copies> copies = _copies[replica.Number];
         for (int i = copies.Count - 1; i >= 0; i--)
         {
-            if (copies[i].Wait.Done.Task.IsCompleted || copies[i].Life != replica.Life)
+            if (copies[i].Wait.Done.Task.IsCompleted || copies[i].BootId != replica.BootId)
             {
                 Judge(replica, copies[i]);
                 copies.RemoveAt(i);
@@ -59,7 +59,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
         List<Session> sessions = _sessions[replica.Number];
         for (int i = sessions.Count - 1; i >= 0; i--)
         {
-            if (sessions[i].Wait.Done.Task.IsCompleted || sessions[i].Life != replica.Life)
+            if (sessions[i].Wait.Done.Task.IsCompleted || sessions[i].BootId != replica.BootId)
             {
                 Judge(replica, sessions[i]);
                 sessions.RemoveAt(i);
@@ -69,7 +69,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
 
     private void Judge(SimulatedReplica replica, in Copies asked)
     {
-        if (asked.Life == replica.Life && asked.Wait.Done.Task.Result)
+        if (asked.BootId == replica.BootId && asked.Wait.Done.Task.Result)
         {
             Copied++;
             int holders = held.Holders(asked.Dot);
@@ -83,7 +83,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
 
     private void Judge(SimulatedReplica replica, in Session asked)
     {
-        if (asked.Life == replica.Life && asked.Wait.Done.Task.Result)
+        if (asked.BootId == replica.BootId && asked.Wait.Done.Task.Result)
         {
             Reached++;
             VersionVector shown = replica.Document!.State.Vector;
@@ -105,7 +105,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
         return lists;
     }
 
-    private readonly record struct Copies(int Life, Dot Dot, VersionVector Before, int Count, DocumentWaits.Wait Wait);
+    private readonly record struct Copies(int BootId, Dot Dot, VersionVector Before, int Count, DocumentWaits.Wait Wait);
 
-    private readonly record struct Session(int Life, VersionVector Seen, DocumentWaits.Wait Wait);
+    private readonly record struct Session(int BootId, VersionVector Seen, DocumentWaits.Wait Wait);
 }

@@ -180,7 +180,7 @@ internal sealed class SequenceChecker(World world)
     private readonly record struct Event(ulong Dot, ulong Boot)
     {
         internal static Event Of(DocumentState state, ulong dot) =>
-            new(dot, state.Lives.At(new Dot(dot).Actor, new Dot(dot).Sequence));
+            new(dot, state.Boots.At(new Dot(dot).Actor, new Dot(dot).Sequence));
 
         internal bool IsIn(DocumentState state) =>
             state.Vector.Covers(Dot) && Of(state, Dot).Boot is var boot && (boot == Boot || boot == 0 || Boot == 0);

@@ -98,7 +98,7 @@ internal sealed class SequenceLoad(World world)
             Pull(editor.Session, state);
         }
 
-        bool isFlushing = editor.FlushingIn == replica.Life;
+        bool isFlushing = editor.FlushingIn == replica.BootId;
         if (!isFlushing && _random.Chance(2, 3))
         {
             Pull(editor.Session, state);
@@ -144,8 +144,8 @@ internal sealed class SequenceLoad(World world)
             _ = change.Write(OperationCode.Add, Text, batch.Key, batch.Value);
         }
 
-        (int life, List<SequenceEdit> edits) = (replica.Life, [.. editor.Edits]);
-        editor.FlushingIn = life;
+        (int bootId, List<SequenceEdit> edits) = (replica.BootId, [.. editor.Edits]);
+        editor.FlushingIn = bootId;
         if (await CommitAsync(replica, change, edits).ConfigureAwait(false))
         {
             editor.Edits.RemoveRange(0, edits.Count);
@@ -155,7 +155,7 @@ internal sealed class SequenceLoad(World world)
             }
         }
 
-        editor.FlushingIn = editor.FlushingIn == life ? -1 : editor.FlushingIn;
+        editor.FlushingIn = editor.FlushingIn == bootId ? -1 : editor.FlushingIn;
     }
 
     private async Task CompactAsync(SimulatedReplica replica, DocumentPart part)
@@ -173,10 +173,10 @@ internal sealed class SequenceLoad(World world)
 
     private async Task<bool> CommitAsync(SimulatedReplica replica, DocumentChange change, List<SequenceEdit> edits)
     {
-        int life = replica.Life;
+        int bootId = replica.BootId;
         replica.Wake();
         DocumentReceipt receipt = await replica.Document!.Document!.CommitAsync(change).ConfigureAwait(false);
-        if (receipt.Outcome != Outcome.Acknowledged || replica.Life != life)
+        if (receipt.Outcome != Outcome.Acknowledged || replica.BootId != bootId)
         {
             return false;
         }

@@ -85,7 +85,7 @@ internal sealed class FaultEffects
                 return true;
             case FaultKind.Stop:
                 replica.BeginStop();
-                AwaitStop(replica, replica.Life, fault.DurationNs);
+                AwaitStop(replica, replica.BootId, fault.DurationNs);
                 return true;
             default:
                 Hinder(fault, replica);
@@ -94,9 +94,9 @@ internal sealed class FaultEffects
     }
 
     /// <summary>Looks again and again whether it may go; then it starts again after a while.</summary>
-    private void AwaitStop(SimulatedReplica replica, int life, long downNs)
+    private void AwaitStop(SimulatedReplica replica, int bootId, long downNs)
     {
-        if (!replica.IsRunning || replica.Life != life)
+        if (!replica.IsRunning || replica.BootId != bootId)
         {
             return;
         }
@@ -107,7 +107,7 @@ internal sealed class FaultEffects
         }
         else
         {
-            End(() => AwaitStop(replica, life, downNs), Millisecond);
+            End(() => AwaitStop(replica, bootId, downNs), Millisecond);
         }
     }
 
@@ -321,12 +321,12 @@ internal sealed class FaultEffects
                 break;
             case FaultKind.FailSync:
                 replica.Ring.FailAfter = (int)fault.Amount;
-                int life = replica.Life;
-                End(() => Replace(replica, life), fault.DurationNs);
+                int bootId = replica.BootId;
+                End(() => Replace(replica, bootId), fault.DurationNs);
                 break;
             case FaultKind.FailRead:
                 replica.Disk.Mishaps.ReadsToFail = (int)fault.Amount;
-                int reader = replica.Life;
+                int reader = replica.BootId;
                 End(() => Replace(replica, reader), fault.DurationNs);
                 break;
             case FaultKind.WallStep:
@@ -347,7 +347,7 @@ internal sealed class FaultEffects
                 break;
             case FaultKind.FullDisk:
                 replica.Disk.BytesFree = 0;
-                replica.Disk.RecyclesWhenFull = replica.Life % 3 == 0;
+                replica.Disk.RecyclesWhenFull = replica.BootId % 3 == 0;
                 End(() => replica.Disk.BytesFree = long.MaxValue, fault.DurationNs);
                 break;
             default:
@@ -388,7 +388,7 @@ internal sealed class FaultEffects
     {
         if (kind == FaultKind.WipeDisk)
         {
-            replica.FormatAnew();
+            replica.Reformat();
         }
         else
         {
@@ -397,9 +397,9 @@ internal sealed class FaultEffects
     }
 
     /// <summary>An operator restarts a replica whose shard has stopped.</summary>
-    private void Replace(SimulatedReplica replica, int life)
+    private void Replace(SimulatedReplica replica, int bootId)
     {
-        if (replica.IsRunning && replica.Life == life)
+        if (replica.IsRunning && replica.BootId == bootId)
         {
             replica.Kill();
         }

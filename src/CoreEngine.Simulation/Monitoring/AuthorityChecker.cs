@@ -25,7 +25,7 @@ internal sealed class AuthorityChecker(World world)
     {
         RaftState core = replica.Core;
         _standing[replica.Number] = new Standing(
-            replica.Life,
+            replica.BootId,
             core.Term,
             core.Role == Role.Follower ? core.Leader : 0,
             core.LeaderHeardNs,
@@ -65,7 +65,7 @@ internal sealed class AuthorityChecker(World world)
 
         // A grant that waited for the disk was given earlier than now: only what is said at once is judged. A leader
         // that asks for votes says itself that it leads no more: it has started again.
-        bool isFresh = before.Life == voter.Life && before.IsDurable && before.Term == voter.Core.Term;
+        bool isFresh = before.BootId == voter.BootId && before.IsDurable && before.Term == voter.Core.Term;
         long heard = voter.Clock.Local(world.Now) - before.HeardNs;
 
         // A follower that relies on node heartbeats may have learned in this very turn that its leader is gone.
@@ -111,5 +111,5 @@ internal sealed class AuthorityChecker(World world)
 
     /// <summary>How a replica stood when its last turn had ended.</summary>
     private readonly record struct Standing(
-        int Life, ulong Term, uint Leader, long HeardNs, bool IsDurable, bool TrustsNode);
+        int BootId, ulong Term, uint Leader, long HeardNs, bool IsDurable, bool TrustsNode);
 }

@@ -79,7 +79,7 @@ internal sealed class ConfigurationHistory(World world)
         ConfigurationLog log = core.Log.Configurations;
         ulong leads = core.Role == Role.Leader ? core.Term : 0;
         bool isCommitted = log.Latest.Epoch <= core.CommitIndex;
-        var now = new Seen(replica.Life, log.Base, log.Latest, leads, isCommitted);
+        var now = new Seen(replica.BootId, log.Base, log.Latest, leads, isCommitted);
         if (now == _seen[replica.Number])
         {
             return;
@@ -249,5 +249,5 @@ internal sealed class ConfigurationHistory(World world)
     }
 
     private readonly record struct Seen(
-        int Life, Configuration? Base, Configuration? Latest, ulong Leads, bool IsCommitted);
+        int BootId, Configuration? Base, Configuration? Latest, ulong Leads, bool IsCommitted);
 }

@@ -36,8 +36,8 @@ internal sealed class DiskChecker(World world)
 
         // Corrupt entries cannot be copied before they are repaired.
         bool isOver = used > bound && !disk.Mishaps.WasHarmed && !disk.Mishaps.HasFailedReads;
-        int timesOver = isOver && seen.Life == replica.Life ? seen.TimesOver + 1 : 0;
-        seen = (replica.Life, log.Segments.Newest.Sequence, timesOver);
+        int timesOver = isOver && seen.Life == replica.BootId ? seen.TimesOver + 1 : 0;
+        seen = (replica.BootId, log.Segments.Newest.Sequence, timesOver);
         world.Check(
             Monitor.BoundedDisk,
             seen.TimesOver <= GraceSegments,

@@ -30,8 +30,8 @@ internal sealed class DurableQuorum(World world)
     {
         ref Standing before = ref _standing[replica.Number];
         ulong durable = replica.Runtime.Frontiers.Durable;
-        bool isSameLife = before.Life == replica.Life;
-        if (isSameLife && before.HasFailed)
+        bool isSameBoot = before.BootId == replica.BootId;
+        if (isSameBoot && before.HasFailed)
         {
             world.Check(
                 Monitor.FailClosed,
@@ -39,14 +39,14 @@ internal sealed class DurableQuorum(World world)
                 $"replica {replica.Number} raised D from {before.Durable} to {durable} after its disk had failed");
         }
 
-        int looks = isTruncated ? LooksAfterTruncation : isSameLife ? before.Looks : 0;
+        int looks = isTruncated ? LooksAfterTruncation : isSameBoot ? before.Looks : 0;
         if (looks > 0 && durable > before.Durable)
         {
             looks--;
             CheckMedium(replica, durable);
         }
 
-        before = new Standing(replica.Life, durable, replica.Ring.HasFailed, looks);
+        before = new Standing(replica.BootId, durable, replica.Ring.HasFailed, looks);
     }
 
     /// <summary>A proposer was told Committed.</summary>
@@ -154,5 +154,5 @@ internal sealed class DurableQuorum(World world)
     }
 
     /// <summary>How a replica's medium stood when its last turn had ended.</summary>
-    private readonly record struct Standing(int Life, ulong Durable, bool HasFailed, int Looks);
+    private readonly record struct Standing(int BootId, ulong Durable, bool HasFailed, int Looks);
 }

@@ -38,12 +38,12 @@ internal sealed class ElectionSafety(World world)
     }
 
     /// <summary>A vote has left its replica.</summary>
-    /// <param name="life">That of its directory: another one has promised nothing.</param>
-    internal void Granted(uint voter, ulong life, ulong term, uint candidate)
+    /// <param name="incarnation">That of its directory: another one has promised nothing.</param>
+    internal void Granted(uint voter, ulong incarnation, ulong term, uint candidate)
     {
-        if (!_votes.TryAdd((voter, life, term), candidate))
+        if (!_votes.TryAdd((voter, incarnation, term), candidate))
         {
-            uint known = _votes[(voter, life, term)];
+            uint known = _votes[(voter, incarnation, term)];
             world.Check(
                 Monitor.VoteOnce,
                 known == candidate,

@@ -22,9 +22,9 @@ internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationO
     private readonly Dictionary<ulong, ulong> _highest = [];
 
     /// <summary>A replica holds a term's log up to an index on its medium, by its own word or its own flush.</summary>
-    internal void HeldDurably(uint replica, ulong life, ulong term, ulong index)
+    internal void HeldDurably(uint replica, ulong incarnation, ulong term, ulong index)
     {
-        Raise(_durable, (term, replica, life), index);
+        Raise(_durable, (term, replica, incarnation), index);
         if (index > _highest.GetValueOrDefault(term))
         {
             _highest[term] = index;
@@ -32,12 +32,12 @@ internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationO
     }
 
     /// <summary>A replica has confirmed a leader's authority in a round of reads.</summary>
-    internal void Confirmed(uint replica, ulong life, ulong term, ulong round) =>
-        Raise(_rounds, (term, replica, life), round);
+    internal void Confirmed(uint replica, ulong incarnation, ulong term, ulong round) =>
+        Raise(_rounds, (term, replica, incarnation), round);
 
     /// <summary>A replica has voted; a candidate votes for itself.</summary>
-    internal void Voted(uint replica, ulong life, ulong term, uint candidate) =>
-        _votes.Add((term, candidate, replica, life));
+    internal void Voted(uint replica, ulong incarnation, ulong term, uint candidate) =>
+        _votes.Add((term, candidate, replica, incarnation));
 
     /// <summary>Some replica holds the index of a term's log on its medium.</summary>
     internal bool IsHeldDurably(ulong term, ulong index) => _highest.GetValueOrDefault(term) >= index;

@@ -17,8 +17,8 @@ internal sealed class FrontierChecker(World world)
     {
         RaftState core = replica.Core;
         FrontierValues now = replica.Runtime.Frontiers.Values;
-        (int life, ulong term, FrontierValues before) = _seen[replica.Number];
-        _seen[replica.Number] = (replica.Life, core.Term, now);
+        (int bootId, ulong term, FrontierValues before) = _seen[replica.Number];
+        _seen[replica.Number] = (replica.BootId, core.Term, now);
         ulong taken = replica.Machine.Entries.Count > 0 ? replica.Machine.Entries[^1].Index : 0;
         world.Check(
             Monitor.AppliedCommitted,
@@ -28,7 +28,7 @@ internal sealed class FrontierChecker(World world)
             Monitor.BoundaryOrder,
             now.Trimmed <= now.Committed && now.Durable <= now.Appended && now.Committed <= now.Appended,
             $"replica {replica.Number} is at {now}");
-        if (life != replica.Life)
+        if (bootId != replica.BootId)
         {
             return false;
         }

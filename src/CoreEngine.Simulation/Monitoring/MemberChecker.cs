@@ -12,7 +12,7 @@ namespace CoreEngine.Simulation.Monitoring;
 /// </summary>
 internal sealed class MemberChecker(World world)
 {
-    private readonly ulong[] _lives = new ulong[world.Options.Replicas + 1];
+    private readonly ulong[] _incarnations = new ulong[world.Options.Replicas + 1];
     private Configuration _before = Configuration.None;
 
     /// <summary>A term has got its leader.</summary>
@@ -74,9 +74,9 @@ internal sealed class MemberChecker(World world)
             rare.Sometimes(RareState.DomainsDeclared, old is not null && member.Domain != old.Domain);
             bool wasVoter = old is { Kind: MemberKind.Voter };
             rare.Sometimes(RareState.WitnessAppointed, wasVoter && member.Kind == MemberKind.Witness);
-            ref ulong life = ref _lives[member.Replica];
-            rare.Sometimes(RareState.MemberReplaced, old is null && life != 0 && life != member.Incarnation);
-            life = member.Incarnation;
+            ref ulong last = ref _incarnations[member.Replica];
+            rare.Sometimes(RareState.MemberReplaced, old is null && last != 0 && last != member.Incarnation);
+            last = member.Incarnation;
             if (member.Incarnation == replica.Incarnation && replica.Disk.Mishaps.Harm == DiskHarm.Wiped)
             {
                 // The group counts on this life now, and on nothing of the one before.

@@ -26,7 +26,7 @@ internal sealed class OtherGroups(World world)
     {
         for (uint number = 2; number <= world.Options.Groups; number++)
         {
-            if (number != Neglected || !world.Options.NeglectsGroup || world[loop.Shard.Replica].Life % 2 == 1)
+            if (number != Neglected || !world.Options.NeglectsGroup || world[loop.Shard.Replica].BootId % 2 == 1)
             {
                 yield return OpenOne(world, loop, recovery, options with { Group = number }, membership);
             }

@@ -12,7 +12,7 @@ namespace CoreEngine.Simulation.Monitoring;
 internal sealed class RepairChecker(World world)
 {
     private readonly bool[] _damaged = new bool[world.Options.Replicas + 1];
-    private readonly int[] _life = new int[world.Options.Replicas + 1];
+    private readonly int[] _bootIds = new int[world.Options.Replicas + 1];
 
     /// <summary>Entries that were fetched from peers, by all replicas in all lives.</summary>
     internal long Repaired { get; private set; }
@@ -30,9 +30,9 @@ internal sealed class RepairChecker(World world)
         RaftState core = replica.Core;
         bool isDamaged = Claims.IsDamaged(core);
         ref bool was = ref _damaged[replica.Number];
-        if (_life[replica.Number] != replica.Life)
+        if (_bootIds[replica.Number] != replica.BootId)
         {
-            _life[replica.Number] = replica.Life;
+            _bootIds[replica.Number] = replica.BootId;
             _repaired[replica.Number] = 0;
             _scrubbed[replica.Number] = 0;
             _found[replica.Number] = 0;

@@ -82,8 +82,8 @@ internal sealed class RestChecker(World world)
         {
             // A beat of an earlier life says nothing of this one.
             ref long last = ref BeatOf(header.To, header.From);
-            bool isOfLife = world[header.From].IsRunning && LifeOf(header.From) == header.Correlation;
-            last = isOfLife ? world.Now : last;
+            bool isSameBoot = world[header.From].IsRunning && BootIdOf(header.From) == header.Correlation;
+            last = isSameBoot ? world.Now : last;
         }
     }
 
@@ -130,7 +130,7 @@ internal sealed class RestChecker(World world)
             $"replica {replica.Number} leads term {core.Term} while quiescent, and {lagging} followers lag");
     }
 
-    private ulong LifeOf(uint replica) => (1UL << 32) | world[replica].Loop!.Shard.Life;
+    private ulong BootIdOf(uint replica) => (1UL << 32) | world[replica].Loop!.Shard.BootId;
 
     private ref long BeatOf(uint at, uint from) => ref _beats[(at * (uint)(world.Options.Replicas + 1)) + from];
 }

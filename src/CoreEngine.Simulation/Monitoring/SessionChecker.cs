@@ -22,12 +22,12 @@ internal sealed class SessionChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         ulong applied = replica.Runtime.Frontiers.Applied;
-        if (applied == 0 || !replica.Runtime.Applier.IsIdle || _seen[replica.Number] == (replica.Life, applied))
+        if (applied == 0 || !replica.Runtime.Applier.IsIdle || _seen[replica.Number] == (replica.BootId, applied))
         {
             return;
         }
 
-        _seen[replica.Number] = (replica.Life, applied);
+        _seen[replica.Number] = (replica.BootId, applied);
         Apply.SessionStage stage = replica.Runtime.Sessions;
         ulong digest = stage.IsStrict ? stage.DigestWithoutReplies : stage.Digest;
         (ulong Digest, uint Replica) first = (digest, replica.Number);

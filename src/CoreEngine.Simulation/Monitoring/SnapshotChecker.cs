@@ -21,10 +21,10 @@ internal sealed class SnapshotChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         GroupRuntime group = replica.Runtime;
-        (int life, ulong trimmed, long taken, long restored, long installed, ulong dropped) = _seen[replica.Number];
-        bool isNew = life != replica.Life;
+        (int bootId, ulong trimmed, long taken, long restored, long installed, ulong dropped) = _seen[replica.Number];
+        bool isNew = bootId != replica.BootId;
         (taken, restored, installed, dropped) = isNew ? (0, 0, 0, 0) : (taken, restored, installed, dropped);
-        var now = (replica.Life, group.Frontiers.Trimmed, group.Snapshots.Taken, group.Snapshots.Restored,
+        var now = (replica.BootId, group.Frontiers.Trimmed, group.Snapshots.Taken, group.Snapshots.Restored,
             group.Snapshots.Installed, replica.Loop!.Shard.Log.SegmentsDropped);
         _seen[replica.Number] = now;
         if (now.Trimmed != 0 && (isNew || now.Trimmed != trimmed))

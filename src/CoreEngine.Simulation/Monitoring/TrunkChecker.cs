@@ -24,19 +24,19 @@ internal sealed class TrunkChecker(World world)
     {
         IReadOnlyList<(ulong Index, ulong Value)> entries = replica.Machine.Entries;
         ref (int Life, int Count) seen = ref _seen[replica.Number];
-        if (seen.Life == replica.Life && seen.Count == entries.Count)
+        if (seen.Life == replica.BootId && seen.Count == entries.Count)
         {
             return;
         }
 
-        int first = seen.Life == replica.Life ? seen.Count : 0;
+        int first = seen.Life == replica.BootId ? seen.Count : 0;
         for (int i = first; i < entries.Count; i++)
         {
             ulong before = i == 0 ? 0 : entries[i - 1].Index;
             ObserveEntry(replica, entries[i].Index, entries[i].Value, before);
         }
 
-        seen = (replica.Life, entries.Count);
+        seen = (replica.BootId, entries.Count);
         if (entries.Count > 0 && replica.Machine.DivergesAt == 0)
         {
             ulong last = entries[^1].Index;

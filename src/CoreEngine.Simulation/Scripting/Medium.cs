@@ -100,7 +100,7 @@ internal static class Medium
         Page.CopyStream(bytes, stream);
         BinaryPrimitives.WriteInt32LittleEndian(stream.AsSpan(field), value);
         stream.CopyTo(bytes.AsSpan(LogFormat.TagBytes));
-        _ = Page.Seal(bytes, new SegmentLife(salt), lsn);
+        _ = Page.Seal(bytes, new SegmentGeneration(salt), lsn);
         file.WriteDurably((long)page * LogFormat.PageBytes, bytes);
     }
 

@@ -182,7 +182,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             bool read = EntryCodec.TryRead(header, records[..size], out Entry entry);
             Invariant.Holds(read);
             records = records[size..];
-            if (entry.Origin.Replica == group.Shard.Replica && entry.Origin.Life == group.BootId
+            if (entry.Origin.Replica == group.Shard.Replica && entry.Origin.BootId == group.BootId
                 && proposals.Slots.Find(entry.Origin.Correlation) is { Stage: ProposalStage.Forwarded } source)
             {
                 Answer(source, header.Index, header.Term, entry.Stamp);

@@ -30,7 +30,7 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     internal uint Number { get; } = setup.Options.Group;
 
     /// <summary>Differs for each opening of the group, because its request counters start again.</summary>
-    internal uint BootId { get; } = unchecked(shard.Life + shard.GroupsClosed);
+    internal uint BootId { get; } = unchecked(shard.BootId + shard.GroupsClosed);
 
     /// <summary>The application's state machine. Only one thread at a time may apply to it or query it.</summary>
     internal IStateMachine Machine { get; } = setup.Machine;

@@ -29,7 +29,7 @@ internal sealed class ShardContext
         Snapshots = setup.Snapshots ?? new SnapshotStore(setup.Ring);
         Medium = setup.Medium;
         Workers = setup.Workers;
-        Life = setup.Life;
+        BootId = setup.BootId;
         Completions = completions;
         _stop = stop;
         _clock = setup.Clock;
@@ -76,7 +76,7 @@ internal sealed class ShardContext
     internal uint Replica => Options.Replica;
 
     /// <summary>Random at each start, so that a replayed entry cannot complete a proposal of this run.</summary>
-    internal uint Life { get; }
+    internal uint BootId { get; }
 
     /// <summary>The number of times that a group has left this shard.</summary>
     internal uint GroupsClosed { get; set; }

@@ -102,7 +102,7 @@ internal static class Ingress
     internal static void LinkChanged(EngineLoop loop, in LinkEvent change)
     {
         loop.Shard.LinksChangedNs = loop.Shard.Now;
-        if (!loop.Peers.Meet(change))
+        if (!loop.Peers.OnLinkEvent(change))
         {
             loop.Shard.Options.Report(
                 LogEvent.IdentityMismatch,

@@ -27,7 +27,7 @@ internal sealed class PeerIncarnations
 {
     private const int BodyBytes = 16;
 
-    private readonly ConcurrentDictionary<uint, ulong> _met = new();
+    private readonly ConcurrentDictionary<uint, ulong> _accepted = new();
     private readonly ConcurrentDictionary<uint, ulong> _seen = new();
     private readonly ConcurrentDictionary<uint, ulong> _refused = new();
     private readonly Dictionary<uint, ulong> _linked = [];
@@ -51,13 +51,13 @@ internal sealed class PeerIncarnations
     }
 
     /// <summary>Any thread: whether a replica may connect.</summary>
-    internal bool Admits(uint replica, ulong incarnation) => Counts(replica, incarnation) || _asksRefused;
+    internal bool Admits(uint replica, ulong incarnation) => CheckAndRecord(replica, incarnation) || _asksRefused;
 
     /// <summary>Records a connection attempt. False if the replica is known under another incarnation.</summary>
-    internal bool Counts(uint replica, ulong incarnation)
+    internal bool CheckAndRecord(uint replica, ulong incarnation)
     {
         _seen[replica] = incarnation;
-        bool admits = Knows(replica, incarnation);
+        bool admits = IsAccepted(replica, incarnation);
         if (!admits)
         {
             _refused[replica] = incarnation;
@@ -68,12 +68,12 @@ internal sealed class PeerIncarnations
     }
 
     /// <summary>True unless the replica is known under another incarnation.</summary>
-    internal bool Knows(uint replica, ulong incarnation) =>
-        _acceptsAll || !_met.TryGetValue(replica, out ulong known) || known == incarnation;
+    internal bool IsAccepted(uint replica, ulong incarnation) =>
+        _acceptsAll || !_accepted.TryGetValue(replica, out ulong known) || known == incarnation;
 
     /// <summary>Whether this is the replica's most recently rejected incarnation.</summary>
     internal bool IsRefused(uint replica, ulong incarnation) =>
-        _refused.TryGetValue(replica, out ulong life) && life == incarnation;
+        _refused.TryGetValue(replica, out ulong refused) && refused == incarnation;
 
     /// <summary>Copies each replica's rejected incarnation, in order of ID.</summary>
     internal void CopyRefused(List<(uint Replica, ulong Incarnation)> target)
@@ -88,7 +88,7 @@ internal sealed class PeerIncarnations
     }
 
     /// <summary>Copies the IDs of the connected, accepted replicas, in order.</summary>
-    internal void CopyHeard(List<uint> target)
+    internal void CopyAccepted(List<uint> target)
     {
         target.Clear();
         foreach (uint replica in _linked.Keys)
@@ -120,12 +120,12 @@ internal sealed class PeerIncarnations
     /// <summary>Makes this the replica's accepted incarnation, because a configuration contains it.</summary>
     internal void Readmit(uint replica, ulong incarnation)
     {
-        if (_met.TryGetValue(replica, out ulong known) && known == incarnation)
+        if (_accepted.TryGetValue(replica, out ulong known) && known == incarnation)
         {
             return;
         }
 
-        _met[replica] = incarnation;
+        _accepted[replica] = incarnation;
         _ = _refused.TryRemove(new KeyValuePair<uint, ulong>(replica, incarnation));
         _hasRefused = !_refused.IsEmpty;
         _unwritten.Enqueue((replica, incarnation));
@@ -140,7 +140,7 @@ internal sealed class PeerIncarnations
     }
 
     /// <summary>Replays a peer record. Returns false if it is too short.</summary>
-    internal bool TryRecall(in RecordHeader header, ReadOnlySpan<byte> record)
+    internal bool TryReplay(in RecordHeader header, ReadOnlySpan<byte> record)
     {
         if (header.BodyLength < BodyBytes)
         {
@@ -149,21 +149,21 @@ internal sealed class PeerIncarnations
 
         ReadOnlySpan<byte> body = record[RecordHeader.Bytes..];
         uint replica = BinaryPrimitives.ReadUInt32LittleEndian(body);
-        _met[replica] = BinaryPrimitives.ReadUInt64LittleEndian(body[8..]);
+        _accepted[replica] = BinaryPrimitives.ReadUInt64LittleEndian(body[8..]);
         return true;
     }
 
     /// <summary>Replays a corrupt peer record from its summary in the run list.</summary>
-    internal void Recall(ulong replica, ulong incarnation)
+    internal void ReplayLost(ulong replica, ulong incarnation)
     {
         if (replica is > 0 and <= uint.MaxValue)
         {
-            _met[(uint)replica] = incarnation;
+            _accepted[(uint)replica] = incarnation;
         }
     }
 
     /// <summary>Records a link event. Returns false if the peer connected and must be silenced.</summary>
-    internal bool Meet(in LinkEvent change)
+    internal bool OnLinkEvent(in LinkEvent change)
     {
         if (!change.Connected)
         {
@@ -171,22 +171,22 @@ internal sealed class PeerIncarnations
             return true;
         }
 
-        if (!_acceptsAll && _met.TryAdd(change.Peer, change.Incarnation))
+        if (!_acceptsAll && _accepted.TryAdd(change.Peer, change.Incarnation))
         {
             _unwritten.Enqueue((change.Peer, change.Incarnation));
         }
 
         _linked[change.Peer] = change.Incarnation;
-        bool admitted = Counts(change.Peer, change.Incarnation);
+        bool admitted = CheckAndRecord(change.Peer, change.Incarnation);
         _ = admitted ? _silenced.Remove(change.Peer) : _silenced.Add(change.Peer);
         return admitted;
     }
 
     /// <summary>The replica's connected incarnation; 0 if it is not connected.</summary>
-    internal ulong LinkedLife(uint replica) => _linked.GetValueOrDefault(replica);
+    internal ulong LinkedIncarnation(uint replica) => _linked.GetValueOrDefault(replica);
 
     /// <summary>The replica's accepted incarnation; 0 if there is none.</summary>
-    internal ulong MetLife(uint replica) => _met.GetValueOrDefault(replica);
+    internal ulong AcceptedIncarnation(uint replica) => _accepted.GetValueOrDefault(replica);
 
     /// <summary>Whether the replica is connected, with any incarnation.</summary>
     internal bool IsLinked(uint replica) => _linked.ContainsKey(replica);

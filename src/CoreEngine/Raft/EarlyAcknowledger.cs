@@ -185,7 +185,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
             origin.Replica,
             waiting.Term,
             0,
-            origin.Life);
+            origin.BootId);
         if (shard.Transport.TrySend(origin.Replica, Lane.Bulk, header, body, default))
         {
             shard.FlushNeeded = true;

@@ -10,43 +10,43 @@ namespace CoreEngine.Raft;
 internal sealed class ForwardDeduplicator
 {
     /// <summary>Boot IDs remembered per sender.</summary>
-    internal const int Lives = 4;
+    internal const int BootsKept = 4;
 
     private (ulong Life, ulong Sequence)[] _seen = [];
 
     /// <summary>Records a frame. Returns false if it is a duplicate or was overtaken.</summary>
     /// <param name="place">The sender's slot, from 0.</param>
-    internal bool IsNew(int place, ulong life, ulong sequence)
+    internal bool IsNew(int place, ulong bootId, ulong sequence)
     {
-        if ((place + 1) * Lives > _seen.Length)
+        if ((place + 1) * BootsKept > _seen.Length)
         {
-            Array.Resize(ref _seen, (place + 1) * Lives);
+            Array.Resize(ref _seen, (place + 1) * BootsKept);
         }
 
-        Span<(ulong Life, ulong Sequence)> seen = _seen.AsSpan(place * Lives, Lives);
+        Span<(ulong Life, ulong Sequence)> seen = _seen.AsSpan(place * BootsKept, BootsKept);
         int known = 0;
-        while (known < Lives - 1 && seen[known].Life != life)
+        while (known < BootsKept - 1 && seen[known].Life != bootId)
         {
             known++;
         }
 
-        if (seen[known].Life == life && sequence <= seen[known].Sequence)
+        if (seen[known].Life == bootId && sequence <= seen[known].Sequence)
         {
             return false;
         }
 
         // Most recent first, so that the least recently used boot ID is evicted.
         seen[..known].CopyTo(seen[1..]);
-        seen[0] = (life, sequence);
+        seen[0] = (bootId, sequence);
         return true;
     }
 
     /// <summary>Clears a slot that now belongs to another replica.</summary>
     internal void Forget(int place)
     {
-        if (place * Lives < _seen.Length)
+        if (place * BootsKept < _seen.Length)
         {
-            _seen.AsSpan(place * Lives, Lives).Clear();
+            _seen.AsSpan(place * BootsKept, BootsKept).Clear();
         }
     }
 }

@@ -34,7 +34,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     private const ushort NamesAsker = 1;
 
     private readonly List<(uint Replica, ulong Incarnation)> _refused = [];
-    private readonly List<uint> _heard = [];
+    private readonly List<uint> _accepted = [];
     private long _nextNs;
     private int _rounds;
     private int _cursor;
@@ -72,8 +72,8 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
         _nextNs = loop.Shard.Now + PeriodNs;
         loop.Peers.CopyRefused(_refused);
-        loop.Peers.CopyHeard(_heard);
-        bool asksRefused = _heard.Count == 0 || (_rounds >= WitnessRounds && HasBegun());
+        loop.Peers.CopyAccepted(_accepted);
+        bool asksRefused = _accepted.Count == 0 || (_rounds >= WitnessRounds && HasBegun());
         _rounds = int.Min(_rounds + 1, WitnessRounds);
         Openings += asksRefused && !loop.Peers.AsksRefused ? 1 : 0;
         loop.Peers.AsksRefused = asksRefused;
@@ -89,14 +89,14 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             if (asksRefused && loop.Peers.IsLinked(replica))
             {
                 uint led = FindLedGroup(replica, incarnation);
-                Send(MessageType.LifeRequest, 0, led, replica, 0, new LifeBody(replica, incarnation));
+                Send(MessageType.LifeRequest, 0, led, replica, 0, new IncarnationBody(replica, incarnation));
             }
 
-            foreach (uint other in _heard)
+            foreach (uint other in _accepted)
             {
                 if (other != replica)
                 {
-                    Send(MessageType.LifeRequest, 0, 0, other, 0, new LifeBody(replica, incarnation));
+                    Send(MessageType.LifeRequest, 0, 0, other, 0, new IncarnationBody(replica, incarnation));
                 }
             }
         }
@@ -111,7 +111,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             GroupRuntime group = loop.Groups[_cursor = (_cursor + 1) % loop.Groups.Length];
             if (group.Fault is null && Roster.Spans(group.Options) && group.Core.Status.Role == Role.Leader
                 && group.Configuration.Find(replica) is not null
-                && !MemberIncarnations.Names(group.Configuration, replica, incarnation))
+                && !MemberIncarnations.HasIncarnation(group.Configuration, replica, incarnation))
             {
                 return group.Number;
             }
@@ -140,7 +140,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> content)
     {
         bool isRequest = (MessageType)header.Type == MessageType.LifeRequest;
-        if (!LifeBody.TryRead(content, out LifeBody body) || (isRequest && body.Replica == header.From))
+        if (!IncarnationBody.TryRead(content, out IncarnationBody body) || (isRequest && body.Replica == header.From))
         {
             return ReceiveResult.Malformed;
         }
@@ -156,7 +156,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             : Learn(header, body);
     }
 
-    private ReceiveResult Answer(uint asker, in LifeBody body)
+    private ReceiveResult Answer(uint asker, in IncarnationBody body)
     {
         foreach (GroupRuntime group in loop.Groups)
         {
@@ -169,7 +169,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             bool isNamed = agreed.Find(body.Replica) is { } row && row.Incarnation == body.Incarnation;
             if (isNamed && agreed.Epoch != 0 && agreed.ForcedEpoch == 0)
             {
-                bool namesAsker = agreed.Find(asker) is { } own && own.Incarnation == loop.Peers.LinkedLife(asker);
+                bool namesAsker = agreed.Find(asker) is { } own && own.Incarnation == loop.Peers.LinkedIncarnation(asker);
                 ushort flags = namesAsker ? NamesAsker : (ushort)0;
                 Send(MessageType.LifeReply, flags, group.Number, asker, agreed.Epoch, body);
                 return ReceiveResult.Accepted;
@@ -179,7 +179,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         return ReceiveResult.Stale;
     }
 
-    private ReceiveResult Learn(in FrameHeader header, in LifeBody body)
+    private ReceiveResult Learn(in FrameHeader header, in IncarnationBody body)
     {
         GroupRuntime? group = loop.Find(header.Group);
         if (group is null || group.Fault is not null)
@@ -202,7 +202,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             return ReceiveResult.Stale;
         }
 
-        known.ToldEpoch = header.Sequence;
+        known.ReportedEpoch = header.Sequence;
         Learned++;
         loop.Shard.Options.Report(
             LogEvent.IncarnationAccepted,
@@ -223,9 +223,9 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         }
     }
 
-    private void Send(MessageType type, ushort flags, uint group, uint to, ulong epoch, in LifeBody told)
+    private void Send(MessageType type, ushort flags, uint group, uint to, ulong epoch, in IncarnationBody told)
     {
-        Span<byte> body = stackalloc byte[LifeBody.Bytes];
+        Span<byte> body = stackalloc byte[IncarnationBody.Bytes];
         told.Write(body);
         var frame = new FrameHeader((byte)type, flags, group, loop.Shard.Replica, to, 0, epoch, 0);
         _ = loop.Shard.TrySend(Lane.Control, frame, body);

@@ -166,8 +166,8 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
     {
         _taken ??= [];
         ulong last = _taken.GetValueOrDefault(header.From);
-        bool isSameLife = last >> 32 == header.Correlation >> 32;
-        if (isSameLife && unchecked((int)(header.Correlation - last)) <= 0)
+        bool isSameBoot = last >> 32 == header.Correlation >> 32;
+        if (isSameBoot && unchecked((int)(header.Correlation - last)) <= 0)
         {
             return false;
         }

@@ -41,8 +41,8 @@ internal static class MemberDefaults
         foreach (ConfigurationMember wanted in change.Set)
         {
             bool isNew = current.Find(wanted.Replica) is null;
-            ulong life = wanted.Incarnation != 0 || !isNew ? wanted.Incarnation : peers.LastSeen(wanted.Replica);
-            rows.Add(wanted with { Incarnation = life });
+            ulong incarnation = wanted.Incarnation != 0 || !isNew ? wanted.Incarnation : peers.LastSeen(wanted.Replica);
+            rows.Add(wanted with { Incarnation = incarnation });
         }
 
         return change with { Set = [.. rows] };

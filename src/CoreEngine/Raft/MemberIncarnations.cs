@@ -9,19 +9,19 @@ namespace CoreEngine.Raft;
 internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
 {
     /// <summary>The epoch of the newest configuration that a peer has reported as committed.</summary>
-    internal ulong ToldEpoch { get; set; }
+    internal ulong ReportedEpoch { get; set; }
 
     /// <summary>After a forced recovery, epochs reported by the dropped members belong to another history.</summary>
     internal bool IsForced => group.Suffix.Configurations.Latest.ForcedEpoch != 0;
 
     /// <summary>The epoch of the newest configuration known to be committed, here or on a peer.</summary>
     internal ulong AgreedEpoch =>
-        IsForced ? group.CommitProof.ConfigEpoch : ulong.Max(group.CommitProof.ConfigEpoch, ToldEpoch);
+        IsForced ? group.CommitProof.ConfigEpoch : ulong.Max(group.CommitProof.ConfigEpoch, ReportedEpoch);
 
     /// <summary>Whether a replica is a member with the data directory of this incarnation.</summary>
-    internal static bool Names(Configuration members, uint replica, ulong incarnation) =>
-        members.Find(replica) is { Incarnation: var life } && (life == incarnation
-            || (members.ForcedEpoch != 0 && life == ForcedRecovery.IncarnationAfter(incarnation, members.ForcedEpoch)));
+    internal static bool HasIncarnation(Configuration members, uint replica, ulong incarnation) =>
+        members.Find(replica) is { Incarnation: var listed } && (listed == incarnation
+            || (members.ForcedEpoch != 0 && listed == ForcedRecovery.IncarnationAfter(incarnation, members.ForcedEpoch)));
 
     /// <summary>Accepts the incarnations of a group's new configuration.</summary>
     /// <param name="leader">The current leader; 0 if none is known.</param>
@@ -59,7 +59,7 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
     /// </summary>
     private bool IsNamedElsewhere(ConfigurationMember member)
     {
-        ulong linked = loop.Peers.LinkedLife(member.Replica);
+        ulong linked = loop.Peers.LinkedIncarnation(member.Replica);
         bool isNamed = false;
         foreach (GroupRuntime other in linked == 0 || linked == member.Incarnation ? default : loop.Groups)
         {
@@ -90,9 +90,9 @@ internal sealed class MemberIncarnations(EngineLoop loop, GroupRuntime group)
     /// </summary>
     private bool IsSurvivor(Configuration configuration, ConfigurationMember member)
     {
-        ulong life = loop.Peers.LinkedLife(member.Replica);
-        life = life != 0 ? life : loop.Peers.MetLife(member.Replica);
+        ulong known = loop.Peers.LinkedIncarnation(member.Replica);
+        known = known != 0 ? known : loop.Peers.AcceptedIncarnation(member.Replica);
         return configuration.ForcedEpoch != 0
-            && (life == 0 || ForcedRecovery.IncarnationAfter(life, configuration.ForcedEpoch) == member.Incarnation);
+            && (known == 0 || ForcedRecovery.IncarnationAfter(known, configuration.ForcedEpoch) == member.Incarnation);
     }
 }

@@ -68,7 +68,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         : _nextBeatNs;
 
     /// <summary>This process's boot ID as sent in heartbeats; never 0.</summary>
-    private ulong OwnLife => (1UL << 32) | _loop.Shard.Life;
+    private ulong OwnBootId => (1UL << 32) | _loop.Shard.BootId;
 
     private bool IsTelling => _visited < _loop.Groups.Length;
 
@@ -151,7 +151,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
         // A rejected incarnation must not make its replica look alive.
         Node? node = Find(replica);
-        if (node is null || !_loop.Peers.Knows(replica, body.Incarnation))
+        if (node is null || !_loop.Peers.IsAccepted(replica, body.Incarnation))
         {
             return ReceiveResult.Stranger;
         }
@@ -159,31 +159,31 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         ExcusePause();
 
         // After a quick restart, heartbeats of the two boots may be reordered. The live one keeps sending.
-        bool isSameLife = header.Correlation == node.Life;
+        bool isSameBoot = header.Correlation == node.BootId;
         bool isSilent = _loop.Shard.Now - node.HeardNs >= _patienceNs;
-        bool isLate = isSameLife ? header.Sequence <= node.Round
-            : header.Correlation == node.EarlierLife && (!isSilent || header.Sequence <= node.EarlierRound);
+        bool isLate = isSameBoot ? header.Sequence <= node.Round
+            : header.Correlation == node.EarlierBootId && (!isSilent || header.Sequence <= node.EarlierRound);
         if (isLate)
         {
             return ReceiveResult.Stale;
         }
 
-        bool isReborn = !isSameLife && node.Life != 0;
-        (node.EarlierLife, node.EarlierRound) = isSameLife
-            ? (node.EarlierLife, node.EarlierRound)
-            : (node.Life, node.Round);
-        node.Life = header.Correlation;
+        bool hasRestarted = !isSameBoot && node.BootId != 0;
+        (node.EarlierBootId, node.EarlierRound) = isSameBoot
+            ? (node.EarlierBootId, node.EarlierRound)
+            : (node.BootId, node.Round);
+        node.BootId = header.Correlation;
         node.Round = header.Sequence;
         node.HeardNs = _loop.Shard.Now;
         node.IsExcused = false;
 
         // Progress counts, not the round trip: a busy node answers late, and more heartbeats would slow it further.
-        if (body.EchoLife == OwnLife && body.EchoRound > node.EchoedRound && body.EchoRound <= _round)
+        if (body.EchoBootId == OwnBootId && body.EchoRound > node.EchoedRound && body.EchoRound <= _round)
         {
             (node.EchoedRound, node.EchoedNs) = (body.EchoRound, _loop.Shard.Now);
         }
 
-        Judge(node, isReborn);
+        Judge(node, hasRestarted);
         return ReceiveResult.Accepted;
     }
 
@@ -230,10 +230,10 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         Span<byte> body = stackalloc byte[NodeBeatBody.Bytes];
         foreach (Node node in _nodes)
         {
-            Judge(node, isReborn: false);
-            new NodeBeatBody(_loop.Shard.Log.Identity.Incarnation, node.Life, node.Round).Write(body);
+            Judge(node, hasRestarted: false);
+            new NodeBeatBody(_loop.Shard.Log.Identity.Incarnation, node.BootId, node.Round).Write(body);
             var header = new FrameHeader(
-                (byte)MessageType.NodeBeat, 0, 0, _loop.Shard.Replica, node.Replica, 0, _round, OwnLife);
+                (byte)MessageType.NodeBeat, 0, 0, _loop.Shard.Replica, node.Replica, 0, _round, OwnBootId);
             if (_loop.Shard.Transport.TrySend(node.Replica, Lane.Control, header, body, default))
             {
                 _loop.Shard.FlushNeeded = true;
@@ -242,19 +242,19 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
     }
 
-    private void Judge(Node node, bool isReborn)
+    private void Judge(Node node, bool hasRestarted)
     {
         bool isHeard = _loop.Shard.Now - node.HeardNs < _patienceNs;
         bool hearsUs = _loop.Shard.Now - node.EchoedNs < _patienceNs;
         PeerLiveness level = !isHeard ? PeerLiveness.Silent : hearsUs ? PeerLiveness.Alive : PeerLiveness.Heard;
-        if (level == node.Level && !isReborn)
+        if (level == node.Level && !hasRestarted)
         {
             return;
         }
 
         node.Level = level;
         node.ChangedAt = ++Version;
-        node.RestartedAt = isReborn ? Version : node.RestartedAt;
+        node.RestartedAt = hasRestarted ? Version : node.RestartedAt;
         _visited = 0;
     }
 
@@ -280,10 +280,10 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         internal uint Replica => replica;
 
         /// <summary>The node's boot ID; 0 before its first heartbeat.</summary>
-        internal ulong Life { get; set; }
+        internal ulong BootId { get; set; }
 
         /// <summary>Its previous boot ID, whose late heartbeats are ignored.</summary>
-        internal ulong EarlierLife { get; set; }
+        internal ulong EarlierBootId { get; set; }
 
         /// <summary>The newest round received from the previous boot.</summary>
         internal ulong EarlierRound { get; set; }

@@ -43,7 +43,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     {
         for (int i = 0; i < plan.Add.Length; i++)
         {
-            if (await MeetAsync(i, hasBegun).ConfigureAwait(false) is { } unreachable)
+            if (await CheckNewcomerAsync(i, hasBegun).ConfigureAwait(false) is { } unreachable)
             {
                 return unreachable;
             }
@@ -101,22 +101,22 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
                select $"{peer.EndPoint} is the address of replica {it.Replica}, not {peer.Replica}").FirstOrDefault();
 
     /// <summary>A replica that lost its disk is connected, but cannot be called until a group has added it.</summary>
-    private async Task<string?> MeetAsync(int index, bool hasBegun)
+    private async Task<string?> CheckNewcomerAsync(int index, bool hasBegun)
     {
         (uint id, string address, ulong planned, _) = plan.Add[index];
-        ulong life = id == _self ? host.Incarnation : await host.Loop.Requests
-            .CallAsync(() => host.Loop.Peers.LinkedLife(id), static () => 0UL, cancellationToken).ConfigureAwait(false);
-        plan.Add[index] = plan.Add[index] with { Incarnation = plan.IsResumed ? planned : life };
-        if (life == 0 || !(hasBegun || await IsListeningAsync(Peer.Parse(id, address)).ConfigureAwait(false)))
+        ulong linked = id == _self ? host.Incarnation : await host.Loop.Requests
+            .CallAsync(() => host.Loop.Peers.LinkedIncarnation(id), static () => 0UL, cancellationToken).ConfigureAwait(false);
+        plan.Add[index] = plan.Add[index] with { Incarnation = plan.IsResumed ? planned : linked };
+        if (linked == 0 || !(hasBegun || await IsListeningAsync(Peer.Parse(id, address)).ConfigureAwait(false)))
         {
-            return $"replica {id} is not {(life == 0 ? "connected" : $"listening at {address}")}. Start it at "
+            return $"replica {id} is not {(linked == 0 ? "connected" : $"listening at {address}")}. Start it at "
                 + $"{address} with Join, this cluster's ID and shard count, and replica {_self} among its peers";
         }
 
         bool isReformatted = !hasBegun && !plan.Remove.Contains(id) && GroupSteps.GroupsOf(host).Any(
             it => it.Runtime.Configuration is var now && now.Find(id) is not null
-                && !Raft.MemberIncarnations.Names(now, id, life));
-        return plan.IsResumed && life != planned ? Superseded
+                && !Raft.MemberIncarnations.HasIncarnation(now, id, linked));
+        return plan.IsResumed && linked != planned ? Superseded
             : isReformatted ? $"replica {id} is a member already, with another data directory. If it lost its disk, "
                 + "replace it: remove and add it in one call. Otherwise give the new machine an unused ID"
             : null;

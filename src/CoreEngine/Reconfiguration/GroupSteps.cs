@@ -46,7 +46,7 @@ internal sealed class GroupSteps(
         }
 
         Group[] groups = [.. GroupsOf(host).Where(group => !group.Members.IsRemoved
-            && MemberIncarnations.Names(group.Runtime.Configuration, _self, host.Incarnation))];
+            && MemberIncarnations.HasIncarnation(group.Runtime.Configuration, _self, host.Incarnation))];
         if (FindLaterChange(Array.FindAll(groups, HasSuccessor)) is { } later)
         {
             return new(later, [], []);
@@ -215,7 +215,7 @@ internal sealed class GroupSteps(
     private bool IsFixed(Group group) => host.Owners.Of(group.Name)?.HasFixedMembers(group.Name) == true;
 
     private bool IsStale(Configuration now, ConfigurationMember row) => _plan.Add.Any(
-        it => it.Replica == row.Replica && !MemberIncarnations.Names(now, it.Replica, it.Incarnation));
+        it => it.Replica == row.Replica && !MemberIncarnations.HasIncarnation(now, it.Replica, it.Incarnation));
 
     private bool IsDegraded(Group group) => IsFixed(group) && group.Runtime.Configuration is var now
         && now.Members.ToArray().Count(row => !IsStale(now, row)) < group.Runtime.Options.InitialMembers?.Count;

@@ -148,7 +148,7 @@ internal sealed class GroupRecovery(
     {
         if (header.Type == RecordType.Peer)
         {
-            _ = Peers.TryRecall(header, record);
+            _ = Peers.TryReplay(header, record);
             return;
         }
 
@@ -216,7 +216,7 @@ internal sealed class GroupRecovery(
         {
             if (run.Type == RecordType.Peer)
             {
-                Peers.Recall(run.First, run.Term);
+                Peers.ReplayLost(run.First, run.Term);
             }
             else if (run.Type == RecordType.Tombstone)
             {

@@ -258,7 +258,7 @@ internal sealed class EngineHost : IEngineHost
         for (int shard = 0; shard < storages.Length; shard++)
         {
             storages[shard] = undo.Push(ShardStorage.Open(options, shard, ShardBuilder.Recoveries));
-            VerifyLife(options, storages[0], storages[shard]);
+            VerifyIncarnation(options, storages[0], storages[shard]);
             RecallGroups(placement, storages[shard]);
         }
 
@@ -367,7 +367,7 @@ internal sealed class EngineHost : IEngineHost
     }
 
     /// <summary>Rejects a shard directory of another incarnation, whose votes and entries are not ours.</summary>
-    private static void VerifyLife(EngineOptions options, ShardStorage first, ShardStorage storage)
+    private static void VerifyIncarnation(EngineOptions options, ShardStorage first, ShardStorage storage)
     {
         if (storage.Log.Identity != first.Log.Identity)
         {

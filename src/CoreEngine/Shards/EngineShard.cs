@@ -36,9 +36,9 @@ internal sealed class EngineShard : IEngineShard
     internal EngineShard(EngineOptions options, ShardStorage storage, ITransport transport)
     {
         Number = storage.Number;
-        uint life = BitConverter.ToUInt32(RandomNumberGenerator.GetBytes(4));
+        uint bootId = BitConverter.ToUInt32(RandomNumberGenerator.GetBytes(4));
         var setup = new LoopSetup(
-            options, life, storage.Ring, transport, storage.Log, PoolWorkers.Instance, storage.Recovery.Peers)
+            options, bootId, storage.Ring, transport, storage.Log, PoolWorkers.Instance, storage.Recovery.Peers)
         {
             Recovery = storage.Recovery,
             Medium = storage.Medium,

@@ -179,7 +179,7 @@ public sealed class SignedServerTests : IDisposable
             audit.OnRecord(header, Encoding.Latin1.GetBytes(text));
         }
 
-        public void OnSegment(in SegmentHeader header, in SegmentLife life)
+        public void OnSegment(in SegmentHeader header, in SegmentGeneration generation)
         {
         }
 

@@ -17,7 +17,7 @@ public sealed class BatchBufferTests
 {
     private const uint Group = 3;
     private const int Seeds = 300;
-    private static readonly SegmentLife Life = new(0x5A17);
+    private static readonly SegmentGeneration Life = new(0x5A17);
 
     [Fact]
     public void Io_ARunOfEntries_IsReadBackAsIfEachHadBeenLookedAt()

@@ -137,6 +137,6 @@ public class LogIdentityTests
         Page.CopyStream(page, stream);
         BinaryPrimitives.WriteInt32LittleEndian(stream.AsSpan(field), value);
         stream.CopyTo(page[LogFormat.TagBytes..]);
-        _ = Page.Seal(page, new SegmentLife(salt), lsn);
+        _ = Page.Seal(page, new SegmentGeneration(salt), lsn);
     }
 }

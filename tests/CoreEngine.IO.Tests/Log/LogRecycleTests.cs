@@ -119,7 +119,7 @@ public class LogRecycleTests
         run.Fill(log, segments: 8);
         run.AppendOne(log, 100);
         SegmentEntry newest = log.Segments.Newest;
-        Assert.NotEqual(0UL, newest.Life.Distance);
+        Assert.NotEqual(0UL, newest.Generation.Distance);
         MemoryIoRing ring = run.Ring.Copy();
         ring.Change(LogFormat.SegmentName(newest.Sequence), file =>
         {

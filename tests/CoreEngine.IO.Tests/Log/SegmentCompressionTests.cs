@@ -304,7 +304,7 @@ public class SegmentCompressionTests
     [Fact]
     public void Io_CompressedBlockWithAnyByteChanged_NeverShowsAWrongPageAsSound()
     {
-        var life = new SegmentLife(77);
+        var life = new SegmentGeneration(77);
         byte[] block = new byte[CompressedBlock.Bytes];
         for (int page = 0; page < CompressedBlock.Pages; page++)
         {

@@ -50,7 +50,7 @@ internal sealed class ControlDesk
             "document",
             node.Id,
             Incarnation: node.Id,
-            Life: (uint)_world.Random.Between(1, uint.MaxValue),
+            BootId: (uint)_world.Random.Between(1, uint.MaxValue),
             ReportNs: 50 * SyncWorld.Ms,
             HeartbeatNs: 20 * SyncWorld.Ms,
             ElectionMaxNs: 100 * SyncWorld.Ms);

@@ -132,8 +132,8 @@ public sealed class ControlStateTests
         // The third replica's directory was replaced by an older copy, which goes on in another life. The second has
         // taken from the copy, the first from the original.
         AssignAll();
-        ActorLives original = Lives((1, 100), (6, 101));
-        ActorLives copy = Lives((1, 100), (6, 102));
+        ActorBoots original = Lives((1, 100), (6, 101));
+        ActorBoots copy = Lives((1, 100), (6, 102));
         _ = Report(1, 0, [0, 0, 0, 8], 0, original);
         Assert.Equal(new ControlReply(ControlVerdict.Done, _version + 1), Report(2, 0, [0, 0, 0, 9], 0, copy));
         Assert.Equal(RetireReason.Copied, _state.Actors[3].Reason);
@@ -145,7 +145,7 @@ public sealed class ControlStateTests
         _ = Report(2, 0, [0, 0, 0, 9], fenced, copy);
         _ = Report(4, 0, [0, 0, 0, 5], fenced, copy);
         ControlFence end = _state.Find(Carts)!.Fences[0];
-        Assert.Equal((8UL, 101UL), (end.Final, end.Lives!.At(3, 8)));
+        Assert.Equal((8UL, 101UL), (end.Final, end.Boots!.At(3, 8)));
         Assert.Equal([0, 0, 0, 5], CutOf().Vector);
 
         // The writer has taken the original's events by now, and its word of the copy does not count any more.
@@ -156,7 +156,7 @@ public sealed class ControlStateTests
         _ = Report(4, 0, [0, 0, 0, 8], fenced, original);
         _ = Report(1, 0, [0, 0, 0, 8], fenced, original);
         end = _state.Find(Carts)!.Fences[0];
-        Assert.Equal((8UL, 101UL), (end.Final, end.Lives!.At(3, 8)));
+        Assert.Equal((8UL, 101UL), (end.Final, end.Boots!.At(3, 8)));
         Assert.Equal([0, 0, 0, 5], CutOf().Vector);
         AssertRoundTrip();
     }
@@ -328,13 +328,13 @@ public sealed class ControlStateTests
     private ControlReply Report(ushort actor, ulong last, params ulong[] applied) =>
         Report(actor, last, applied is [0] ? [] : [0, .. applied.AsSpan().TrimEnd(0UL)], 0);
 
-    private ControlReply Report(ushort actor, ulong last, ulong[] applied, ulong seen, ActorLives? lives = null) =>
+    private ControlReply Report(ushort actor, ulong last, ulong[] applied, ulong seen, ActorBoots? lives = null) =>
         Apply(ControlCommand.Report(new ControlReport(Carts, actor, ++_version, seen, last, applied, lives)));
 
     /// <summary>The lives of the third actor, by their first events.</summary>
-    private static ActorLives Lives(params (ulong First, ulong Life)[] begun)
+    private static ActorBoots Lives(params (ulong First, ulong Life)[] begun)
     {
-        var lives = new ActorLives();
+        var lives = new ActorBoots();
         foreach ((ulong first, ulong life) in begun)
         {
             lives.Begin(3, first, life);

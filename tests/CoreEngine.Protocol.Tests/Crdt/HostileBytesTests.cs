@@ -58,7 +58,7 @@ public sealed class HostileBytesTests
             var reader = new ByteReader(bytes);
             return vector.TryRead(ref reader);
         });
-        var lives = new ActorLives();
+        var lives = new ActorBoots();
         Check("lives", Lives(), bytes =>
         {
             var reader = new ByteReader(bytes);
@@ -233,7 +233,7 @@ public sealed class HostileBytesTests
     private static List<byte[]> Lives()
     {
         var lives = new ByteBuffer();
-        Busy(1).State.Lives.Write(lives);
+        Busy(1).State.Boots.Write(lives);
         return [lives.Written.ToArray()];
     }
 

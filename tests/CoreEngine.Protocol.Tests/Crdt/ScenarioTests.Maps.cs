@@ -134,8 +134,8 @@ public sealed partial class ScenarioTests
     {
         byte[] path = CrdtReplica.Path((LwwRegister, "r"));
         (CrdtReplica copy, CrdtReplica reader) = (_a.Restart(), _a.Restart());
-        copy.State.Begin(1, life: 77);
-        _a.State.Begin(1, life: 78);
+        copy.State.Begin(1, bootId: 77);
+        _a.State.Begin(1, bootId: 78);
         (_a.Clock, copy.Clock) = (50, 50);
         OperationRefusal refusal = _a.TryDo(
             out _, (path, Assign, [], "zzz"u8.ToArray()), (path, Assign, [], "aaa"u8.ToArray()));

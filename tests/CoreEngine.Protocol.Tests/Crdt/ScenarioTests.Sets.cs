@@ -176,7 +176,7 @@ public sealed partial class ScenarioTests
         _b.Pull(_a);
 
         // A restart begins a life of its own: the two lines under one number differ from there on.
-        backup.State.Begin(1, life: 77);
+        backup.State.Begin(1, bootId: 77);
         _ = backup.Count("c", 100);
         ApplyResult result = _b.Take(backup.DeltasFor(reader)[0]);
         Assert.Equal((ApplyOutcome.Rejected, RejectReason.Forked), (result.Outcome, result.Reason));

@@ -35,7 +35,7 @@ public sealed class RaftMessageTests : IDisposable
     {
         byte[] proposal = new byte[ProposalReader.SizeOf(sizeof(ulong))];
         ProposalReader.Write(
-            proposal, new EntryOrigin(2, Victim.Loop.Shard.Life, correlation), Forger.Words(Bft.Invented));
+            proposal, new EntryOrigin(2, Victim.Loop.Shard.BootId, correlation), Forger.Words(Bft.Invented));
         return [.. Forger.Words((ulong)RefusalCode.NotLeader, 3, 0), .. proposal];
     });
 
@@ -119,8 +119,8 @@ public sealed class RaftMessageTests : IDisposable
     [Fact]
     public void Bft_T16_APeerCannotVouchForAnIncarnation()
     {
-        byte[] body = new byte[LifeBody.Bytes];
-        new LifeBody(3, 777).Write(body);
+        byte[] body = new byte[IncarnationBody.Bytes];
+        new IncarnationBody(3, 777).Write(body);
         AssertDropped(MessageType.LifeReply, body, sequence: long.MaxValue);
         Assert.False(Victim.Loop.Peers.IsSilenced(3));
         AssertVictimStillVotes();
@@ -177,7 +177,7 @@ public sealed class RaftMessageTests : IDisposable
         Task<Receipt> write = _world.Clients.WriteAsync(Victim);
         for (ulong round = 1; round <= 20; round++)
         {
-            AssertDropped(MessageType.NodeBeat, Forger.Words(1, Victim.Loop.Shard.Life, round), round, group: 0);
+            AssertDropped(MessageType.NodeBeat, Forger.Words(1, Victim.Loop.Shard.BootId, round), round, group: 0);
             AssertDropped(MessageType.Quiesce, Forger.Words(1, 0), round);
             _world.RunFor(45 * Bft.Millisecond);
         }
@@ -231,7 +231,7 @@ public sealed class RaftMessageTests : IDisposable
         long before = Dropped();
         FrameHeader header = new Forger(_world[1]).Create(type, 2, body, sequence).Header with { Group = group };
         _world.Deliver(new Frame(header, body));
-        _world.Deliver(new Frame(header with { Correlation = Victim.Loop.Shard.Life }, body));
+        _world.Deliver(new Frame(header with { Correlation = Victim.Loop.Shard.BootId }, body));
         Assert.Equal(before + 2, Dropped());
     }
 

@@ -50,7 +50,7 @@ public sealed class ForwardingTests
         BinaryPrimitives.WriteUInt64LittleEndian(
             body.AsSpan(RefusalCodec.Bytes), loop.Proposals.Undecided.First!.Correlation);
         script.World.Network.Inject(
-            new FrameHeader((byte)MessageType.ForwardReply, 0, 1, 1, 2, 1, frame, loop.Shard.Life ^ bootMask), body);
+            new FrameHeader((byte)MessageType.ForwardReply, 0, 1, 1, 2, 1, frame, loop.Shard.BootId ^ bootMask), body);
         script.World.RunFor(Script.Millisecond);
         _ = script.DeliverHeld(_ => expected != Outcome.Refused);
         Assert.Equal(expected, script.Complete(proposal).Outcome);

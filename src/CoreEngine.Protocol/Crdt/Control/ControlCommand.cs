@@ -36,8 +36,8 @@ internal enum RetireReason : byte
 }
 
 /// <summary>A member whose report every stable cut needs.</summary>
-/// <param name="Life">The incarnation of its directory.</param>
-internal readonly record struct ControlMember(uint Replica, ulong Life);
+/// <param name="Incarnation">The incarnation of its directory.</param>
+internal readonly record struct ControlMember(uint Replica, ulong Incarnation);
 
 /// <summary>A replica's report of its progress in one document.</summary>
 /// <param name="Actor">The actor ID under which the replica writes and reports.</param>
@@ -45,17 +45,17 @@ internal readonly record struct ControlMember(uint Replica, ulong Life);
 /// <param name="Seen">The index in the control group's log up to which the document has applied updates.</param>
 /// <param name="Last">The actor's last sequence, read at the same moment as the vector.</param>
 /// <param name="Applied">The applied and durable sequences, by actor.</param>
-/// <param name="Lives">
+/// <param name="Boots">
 /// The boots of those events, which show whether two reports mean the same events; may be null.
 /// </param>
 internal readonly record struct ControlReport(
-    uint Document, ushort Actor, ulong Version, ulong Seen, ulong Last, ulong[] Applied, ActorLives? Lives = null)
+    uint Document, ushort Actor, ulong Version, ulong Seen, ulong Last, ulong[] Applied, ActorBoots? Boots = null)
 {
     /// <summary>The last sequence of an actor up to which both reports have the same events.</summary>
     internal ulong CommonWith(in ControlReport other, int actor)
     {
         ulong common = ulong.Min(Vectors.At(Applied, actor), Vectors.At(other.Applied, actor));
-        return Lives is null || other.Lives is null ? common : Lives.AgreedThrough(actor, other.Lives, common);
+        return Boots is null || other.Boots is null ? common : Boots.AgreedThrough(actor, other.Boots, common);
     }
 }
 
@@ -70,7 +70,7 @@ internal static class ControlCommand
         foreach (ControlMember member in members)
         {
             target.Varint(member.Replica);
-            target.Varint(member.Life);
+            target.Varint(member.Incarnation);
         }
 
         return target.Written.ToArray();
@@ -105,7 +105,7 @@ internal static class ControlCommand
     {
         ByteBuffer target = Begin(ControlKind.Report);
         Write(target, report);
-        report.Lives?.Write(target);
+        report.Boots?.Write(target);
         return target.Written.ToArray();
     }
 

@@ -190,7 +190,7 @@ internal sealed class ControlDocument(uint number, string name)
     {
         ControlFence fence = _fences[place];
         bool isOpen = fence.FinalIndex == 0 || Vectors.At(_stable, fence.Actor) < fence.Final;
-        _fences[place] = isOpen ? new ControlFence(fence.Actor, index, Lives: fence.Lives) : fence;
+        _fences[place] = isOpen ? new ControlFence(fence.Actor, index, Boots: fence.Boots) : fence;
         return isOpen;
     }
 
@@ -276,7 +276,7 @@ internal sealed class ControlDocument(uint number, string name)
         foreach (ControlReport report in _reports.Values)
         {
             ControlCommand.Write(target, report);
-            WriteLives(target, report.Lives);
+            WriteBoots(target, report.Boots);
         }
 
         target.Varint((ulong)_fences.Count);
@@ -286,7 +286,7 @@ internal sealed class ControlDocument(uint number, string name)
             target.Varint(fence.Index);
             target.Varint(fence.Final);
             target.Varint(fence.FinalIndex);
-            WriteLives(target, fence.Lives);
+            WriteBoots(target, fence.Boots);
         }
 
         Vectors.Write(target, _stable);
@@ -298,11 +298,11 @@ internal sealed class ControlDocument(uint number, string name)
         Strict.Write(target);
     }
 
-    private static void WriteLives(ByteBuffer target, ActorLives? lives) => (lives ?? new ActorLives()).Write(target);
+    private static void WriteBoots(ByteBuffer target, ActorBoots? boots) => (boots ?? new ActorBoots()).Write(target);
 
     /// <summary>Reads what <see cref="Write"/> wrote. The caller must check the reader for errors.</summary>
-    /// <param name="hasLives">False for format version 1, which has no boots.</param>
-    internal static ControlDocument Read(ref ControlReader reader, int actorsMax, bool hasLives)
+    /// <param name="hasBoots">False for format version 1, which has no boots.</param>
+    internal static ControlDocument Read(ref ControlReader reader, int actorsMax, bool hasBoots)
     {
         uint number = reader.NextNumber();
         var document = new ControlDocument(
@@ -313,7 +313,7 @@ internal sealed class ControlDocument(uint number, string name)
         for (ulong left = reader.Next(Limits.ReplicasMax); left > 0 && reader.IsSound; left--)
         {
             ControlReport report = ControlCommand.ReadReport(ref reader, actorsMax);
-            document._reports[report.Actor] = hasLives ? report with { Lives = reader.NextLives() } : report;
+            document._reports[report.Actor] = hasBoots ? report with { Boots = reader.NextBoots() } : report;
         }
 
         for (ulong left = reader.Next((ulong)actorsMax); left > 0 && reader.IsSound; left--)
@@ -323,7 +323,7 @@ internal sealed class ControlDocument(uint number, string name)
                 reader.Next(),
                 reader.Next(),
                 reader.Next(),
-                hasLives ? reader.NextLives() : null));
+                hasBoots ? reader.NextBoots() : null));
         }
 
         document._stable = reader.NextVector(actorsMax);
@@ -386,7 +386,7 @@ internal sealed class ControlDocument(uint number, string name)
 
             ControlReport? writer = ReportOf(actors.LiveOf(actors[fence.Actor].Replica));
             ulong stable = Vectors.At(_stable, fence.Actor);
-            _fences[i] = EndOfActor.Find(fence, _reports.Values, writer?.Lives, stable, index);
+            _fences[i] = EndOfActor.Find(fence, _reports.Values, writer?.Boots, stable, index);
             ChangedAt = index;
         }
     }

@@ -9,14 +9,14 @@ namespace CoreEngine.Protocol.Crdt.Control;
 /// <param name="Index">The log index from which members accept no more events.</param>
 /// <param name="Final">The last sequence that counts, once <paramref name="FinalIndex"/> is not 0.</param>
 /// <param name="FinalIndex">The log index at which the end became final; 0 if it is not.</param>
-/// <param name="Lives">The boots that count if two writers used the ID; null if unknown. Survives reopening.</param>
+/// <param name="Boots">The boots that count if two writers used the ID; null if unknown. Survives reopening.</param>
 internal readonly record struct ControlFence(
-    ushort Actor, ulong Index, ulong Final = 0, ulong FinalIndex = 0, ActorLives? Lives = null)
+    ushort Actor, ulong Index, ulong Final = 0, ulong FinalIndex = 0, ActorBoots? Boots = null)
 {
     /// <summary>The last sequence of the actor in a report that counts towards this end.</summary>
     internal ulong CountedOf(in ControlReport report)
     {
         ulong counted = ulong.Min(Vectors.At(report.Applied, Actor), Final);
-        return Lives is null || report.Lives is null ? counted : Lives.AgreedThrough(Actor, report.Lives, counted);
+        return Boots is null || report.Boots is null ? counted : Boots.AgreedThrough(Actor, report.Boots, counted);
     }
 }

@@ -111,7 +111,7 @@ internal static class ControlNews
 
             if (fence.FinalIndex > since)
             {
-                NewsKind kind = fence.Lives is null ? NewsKind.Final : NewsKind.Settled;
+                NewsKind kind = fence.Boots is null ? NewsKind.Final : NewsKind.Settled;
                 items.Add(new Item(fence.FinalIndex, kind, i));
             }
         }
@@ -139,7 +139,7 @@ internal static class ControlNews
             default:
                 target.Varint(document.Fences[item.Place].Actor);
                 target.Varint(document.Fences[item.Place].Final);
-                document.Fences[item.Place].Lives?.Write(target);
+                document.Fences[item.Place].Boots?.Write(target);
                 break;
         }
     }
@@ -182,7 +182,7 @@ internal ref struct ControlNewsReader
     internal ulong Sequence { get; private set; }
 
     /// <summary>For Settled: the boots that count.</summary>
-    internal ActorLives? Lives { get; private set; }
+    internal ActorBoots? Boots { get; private set; }
 
     /// <summary>For Strict: the number of events.</summary>
     internal int Count { get; private set; }
@@ -218,7 +218,7 @@ internal ref struct ControlNewsReader
         }
 
         Kind = (NewsKind)_reader.Next((ulong)NewsKind.Settled);
-        Lives = null;
+        Boots = null;
         switch (Kind)
         {
             case NewsKind.Strict:
@@ -235,7 +235,7 @@ internal ref struct ControlNewsReader
             case NewsKind.Settled:
                 Actor = (ushort)_reader.Next(ControlActors.Max);
                 Sequence = _reader.Next(Dot.SequenceMax);
-                Lives = Kind == NewsKind.Settled ? _reader.NextLives() : null;
+                Boots = Kind == NewsKind.Settled ? _reader.NextBoots() : null;
                 break;
             default:
                 _reader.Fail();

@@ -36,11 +36,11 @@ internal ref struct ControlReader(ReadOnlySpan<byte> source)
         return IsSound ? bytes : default;
     }
 
-    internal ActorLives NextLives()
+    internal ActorBoots NextBoots()
     {
-        var lives = new ActorLives();
-        IsSound = IsSound && lives.TryRead(ref _reader);
-        return lives;
+        var boots = new ActorBoots();
+        IsSound = IsSound && boots.TryRead(ref _reader);
+        return boots;
     }
 
     /// <summary>Reads sequences by actor. Rejects a trailing zero, so that the encoding is canonical.</summary>

@@ -109,7 +109,7 @@ internal sealed class ControlState
         foreach (ControlMember member in _members)
         {
             target.Varint(member.Replica);
-            target.Varint(member.Life);
+            target.Varint(member.Incarnation);
         }
 
         Actors.Write(target);
@@ -139,7 +139,7 @@ internal sealed class ControlState
         for (ulong left = reader.Next(DocumentsMax); left > 0 && isSound; left--)
         {
             ControlDocument document = ControlDocument.Read(
-                ref reader, state.Actors.Count + 1, hasLives: version == Version);
+                ref reader, state.Actors.Count + 1, hasBoots: version == Version);
             isSound = reader.IsSound && state._documents.TryAdd(document.Number, document);
             _ = state._numbers.TryAdd(document.Name, document.Number);
         }
@@ -268,7 +268,7 @@ internal sealed class ControlState
     private ControlReply Report(ref ControlReader reader)
     {
         ControlReport report = ControlCommand.ReadReport(ref reader, Actors.Count + 1);
-        report = reader.IsComplete ? report : report with { Lives = reader.NextLives() };
+        report = reader.IsComplete ? report : report with { Boots = reader.NextBoots() };
         bool isSound = reader.IsComplete && report.Actor != 0 && report.Actor <= Actors.Count && report.Seen < Index
             && report.Last >= Vectors.At(report.Applied, report.Actor);
         if (!isSound)

@@ -253,7 +253,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             State.Seen,
             last,
             applied.AsSpan().TrimEnd(0UL).ToArray(),
-            State.LivesToTell());
+            State.BootsToReport());
         Ask(ControlKind.Report, ControlCommand.Report(report));
     }
 
@@ -374,9 +374,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
 
         // The boot ID differs for each process start, which distinguishes two writers with one actor ID.
-        ulong life = ((ulong)options.Life << 32) | 1;
+        ulong bootId = ((ulong)options.BootId << 32) | 1;
         _command.Clear();
-        DocumentLog.WriteBegin(_command, actor, life + (ulong)actor);
+        DocumentLog.WriteBegin(_command, actor, bootId + (ulong)actor);
         if (port.TryPropose(_command.Written))
         {
             _hasBegun = true;

@@ -15,7 +15,7 @@ internal static class EndOfActor
     internal static ControlFence Find(
         in ControlFence fence,
         IReadOnlyCollection<ControlReport> reports,
-        ActorLives? writer,
+        ActorBoots? writer,
         ulong stable,
         ulong index)
     {
@@ -31,14 +31,14 @@ internal static class EndOfActor
     /// <summary>Makes a fence final, with the boots from one member's report.</summary>
     internal static ControlFence At(in ControlFence fence, in ControlReport report, ulong final, ulong index)
     {
-        ActorLives? lives = null;
-        if (report.Lives is { } known && known.KnownFrom(fence.Actor) != 0)
+        ActorBoots? boots = null;
+        if (report.Boots is { } known && known.KnownFrom(fence.Actor) != 0)
         {
-            lives = new ActorLives();
-            lives.Adopt(known, fence.Actor);
+            boots = new ActorBoots();
+            boots.Adopt(known, fence.Actor);
         }
 
-        return fence with { Final = final, FinalIndex = index, Lives = lives };
+        return fence with { Final = final, FinalIndex = index, Boots = boots };
     }
 
     /// <summary>
@@ -46,7 +46,7 @@ internal static class EndOfActor
     /// prefer the branch chosen before, then the one that cannot be reapplied, then the older boot.
     /// </summary>
     private static bool IsBetter(
-        in ControlReport report, in ControlReport best, in ControlFence fence, ActorLives? writer)
+        in ControlReport report, in ControlReport best, in ControlFence fence, ActorBoots? writer)
     {
         int actor = fence.Actor;
         ulong has = Vectors.At(report.Applied, actor);
@@ -57,9 +57,9 @@ internal static class EndOfActor
             return has > had;
         }
 
-        (ulong, ulong Life) here = report.Lives!.Find(actor, common + 1);
-        (ulong, ulong Life) there = best.Lives!.Find(actor, common + 1);
-        ulong told = fence.Lives?.At(actor, common + 1) ?? 0;
+        (ulong, ulong Life) here = report.Boots!.Find(actor, common + 1);
+        (ulong, ulong Life) there = best.Boots!.Find(actor, common + 1);
+        ulong told = fence.Boots?.At(actor, common + 1) ?? 0;
         if (here.Life == told || there.Life == told)
         {
             return here.Life == told;

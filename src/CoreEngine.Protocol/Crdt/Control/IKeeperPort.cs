@@ -4,7 +4,7 @@ namespace CoreEngine.Protocol.Crdt.Control;
 
 /// <summary>The settings of a <see cref="DocumentKeeper"/>.</summary>
 /// <param name="Incarnation">Changes whenever the document is reset here, so that it gets a new actor ID.</param>
-/// <param name="Life">The boot ID, random for each process start.</param>
+/// <param name="BootId">The boot ID, random for each process start.</param>
 /// <param name="ReportNs">The minimum time between reports.</param>
 /// <param name="HeartbeatNs">The retry delay.</param>
 /// <param name="ElectionMaxNs">The time within which a group with a majority usually elects a leader.</param>
@@ -13,7 +13,7 @@ internal sealed record KeeperOptions(
     string Name,
     uint Replica,
     ulong Incarnation,
-    uint Life,
+    uint BootId,
     long ReportNs,
     long HeartbeatNs,
     long ElectionMaxNs)

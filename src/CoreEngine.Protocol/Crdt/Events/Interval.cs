@@ -27,7 +27,7 @@ internal readonly ref struct Interval
     /// <summary>
     /// The boot ID of the event before the first; 0 if none. It exposes two writers with one actor ID.
     /// </summary>
-    public ulong Life { get; private init; }
+    public ulong BootId { get; private init; }
 
     /// <summary>An upper bound on the timestamps in the entries; 0 if they have none.</summary>
     public ulong LatestStamp { get; private init; }
@@ -37,13 +37,13 @@ internal readonly ref struct Interval
 
     /// <summary>Writes the header that precedes the events.</summary>
     internal static void WriteHead(
-        ByteBuffer target, int actor, ulong first, int count, ulong life, ulong latestStamp)
+        ByteBuffer target, int actor, ulong first, int count, ulong bootId, ulong latestStamp)
     {
         target.Byte(Version);
         target.Varint((ulong)actor);
         target.Varint(first);
         target.Varint((ulong)count);
-        BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), life);
+        BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), bootId);
         BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), latestStamp);
     }
 
@@ -82,7 +82,7 @@ internal readonly ref struct Interval
             Actor = (int)actor,
             First = first,
             Count = count,
-            Life = BinaryPrimitives.ReadUInt64LittleEndian(stamps),
+            BootId = BinaryPrimitives.ReadUInt64LittleEndian(stamps),
             LatestStamp = latest,
             Events = events,
         };

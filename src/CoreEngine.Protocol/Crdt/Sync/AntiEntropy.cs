@@ -172,8 +172,8 @@ internal sealed class AntiEntropy
     private void Confirm()
     {
         DocumentState document = _sync.Document;
-        ulong life = _sync.Peers.Count == 0 ? document.Life : _sync.KnownLife;
-        if (!document.IsOpen || life == 0 || life != document.Life)
+        ulong bootId = _sync.Peers.Count == 0 ? document.BootId : _sync.KnownBootId;
+        if (!document.IsUnconfirmed || bootId == 0 || bootId != document.BootId)
         {
             return;
         }
@@ -181,7 +181,7 @@ internal sealed class AntiEntropy
         if (_sync.NowNs >= _sync.ConfirmAtNs)
         {
             _sync.Body.Clear();
-            DocumentLog.WriteConfirm(_sync.Body, life);
+            DocumentLog.WriteConfirm(_sync.Body, bootId);
             bool isProposed = _sync.Port.TryPropose(_sync.Body.Written);
             _sync.ConfirmAtNs = _sync.NowNs + (isProposed ? _sync.Options.ApplyNs : _sync.Options.RoomNs);
         }

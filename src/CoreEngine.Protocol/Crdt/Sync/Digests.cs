@@ -32,7 +32,7 @@ internal static class Digests
             peer.OwesDigest = false;
         }
 
-        if (peer.EqualAt == sync.Changes && !IsLifeWanted(sync, peer))
+        if (peer.EqualAt == sync.Changes && !NeedsConfirmation(sync, peer))
         {
             peer.DigestAtNs = long.MaxValue;
             return;
@@ -74,7 +74,7 @@ internal static class Digests
         var reader = new ByteReader(body);
         VersionVector theirs = sync.Scratch;
         if (!reader.TryByte(out byte asks) || asks > 1 || !reader.TryTake(16, out ReadOnlySpan<byte> digest)
-            || !theirs.TryRead(ref reader) || !sync.TheirLives.TryRead(ref reader) || !reader.IsAtEnd)
+            || !theirs.TryRead(ref reader) || !sync.TheirBoots.TryRead(ref reader) || !reader.IsAtEnd)
         {
             sync.Counters.Malformed++;
             return;
@@ -117,10 +117,10 @@ internal static class Digests
     }
 
     /// <summary>Whether the peer has all our events and no peer has confirmed our boot yet.</summary>
-    private static bool IsLifeWanted(SyncState sync, SyncPeer peer)
+    private static bool NeedsConfirmation(SyncState sync, SyncPeer peer)
     {
         DocumentState document = sync.Document;
-        return document.IsOpen && document.Life != sync.KnownLife
+        return document.IsUnconfirmed && document.BootId != sync.KnownBootId
             && peer.Known[document.Actor] == document.Vector[document.Actor];
     }
 
@@ -128,7 +128,7 @@ internal static class Digests
     private static bool IsForked(SyncState sync, SyncPeer peer, VersionVector theirs)
     {
         DocumentState document = sync.Document;
-        int apart = document.FindApart(theirs, sync.TheirLives);
+        int apart = document.FindApart(theirs, sync.TheirBoots);
         peer.IsApart = apart != 0;
 
         // We only send durable events, so a peer with more of ours got them from another writer.
@@ -141,8 +141,8 @@ internal static class Digests
         }
 
         // The peer may not know our current boot yet.
-        ulong known = sync.TheirLives.At(document.Actor, theirs[document.Actor]);
-        sync.KnownLife = known != 0 && known == document.Life ? known : sync.KnownLife;
+        ulong known = sync.TheirBoots.At(document.Actor, theirs[document.Actor]);
+        sync.KnownBootId = known != 0 && known == document.BootId ? known : sync.KnownBootId;
         return false;
     }
 
@@ -154,10 +154,10 @@ internal static class Digests
         ByteBuffer body = sync.Body;
         body.Clear();
         DocumentState document = sync.Document;
-        body.Byte(isAsking || IsLifeWanted(sync, peer) ? (byte)1 : (byte)0);
+        body.Byte(isAsking || NeedsConfirmation(sync, peer) ? (byte)1 : (byte)0);
         BinaryPrimitives.WriteUInt128LittleEndian(body.Take(16), document.Store.Digest);
         document.Vector.Write(body);
-        document.Lives.Write(body, document.Stable);
+        document.Boots.Write(body, document.Stable);
         return sync.TrySend(peer, SyncMessage.Digest);
     }
 }

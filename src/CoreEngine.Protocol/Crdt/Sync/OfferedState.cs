@@ -4,18 +4,18 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 
 /// <summary>The header that a peer sends before the entries of its state.</summary>
 /// <param name="View">The events that the state reflects.</param>
-/// <param name="Lives">The boots that wrote them.</param>
+/// <param name="Boots">The boots that wrote them.</param>
 /// <param name="LatestStamp">An upper bound on its timestamps.</param>
 /// <param name="Writer">The peer's actor ID.</param>
-internal readonly record struct OfferedState(VersionVector View, ActorLives Lives, ulong LatestStamp, int Writer)
+internal readonly record struct OfferedState(VersionVector View, ActorBoots Boots, ulong LatestStamp, int Writer)
 {
     /// <param name="head">The output of <see cref="StagedState.WriteHead"/>.</param>
     internal static bool TryRead(ReadOnlySpan<byte> head, out OfferedState offered)
     {
         var view = new VersionVector();
-        var lives = new ActorLives();
-        bool isRead = StagedState.TryReadHead(head, view, lives, out ulong stamp, out int writer, out _);
-        offered = new OfferedState(view, lives, stamp, writer);
+        var boots = new ActorBoots();
+        bool isRead = StagedState.TryReadHead(head, view, boots, out ulong stamp, out int writer, out _);
+        offered = new OfferedState(view, boots, stamp, writer);
         return isRead;
     }
 
@@ -23,7 +23,7 @@ internal readonly record struct OfferedState(VersionVector View, ActorLives Live
     internal bool IsWanted(SyncState sync, SyncPeer peer)
     {
         DocumentState document = sync.Document;
-        if (document.IsBeyondEnds(View, Lives, Writer))
+        if (document.IsBeyondEnds(View, Boots, Writer))
         {
             // The peer may have to discard events itself, so try another peer.
             StateFetching.GiveUp(sync);
@@ -40,7 +40,7 @@ internal readonly record struct OfferedState(VersionVector View, ActorLives Live
             return false;
         }
 
-        int forked = isReplacing ? 0 : document.IsCopied(View) ? document.Actor : document.FindApart(View, Lives);
+        int forked = isReplacing ? 0 : document.IsCopied(View) ? document.Actor : document.FindApart(View, Boots);
         bool isFuture = !ClockCheck.Accepts(sync, peer, LatestStamp);
         if (forked != 0 || isFuture)
         {

@@ -130,7 +130,7 @@ internal static class Receiving
         else
         {
             Interval.WriteHead(
-                command, interval.Actor, interval.First, count, interval.Life, interval.LatestStamp);
+                command, interval.Actor, interval.First, count, interval.BootId, interval.LatestStamp);
             command.Raw(interval.Events[..length]);
         }
 

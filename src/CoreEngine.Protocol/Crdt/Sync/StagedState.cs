@@ -56,7 +56,7 @@ internal sealed class StagedState
     internal List<ulong> Removed { get; } = [];
 
     /// <summary>The boots of the peer's state.</summary>
-    internal ActorLives Lives { get; } = new();
+    internal ActorBoots Boots { get; } = new();
 
     /// <summary>The highest timestamp in the peer's state.</summary>
     internal ulong LatestStamp { get; private set; }
@@ -117,7 +117,7 @@ internal sealed class StagedState
     internal static void WriteHead(ByteBuffer target, DocumentState state)
     {
         state.Vector.Write(target);
-        state.Lives.Write(target);
+        state.Boots.Write(target);
         target.Varint(state.LatestStamp);
         target.Varint((ulong)state.Actor);
         state.WriteCuts(target);
@@ -127,7 +127,7 @@ internal sealed class StagedState
     internal static bool TryReadHead(
         ReadOnlySpan<byte> head,
         VersionVector view,
-        ActorLives lives,
+        ActorBoots boots,
         out ulong stamp,
         out int writer,
         out ReadOnlySpan<byte> cuts)
@@ -135,7 +135,7 @@ internal sealed class StagedState
         var reader = new ByteReader(head);
         cuts = default;
         bool read = view.TryRead(ref reader);
-        read = lives.TryRead(ref reader) && read;
+        read = boots.TryRead(ref reader) && read;
         read = reader.TryVarint(out stamp) && stamp <= EntryRules.StampMax && read;
         read = reader.TryVarint(out ulong actor) && actor <= CrdtLimits.ActorsMax && read;
         writer = read ? (int)actor : 0;
@@ -159,7 +159,7 @@ internal sealed class StagedState
         View.Write(target);
         Base.Write(target);
         Covered.Write(target);
-        Lives.Write(target);
+        Boots.Write(target);
         target.Bytes(_cuts.Written);
         target.Varint((ulong)Removed.Count);
         foreach (ulong dot in Removed)
@@ -176,7 +176,7 @@ internal sealed class StagedState
             || !source.TryVarint(out ulong position) || !source.TryVarint(out ulong stamp)
             || !source.TryVarint(out ulong writer) || writer > CrdtLimits.ActorsMax
             || !View.TryRead(ref source) || !Base.TryRead(ref source) || !Covered.TryRead(ref source)
-            || !Lives.TryRead(ref source) || !source.TryBytes(int.MaxValue, out ReadOnlySpan<byte> cuts)
+            || !Boots.TryRead(ref source) || !source.TryBytes(int.MaxValue, out ReadOnlySpan<byte> cuts)
             || !source.TryCount(int.MaxValue, 1, out int count))
         {
             return false;
@@ -252,7 +252,7 @@ internal sealed class StagedState
 
         DropUncovered();
         if (!read || !TryReadHead(
-            reader.Rest, View, Lives, out ulong stamp, out int writer, out ReadOnlySpan<byte> cuts))
+            reader.Rest, View, Boots, out ulong stamp, out int writer, out ReadOnlySpan<byte> cuts))
         {
             Clear();
             return false;

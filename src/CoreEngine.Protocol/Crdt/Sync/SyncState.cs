@@ -65,7 +65,7 @@ internal sealed class SyncState
     internal bool IsReplacing => Fetch.Peer is not null && Fetch.Use == StateUse.Replace;
 
     /// <summary>The last boot ID of ours that a peer's digest showed.</summary>
-    internal ulong KnownLife { get; set; }
+    internal ulong KnownBootId { get; set; }
 
     /// <summary>When to propose the boot's confirmation again, in case the proposal was lost.</summary>
     internal long ConfirmAtNs { get; set; }
@@ -87,7 +87,7 @@ internal sealed class SyncState
     internal VersionVector Gone { get; } = new();
 
     /// <summary>Scratch table for the boots in a peer's digest.</summary>
-    internal ActorLives TheirLives { get; } = new();
+    internal ActorBoots TheirBoots { get; } = new();
 
     internal VersionVector Scratch { get; } = new();
 

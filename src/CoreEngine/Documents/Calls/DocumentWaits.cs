@@ -32,7 +32,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     private readonly ByteBuffer _body = new(64);
 
     /// <summary>The last request. Its start is random, so that replies to an earlier process do not match.</summary>
-    private ulong _round = (ulong)document.Loop.Shard.Life << 31;
+    private ulong _round = (ulong)document.Loop.Shard.BootId << 31;
     private long _requestAtNs;
     private int _count;
 
@@ -269,7 +269,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         return holders;
     }
 
-    private ulong GenerationOf(Dot dot) => dot.IsValid ? machine.State.Lives.At(dot.Actor, dot.Sequence) : 0;
+    private ulong GenerationOf(Dot dot) => dot.IsValid ? machine.State.Boots.At(dot.Actor, dot.Sequence) : 0;
 
     /// <summary>One caller's wait, for copies or for a state.</summary>
     /// <param name="owner">Is run when the wait ends. If null, <see cref="Done"/> completes instead.</param>

@@ -125,7 +125,7 @@ internal sealed class ControlLink
             }
 
             _loop.Peers.Readmit(member.Replica, member.Incarnation);
-            if (_loop.Peers.LinkedLife(member.Replica) == member.Incarnation)
+            if (_loop.Peers.LinkedIncarnation(member.Replica) == member.Incarnation)
             {
                 Ingress.LinkChanged(_loop, new LinkEvent(member.Replica, true, member.Incarnation));
             }

@@ -7,27 +7,27 @@ namespace CoreEngine.Protocol.Crdt;
 /// The boots of each actor: the sequence at which each process start began to write, and its boot ID. If two replicas
 /// disagree, two writers used one actor ID: a directory was copied or restored from an old backup.
 /// </summary>
-internal sealed class ActorLives
+internal sealed class ActorBoots
 {
     /// <summary>Boots kept per actor. The writes of a directory copy older than that may be applied twice.</summary>
     private const int KeptMax = 64;
 
     private List<(ulong First, ulong Life)>?[] _actors = [];
 
-    internal void Begin(int actor, ulong first, ulong life)
+    internal void Begin(int actor, ulong first, ulong bootId)
     {
         if (actor >= _actors.Length)
         {
             System.Array.Resize(ref _actors, int.Max(actor + 1, 2 * _actors.Length));
         }
 
-        List<(ulong, ulong)> lives = _actors[actor] ??= [];
-        if (lives.Count == KeptMax)
+        List<(ulong, ulong)> boots = _actors[actor] ??= [];
+        if (boots.Count == KeptMax)
         {
-            lives.RemoveAt(0);
+            boots.RemoveAt(0);
         }
 
-        lives.Add((first, life));
+        boots.Add((first, bootId));
     }
 
     /// <summary>The ID of the boot in which an event was written; 0 if unknown.</summary>
@@ -74,13 +74,13 @@ internal sealed class ActorLives
     }
 
     /// <summary>The first sequence of the oldest known boot; 0 if none is known.</summary>
-    internal ulong KnownFrom(int actor) => Of(actor) is { Count: > 0 } lives ? lives[0].First : 0;
+    internal ulong KnownFrom(int actor) => Of(actor) is { Count: > 0 } boots ? boots[0].First : 0;
 
     /// <summary>
     /// The last sequence, at most <paramref name="through"/>, up to which both sides have the same boots of an actor.
     /// Only boots that both still remember are compared.
     /// </summary>
-    internal ulong AgreedThrough(int actor, ActorLives other, ulong through)
+    internal ulong AgreedThrough(int actor, ActorBoots other, ulong through)
     {
         ulong at = ulong.Max(KnownFrom(actor), other.KnownFrom(actor));
         bool areKnown = KnownFrom(actor) != 0 && other.KnownFrom(actor) != 0;
@@ -99,13 +99,13 @@ internal sealed class ActorLives
 
     /// <summary>Replaces an actor's boots with those from another table.</summary>
     /// <param name="since">Boots before the one that contains this sequence are left out.</param>
-    internal void Adopt(ActorLives other, int actor, ulong since = 0)
+    internal void Adopt(ActorBoots other, int actor, ulong since = 0)
     {
         Forget(actor);
-        List<(ulong First, ulong Life)> lives = other.Of(actor);
-        for (int i = other.FirstBehind(actor, since); i < lives.Count; i++)
+        List<(ulong First, ulong Life)> boots = other.Of(actor);
+        for (int i = other.IndexAt(actor, since); i < boots.Count; i++)
         {
-            Begin(actor, lives[i].First, lives[i].Life);
+            Begin(actor, boots[i].First, boots[i].Life);
         }
     }
 
@@ -118,18 +118,18 @@ internal sealed class ActorLives
         int count = 0;
         for (int actor = 0; actor < _actors.Length; actor++)
         {
-            count += Of(actor).Count - FirstBehind(actor, common[actor]);
+            count += Of(actor).Count - IndexAt(actor, common[actor]);
         }
 
         target.Varint((ulong)count);
         for (int actor = 0; actor < _actors.Length; actor++)
         {
-            List<(ulong First, ulong Life)> lives = Of(actor);
-            for (int i = FirstBehind(actor, common[actor]); i < lives.Count; i++)
+            List<(ulong First, ulong Life)> boots = Of(actor);
+            for (int i = IndexAt(actor, common[actor]); i < boots.Count; i++)
             {
                 target.Varint((ulong)actor);
-                target.Varint(lives[i].First);
-                System.Buffers.Binary.BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), lives[i].Life);
+                target.Varint(boots[i].First);
+                System.Buffers.Binary.BinaryPrimitives.WriteUInt64LittleEndian(target.Take(8), boots[i].Life);
             }
         }
     }
@@ -151,23 +151,23 @@ internal sealed class ActorLives
         {
             if (!source.TryVarint(out ulong actor) || actor > CrdtLimits.ActorsMax
                 || !source.TryVarint(out ulong first)
-                || !source.TryTake(8, out System.ReadOnlySpan<byte> life))
+                || !source.TryTake(8, out System.ReadOnlySpan<byte> bootId))
             {
                 return false;
             }
 
-            Begin((int)actor, first, System.Buffers.Binary.BinaryPrimitives.ReadUInt64LittleEndian(life));
+            Begin((int)actor, first, System.Buffers.Binary.BinaryPrimitives.ReadUInt64LittleEndian(bootId));
         }
 
         return true;
     }
 
     /// <summary>The list index of the boot that contains a sequence; 0 if the sequence precedes all boots.</summary>
-    private int FirstBehind(int actor, ulong sequence)
+    private int IndexAt(int actor, ulong sequence)
     {
-        List<(ulong First, ulong Life)> lives = Of(actor);
+        List<(ulong First, ulong Life)> boots = Of(actor);
         int place = 0;
-        while (place + 1 < lives.Count && lives[place + 1].First <= sequence)
+        while (place + 1 < boots.Count && boots[place + 1].First <= sequence)
         {
             place++;
         }
@@ -177,14 +177,14 @@ internal sealed class ActorLives
 
     private void Forget(int actor)
     {
-        if (Of(actor) is { Count: > 0 } lives)
+        if (Of(actor) is { Count: > 0 } boots)
         {
-            lives.Clear();
+            boots.Clear();
         }
     }
 
     private List<(ulong First, ulong Life)> Of(int actor) =>
-        actor < _actors.Length && _actors[actor] is { } lives ? lives : None;
+        actor < _actors.Length && _actors[actor] is { } boots ? boots : None;
 
     private static readonly List<(ulong, ulong)> None = [];
 

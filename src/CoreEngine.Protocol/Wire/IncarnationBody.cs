@@ -9,7 +9,7 @@ namespace CoreEngine.Protocol.Wire;
 /// or one that the sender leads and that lists the receiver with another incarnation. A reply's header holds the group,
 /// and the configuration's epoch as its sequence.
 /// </summary>
-internal readonly record struct LifeBody(uint Replica, ulong Incarnation)
+internal readonly record struct IncarnationBody(uint Replica, ulong Incarnation)
 {
     internal const int Bytes = 16;
 
@@ -22,7 +22,7 @@ internal readonly record struct LifeBody(uint Replica, ulong Incarnation)
     }
 
     /// <summary>False if the length is wrong or either ID is 0.</summary>
-    internal static bool TryRead(ReadOnlySpan<byte> source, out LifeBody body)
+    internal static bool TryRead(ReadOnlySpan<byte> source, out IncarnationBody body)
     {
         body = default;
         if (source.Length != Bytes)
@@ -30,7 +30,7 @@ internal readonly record struct LifeBody(uint Replica, ulong Incarnation)
             return false;
         }
 
-        body = new LifeBody(
+        body = new IncarnationBody(
             BinaryPrimitives.ReadUInt32LittleEndian(source), BinaryPrimitives.ReadUInt64LittleEndian(source[8..]));
         return body.Replica != 0 && body.Incarnation != 0 && BinaryPrimitives.ReadUInt32LittleEndian(source[4..]) == 0;
     }

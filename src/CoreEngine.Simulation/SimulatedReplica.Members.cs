@@ -80,7 +80,7 @@ internal sealed partial class SimulatedReplica
         return Group.ForceRecoverAsync(acceptDataLoss: true);
     }
 
-    private IEnumerable<uint> Founders()
+    private IEnumerable<uint> InitialMembers()
     {
         for (uint i = 1; i <= (world.Options.Founders ?? world.Options.Replicas); i++)
         {

@@ -212,7 +212,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         };
         Loop = ShardBuilder.Create(setup);
         Machine = MachineMaker();
-        uint[] members = [.. Founders()];
+        uint[] members = [.. InitialMembers()];
         GroupRuntime runtime = GroupOpening.Create(
             Loop,
             recovered,

@@ -232,7 +232,7 @@ internal sealed class Simulator : IDisposable
             return;
         }
 
-        bool[]? all = _swarm.IsLockstep && FoundingPhase.AreDisksSound(_world) ? HealedCore.All(_world) : null;
+        bool[]? all = _swarm.IsLockstep && BootstrapPhase.AreDisksSound(_world) ? HealedCore.All(_world) : null;
         uint leftOut = all is null ? 0 : FallInStep(all);
         bool[]? core = HealedCore.Draw(_world, Stream(ChanceOf.Core), leftOut, _options.Plan?.Core ?? []);
         if (core is null)
@@ -243,7 +243,7 @@ internal sealed class Simulator : IDisposable
         }
 
         Record(core);
-        if (TryFound(core))
+        if (TryBootstrap(core))
         {
             GoOn(core);
         }
@@ -254,7 +254,7 @@ internal sealed class Simulator : IDisposable
     {
         foreach (SimulatedReplica replica in _world.Replicas)
         {
-            FoundingPhase.Prepare(replica, core[replica.Number]);
+            BootstrapPhase.Prepare(replica, core[replica.Number]);
         }
 
         long end = _world.Now + _options.LivenessNs;
@@ -321,7 +321,7 @@ internal sealed class Simulator : IDisposable
         uint grown = HealedCore.Grow(_world, core);
         if (grown != 0)
         {
-            FoundingPhase.Prepare(_world[grown], isCore: true);
+            BootstrapPhase.Prepare(_world[grown], isCore: true);
         }
 
         return grown != 0 || !HealedCore.IsBeyondHelp(_world, core);
@@ -329,21 +329,21 @@ internal sealed class Simulator : IDisposable
 
     /// <summary>Founders that have not met do now.</summary>
     /// <returns>False when a disk was harmed before: the group cannot begin.</returns>
-    private bool TryFound(bool[] core)
+    private bool TryBootstrap(bool[] core)
     {
-        bool isFounded = FoundingPhase.HasFounded(_world, core);
-        if (isFounded || !FoundingPhase.AreDisksSound(_world))
+        bool isFounded = BootstrapPhase.HasFounded(_world, core);
+        if (isFounded || !BootstrapPhase.AreDisksSound(_world))
         {
             return isFounded;
         }
 
         foreach (SimulatedReplica replica in _world.Replicas)
         {
-            FoundingPhase.Prepare(replica, FoundingPhase.IsFounder(_world, replica));
+            BootstrapPhase.Prepare(replica, BootstrapPhase.IsInitialMember(_world, replica));
         }
 
         long end = _world.Now + _options.LivenessNs;
-        Wait(() => FoundingPhase.HaveAllFounded(_world), "bootstrap does not complete while all are up", end, core);
+        Wait(() => BootstrapPhase.HaveAllFounded(_world), "bootstrap does not complete while all are up", end, core);
         return true;
     }
 
@@ -355,7 +355,7 @@ internal sealed class Simulator : IDisposable
         foreach (SimulatedReplica replica in _world.Replicas)
         {
             FaultEffects.SetTiming(replica, new DiskTiming(WriteMinNs: LockstepNs, WriteMaxNs: LockstepNs + 1));
-            FoundingPhase.Prepare(replica, all[replica.Number]);
+            BootstrapPhase.Prepare(replica, all[replica.Number]);
         }
 
         long end = _world.Now + _options.LivenessNs;

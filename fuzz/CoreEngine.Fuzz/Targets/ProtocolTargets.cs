@@ -29,7 +29,7 @@ internal static class ProtocolTargets
         static bytes => TransferBody.TryRead(bytes, out _),
         static bytes => IncarnationBody.TryRead(bytes, out _),
         static bytes => DigestBody.TryRead(bytes, out _),
-        static bytes => FoundReplyBody.TryRead(bytes, out _),
+        static bytes => BootstrapBody.TryRead(bytes, out _),
         static bytes => QuiesceBody.TryRead(bytes, out _),
         static bytes => NodeBeatBody.TryRead(bytes, out _),
         static bytes => MemberChangeBody.Read(bytes) is not null,

@@ -9,7 +9,7 @@ namespace CoreEngine.Protocol.Raft;
 /// <remarks>
 /// The index and term of a corrupt entry still count in elections, so no candidate wins without an entry that may be
 /// committed. If those are lost too, the replica does not vote until it has caught up with a leader elected without it.
-/// For a wiped disk, see <see cref="Founding"/>.
+/// For a wiped disk, see <see cref="Bootstrap"/>.
 /// </remarks>
 internal static class Claims
 {

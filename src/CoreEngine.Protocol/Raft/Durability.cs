@@ -40,7 +40,7 @@ internal static class Durability
     }
 
     /// <summary>Writes the first configuration, ordered before all later writes.</summary>
-    internal static void WriteFounding(RaftState state, Outputs outputs) => outputs.Write(
+    internal static void WriteBootstrap(RaftState state, Outputs outputs) => outputs.Write(
         new PersistItem(PersistKind.Founding, state.NextTicket++, state.Term, 0, 0, 0, 0));
 
     /// <summary>Drops the entries after <paramref name="index"/> from memory and writes a truncation marker.</summary>

@@ -28,7 +28,7 @@ internal static class ProgressFacts
             state.CommitProof.Stamp,
             Lease.Holds(state, state.NowNs),
             state.IsQuiescent || (heardNs == state.NowNs && SlowHeartbeats.AreOn(state)),
-            Founding.IsOpen(state) ? MissingInitialMembers(state) : 0);
+            Bootstrap.IsPending(state) ? MissingInitialMembers(state) : 0);
     }
 
     internal static PeerProgress OfPeer(RaftState state, uint replica)
@@ -48,13 +48,13 @@ internal static class ProgressFacts
     /// <summary>Those that have not replied; once all have, those that have not confirmed the same members.</summary>
     private static ulong MissingInitialMembers(RaftState state)
     {
-        int self = state.Options.Founders!.PlaceOf(state.Options.Replica);
+        int self = state.Options.InitialMembers!.PlaceOf(state.Options.Replica);
         ulong silent = 0;
         ulong unconfirmed = 0;
-        for (int i = 0; i < state.Founders!.Length; i++)
+        for (int i = 0; i < state.InitialIncarnations!.Length; i++)
         {
-            silent |= i != self && state.Founders[i] == 0 ? 1UL << i : 0;
-            unconfirmed |= state.FounderTables![i] != state.FounderTables[self] ? 1UL << i : 0;
+            silent |= i != self && state.InitialIncarnations[i] == 0 ? 1UL << i : 0;
+            unconfirmed |= state.IncarnationDigests![i] != state.IncarnationDigests[self] ? 1UL << i : 0;
         }
 
         return silent != 0 ? silent : unconfirmed;

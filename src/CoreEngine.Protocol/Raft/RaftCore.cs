@@ -52,9 +52,9 @@ internal sealed class RaftCore : IRaftCore
                 return _state.NowNs;
             }
 
-            if (Founding.IsOpen(_state))
+            if (Bootstrap.IsPending(_state))
             {
-                return _state.FoundingDeadlineNs;
+                return _state.BootstrapDeadlineNs;
             }
 
             long deadline = _state.Role == Role.Leader ? SlowHeartbeats.DeadlineNs(_state) : _state.ElectionDeadlineNs;
@@ -102,7 +102,7 @@ internal sealed class RaftCore : IRaftCore
 
     /// <inheritdoc/>
     public bool IsCampaignDue(long monotonicNs) => _state.Role != Role.Leader && !_state.IsQuiescent
-        && monotonicNs >= _state.ElectionDeadlineNs && _state.Turn > 0 && !Founding.IsOpen(_state)
+        && monotonicNs >= _state.ElectionDeadlineNs && _state.Turn > 0 && !Bootstrap.IsPending(_state)
         && !_state.IsAlone;
 
     /// <inheritdoc/>
@@ -150,7 +150,7 @@ internal sealed class RaftCore : IRaftCore
         }
 
         // Before bootstrap completes, a replica makes no promises.
-        if (Founding.IsOpen(_state) && message.Header.Type is not (MessageType.FoundRequest or MessageType.FoundReply))
+        if (Bootstrap.IsPending(_state) && message.Header.Type is not (MessageType.FoundRequest or MessageType.FoundReply))
         {
             return ReceiveResult.Stranger;
         }
@@ -188,8 +188,8 @@ internal sealed class RaftCore : IRaftCore
             MessageType.ReadIndexReply => FollowerReads.OnReply(_state, message, outputs),
             MessageType.Removed => Removal.OnNotice(_state, message),
             MessageType.Forgotten => Forgetting.OnNotice(_state, message),
-            MessageType.FoundRequest => Founding.OnRequest(_state, message, outputs),
-            MessageType.FoundReply => Founding.OnReply(_state, message, outputs),
+            MessageType.FoundRequest => Bootstrap.OnRequest(_state, message, outputs),
+            MessageType.FoundReply => Bootstrap.OnReply(_state, message, outputs),
             MessageType.TimeoutNow => LeaderTransfer.OnTimeoutNow(_state, message, outputs),
             MessageType.Transfer => LeaderTransfer.OnTransfer(_state, message, outputs),
             _ => ReceiveResult.Malformed,
@@ -385,9 +385,9 @@ internal sealed class RaftCore : IRaftCore
     private void TickFollower(Outputs outputs)
     {
         FollowerReads.Expire(_state, outputs);
-        if (Founding.IsOpen(_state))
+        if (Bootstrap.IsPending(_state))
         {
-            Founding.Tick(_state, outputs);
+            Bootstrap.Tick(_state, outputs);
             return;
         }
 

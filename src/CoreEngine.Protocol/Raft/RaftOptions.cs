@@ -24,7 +24,7 @@ internal sealed record RaftOptions
     /// The initial members, without incarnations, with which this replica bootstraps the group if <see cref="First"/>
     /// is None. If null, the replica waits to be added.
     /// </summary>
-    internal Configuration? Founders { get; set; }
+    internal Configuration? InitialMembers { get; set; }
 
     /// <summary>Identifies the backup that this replica was restored from, or 0. All initial members must agree.
     /// </summary>

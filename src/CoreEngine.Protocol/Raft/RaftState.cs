@@ -223,10 +223,10 @@ internal sealed class RaftState
         Peers = [];
         Self = -1;
         ConfigurationRule.Follow(this);
-        if (options.Founders is { } founders)
+        if (options.InitialMembers is { } planned)
         {
-            Founders = new ulong[founders.Members.Length];
-            FounderTables = new uint[founders.Members.Length];
+            InitialIncarnations = new ulong[planned.Members.Length];
+            IncarnationDigests = new uint[planned.Members.Length];
         }
 
         Reads = new ReadQueue(options.ReadsMax);
@@ -278,29 +278,29 @@ internal sealed class RaftState
     /// The incarnation of each planned initial member, 0 if unknown. Null unless this replica has yet to bootstrap the
     /// group.
     /// </summary>
-    internal ulong[]? Founders;
+    internal ulong[]? InitialIncarnations;
 
     /// <summary>Each initial member's digest of the incarnations that it knows; 0 until it knows all.</summary>
-    internal uint[]? FounderTables;
+    internal uint[]? IncarnationDigests;
 
     /// <summary>The current limit on entry bytes in flight per follower, in addition to the configured one.</summary>
     internal int InflightCreditBytes = int.MaxValue;
 
     /// <summary>Another member has completed bootstrap, so only incarnations from such members count.</summary>
-    internal bool IsFounded;
+    internal bool HasPeerBootstrapped;
 
     /// <summary>The group formed without this replica or has changed since. The replica waits for a leader.</summary>
-    internal bool IsFoundedElsewhere;
+    internal bool WaitsToJoin;
 
     /// <summary>When bootstrap requests are next sent.</summary>
-    internal long FoundingDeadlineNs;
+    internal long BootstrapDeadlineNs;
 
     /// <summary>The current retry interval for bootstrap requests.</summary>
-    internal long FoundingPauseNs;
+    internal long BootstrapRetryNs;
 
     /// <summary>The term at which the group's history is to begin: the highest that an initial member has proposed, or
     /// the group's own once it has bootstrapped elsewhere. Zero before the first bootstrap message.</summary>
-    internal ulong FoundingTerm;
+    internal ulong BootstrapTerm;
 
     /// <summary>The digest of the planned first configuration; 0 until first needed.</summary>
     internal ulong PlanDigest;

@@ -68,7 +68,7 @@ internal static class DocumentCalm
         {
             bool isFit = members.Find(replica.Number) is { } row && !HealedCore.IsLost(replica, row);
             core[replica.Number] |= isFit;
-            FoundingPhase.Prepare(replica, core[replica.Number]);
+            BootstrapPhase.Prepare(replica, core[replica.Number]);
         }
     }
 

@@ -44,7 +44,7 @@ internal sealed partial class LocalReplica
         {
             Group = Group,
             Replica = replica,
-            First = bounds.Members.IsFounder(replica)
+            First = bounds.Members.IsInitialMember(replica)
                 ? Configuration.OfVoters(bounds.Members.Voters)
                 : Configuration.None,
             Seed = 1,

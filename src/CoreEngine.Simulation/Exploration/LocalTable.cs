@@ -227,7 +227,7 @@ internal sealed class LocalTable
     {
         int log = _logs.Find(LocalEncoding.Memory(replica));
         int expected = _logs.ConfigurationIn(log).Code;
-        bool knowsFirst = _bounds.Members.IsFounder(replica.Number) || replica.Core.Log.BaseIndex > 0;
+        bool knowsFirst = _bounds.Members.IsInitialMember(replica.Number) || replica.Core.Log.BaseIndex > 0;
         expected = expected == 0 && knowsFirst ? _bounds.Members.Start : expected;
         int found = ConfigurationCode.Of(replica.State.Configuration);
         return found == expected

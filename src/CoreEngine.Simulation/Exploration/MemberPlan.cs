@@ -47,12 +47,12 @@ internal sealed record MemberPlan(string Name, int Replicas, uint[] Voters, para
     internal int Start => field == 0 ? field = ConfigurationCode.Of(Configuration.OfVoters(Voters)) : field;
 
     /// <summary>True for a voter of the first configuration, who knows it from the start.</summary>
-    internal bool IsFounder(uint replica) => Array.IndexOf(Voters, replica) >= 0;
+    internal bool IsInitialMember(uint replica) => Array.IndexOf(Voters, replica) >= 0;
 
     /// <summary>Two replicas of whom the plan says the same.</summary>
     private bool IsAlike(uint one, uint other)
     {
-        bool isAlike = IsFounder(one) == IsFounder(other);
+        bool isAlike = IsInitialMember(one) == IsInitialMember(other);
         foreach (MemberChange change in Changes)
         {
             isAlike &= (Array.IndexOf(change.Remove, one) >= 0) == (Array.IndexOf(change.Remove, other) >= 0);

@@ -52,18 +52,18 @@ internal sealed class TracedCore : IRaftCore
     /// <summary>Who votes; while a group is being founded, who will.</summary>
     private static uint[] VotersOf(RaftState state)
     {
-        if (state.Quorum.Count > 0 || state.Options.Founders is null)
+        if (state.Quorum.Count > 0 || state.Options.InitialMembers is null)
         {
             return [.. Enumerable.Range(0, state.Quorum.Count).Select(state.Quorum.VoterAt)];
         }
 
-        var founders = new List<uint>();
-        foreach (ConfigurationMember member in state.Options.Founders.Members)
+        var initialMembers = new List<uint>();
+        foreach (ConfigurationMember member in state.Options.InitialMembers.Members)
         {
-            founders.Add(member.Replica);
+            initialMembers.Add(member.Replica);
         }
 
-        return [.. founders];
+        return [.. initialMembers];
     }
 
     public void Tick(long monotonicNs, long wallNs, Outputs outputs)

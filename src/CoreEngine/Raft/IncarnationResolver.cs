@@ -73,7 +73,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         _nextNs = loop.Shard.Now + PeriodNs;
         loop.Peers.CopyRefused(_refused);
         loop.Peers.CopyAccepted(_accepted);
-        bool asksRefused = _accepted.Count == 0 || (_rounds >= WitnessRounds && HasBegun());
+        bool asksRefused = _accepted.Count == 0 || (_rounds >= WitnessRounds && IsBootstrapped());
         _rounds = int.Min(_rounds + 1, WitnessRounds);
         Openings += asksRefused && !loop.Peers.AsksRefused ? 1 : 0;
         loop.Peers.AsksRefused = asksRefused;
@@ -124,7 +124,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     /// Whether any group here has been bootstrapped. Before that no incarnation can be committed, and connected initial
     /// members would record incarnations that may yet be reformatted.
     /// </summary>
-    private bool HasBegun()
+    private bool IsBootstrapped()
     {
         foreach (GroupRuntime group in loop.Groups)
         {

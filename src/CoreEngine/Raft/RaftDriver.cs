@@ -269,7 +269,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
         bool mayBegin = isAsked || roster.WasAdded
             || (!loop.Shard.Options.Join && voters.SequenceEqual(roster.Configured));
-        Founding.Replan(raft.State, voters, int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest), mayBegin);
+        Bootstrap.Replan(raft.State, voters, int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest), mayBegin);
         return true;
     }
 

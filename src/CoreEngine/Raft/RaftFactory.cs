@@ -44,7 +44,7 @@ internal sealed class RaftFactory : IProtocolFactory
             Replica = loop.Shard.Replica,
             Level = loop.Shard.Options.MaxFeatureLevel,
             First = recovered.First ?? Configuration.None,
-            Founders = FoundersOf(recovered, descriptor, loop.Shard.Options.FeatureLevel),
+            InitialMembers = InitialMembersOf(recovered, descriptor, loop.Shard.Options.FeatureLevel),
             Backup = RestorePoint.Of(recovered.Snapshot) is { } point && point.Incarnation == incarnation
                 ? point.Backup | 1
                 : 0,
@@ -78,12 +78,12 @@ internal sealed class RaftFactory : IProtocolFactory
     }
 
     /// <summary>The configuration to bootstrap; null if the group has one or this replica is joining.</summary>
-    private Configuration? FoundersOf(RecoveredGroup recovered, GroupDescriptor wanted, int level)
+    private Configuration? InitialMembersOf(RecoveredGroup recovered, GroupDescriptor wanted, int level)
     {
-        bool isFounder = recovered.First is null
+        bool isInitialMember = recovered.First is null
             && wanted.Members.Length > 0
             && recovered.Descriptor is not { Members.Length: 0 };
-        return isFounder ? SharedConfiguration(wanted.Members, int.Min(level, FeatureLevels.Newest)) : null;
+        return isInitialMember ? SharedConfiguration(wanted.Members, int.Min(level, FeatureLevels.Newest)) : null;
     }
 
     /// <summary>Most groups start with the same members, so they share one immutable copy. Any thread.</summary>

@@ -42,7 +42,7 @@ internal sealed class RaftRecords : IProtocolRecovery
         PersistKind.HardState => StageHardState(loop, group, item),
         PersistKind.Copies => loop.Shard.Log.TryAppend(group.Suffix.Copies),
         PersistKind.Settled => LostState.TryStageSettled(loop.Shard.Log, group.Number, loop.Unknown),
-        PersistKind.Founding => StageFounding(loop, group),
+        PersistKind.Founding => StageBootstrap(loop, group),
         _ => throw new InvariantException($"no such persist item: {item.Kind}"),
     };
 
@@ -81,7 +81,7 @@ internal sealed class RaftRecords : IProtocolRecovery
         return loop.Shard.Log.TryAppend(record[..length]);
     }
 
-    private static bool StageFounding(EngineLoop loop, GroupContext group)
+    private static bool StageBootstrap(EngineLoop loop, GroupContext group)
     {
         byte[] body = ConfigurationBody.ToBytes(group.Suffix.Configurations.Base);
         byte[] record = new byte[RecordHeader.SizeOf(body.Length)];

@@ -302,7 +302,7 @@ public sealed class PartTests
                 node.Persist();
             }
 
-            if (cluster[3].State.FounderTables![2] != 0)
+            if (cluster[3].State.IncarnationDigests![2] != 0)
             {
                 cluster.Drop(m => m.To == 3);
             }
@@ -356,7 +356,7 @@ public sealed class PartTests
                 node.Persist();
             }
 
-            cluster.Drop(m => m.To == late && cluster[late].State.FounderTables?[late - 1] != 0);
+            cluster.Drop(m => m.To == late && cluster[late].State.IncarnationDigests?[late - 1] != 0);
             cluster.Deliver();
         }
 
@@ -372,11 +372,11 @@ public sealed class PartTests
         Cluster cluster = Founders();
         cluster[3].Crash();
         cluster.Run(500);
-        Founding.Replan(cluster[1].State, [1, 2], FeatureLevels.Newest, mayBegin: false);
+        Bootstrap.Replan(cluster[1].State, [1, 2], FeatureLevels.Newest, mayBegin: false);
         cluster.Run(2000);
         Assert.All(cluster.Nodes, n => Assert.Equal(0ul, n.State.ConfigEpoch));
 
-        Founding.Replan(cluster[2].State, [1, 2], FeatureLevels.Newest, mayBegin: false);
+        Bootstrap.Replan(cluster[2].State, [1, 2], FeatureLevels.Newest, mayBegin: false);
         cluster.Run(2000);
         Assert.Equal([1u, 2u], Change.Voters(Assert.Single(cluster.Nodes, n => n.IsUp && n.Role == Role.Leader)));
     }
@@ -391,16 +391,16 @@ public sealed class PartTests
         cluster[3].Crash();
         cluster[3].Wipe(1003);
         cluster[3].Restart();
-        Founding.Replan(cluster[3].State, [2, 3], FeatureLevels.Newest, mayBegin: false);
+        Bootstrap.Replan(cluster[3].State, [2, 3], FeatureLevels.Newest, mayBegin: false);
         cluster.Run(2000);
 
-        Assert.True(cluster[3].State.IsFoundedElsewhere);
+        Assert.True(cluster[3].State.WaitsToJoin);
         Assert.Equal(0ul, cluster[3].State.ConfigEpoch);
     }
 
     private static Cluster Founders() => new(3, change: options => options with
     {
-        Founders = options.First,
+        InitialMembers = options.First,
         First = Configuration.None,
     });
 }

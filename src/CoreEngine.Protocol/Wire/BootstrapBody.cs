@@ -14,7 +14,7 @@ namespace CoreEngine.Protocol.Wire;
 /// The digest of all initial members' incarnations, as the sender knows them; 0 if some are unknown or it has
 /// bootstrapped.
 /// </param>
-internal readonly record struct FoundReplyBody(
+internal readonly record struct BootstrapBody(
     ulong Epoch, ulong Incarnation, ulong Plan, uint Replica, uint Table = 0)
 {
     internal const int Bytes = 32;
@@ -30,7 +30,7 @@ internal readonly record struct FoundReplyBody(
     }
 
     /// <summary>False if the length is wrong, the replica is 0 or the fields are inconsistent.</summary>
-    internal static bool TryRead(ReadOnlySpan<byte> source, out FoundReplyBody body)
+    internal static bool TryRead(ReadOnlySpan<byte> source, out BootstrapBody body)
     {
         body = default;
         if (source.Length != Bytes)
@@ -38,7 +38,7 @@ internal readonly record struct FoundReplyBody(
             return false;
         }
 
-        body = new FoundReplyBody(
+        body = new BootstrapBody(
             BinaryPrimitives.ReadUInt64LittleEndian(source),
             BinaryPrimitives.ReadUInt64LittleEndian(source[8..]),
             BinaryPrimitives.ReadUInt64LittleEndian(source[16..]),

@@ -20,11 +20,11 @@ namespace CoreEngine.Protocol.Raft;
 /// Members also compare digests of the incarnations they know, and bootstrap only if all match. Otherwise a disk wiped
 /// during bootstrap could leave two members with different incarnations for it, and its vote would count twice.
 /// </remarks>
-internal static class Founding
+internal static class Bootstrap
 {
     /// <summary>Whether this replica has yet to bootstrap. Until then it neither votes nor acknowledges.</summary>
-    internal static bool IsOpen(RaftState state) =>
-        state.ConfigEpoch == 0 && state.Founders is not null && !state.IsFoundedElsewhere;
+    internal static bool IsPending(RaftState state) =>
+        state.ConfigEpoch == 0 && state.InitialIncarnations is not null && !state.WaitsToJoin;
 
     /// <summary>Starts again with other initial members, unless the group is known to have formed.</summary>
     /// <remarks>One that has formed with the earlier members says so when asked, and the new ones must all agree.
@@ -33,47 +33,47 @@ internal static class Founding
     internal static void Replan(RaftState state, ReadOnlySpan<uint> voters, int level, bool mayBegin)
     {
         bool isEmpty = state is { ConfigEpoch: 0, Term: 0, LastIndex: 0, Repair.Doubt: StateLoss.None };
-        if (state.Options.Founders is { } plan
-            ? IsOpen(state) && !state.IsFounded && IdDigest(plan) != IdDigest(Configuration.OfVoters(voters))
+        if (state.Options.InitialMembers is { } plan
+            ? IsPending(state) && !state.HasPeerBootstrapped && IdDigest(plan) != IdDigest(Configuration.OfVoters(voters))
             : mayBegin && isEmpty)
         {
-            state.Options.Founders = Configuration.OfVoters(voters, level);
-            (state.Founders, state.FounderTables) = (new ulong[voters.Length], new uint[voters.Length]);
-            (state.PlanDigest, state.FoundingDeadlineNs, state.FoundingPauseNs) = (0, state.NowNs, 0);
+            state.Options.InitialMembers = Configuration.OfVoters(voters, level);
+            (state.InitialIncarnations, state.IncarnationDigests) = (new ulong[voters.Length], new uint[voters.Length]);
+            (state.PlanDigest, state.BootstrapDeadlineNs, state.BootstrapRetryNs) = (0, state.NowNs, 0);
         }
     }
 
     /// <summary>Completes bootstrap if possible; otherwise sends or repeats the requests.</summary>
     internal static void Tick(RaftState state, Outputs outputs)
     {
-        Configuration plan = state.Options.Founders!;
+        Configuration plan = state.Options.InitialMembers!;
         uint table = TableDigest(state);
         ProposeTerm(state);
-        if (TryFound(state, table, outputs))
+        if (TryComplete(state, table, outputs))
         {
             return;
         }
 
         int self = plan.PlaceOf(state.Options.Replica);
-        bool isNews = table != state.FounderTables![self];
-        if (!isNews && state.NowNs < state.FoundingDeadlineNs)
+        bool isNews = table != state.IncarnationDigests![self];
+        if (!isNews && state.NowNs < state.BootstrapDeadlineNs)
         {
             return;
         }
 
-        state.FounderTables[self] = table;
+        state.IncarnationDigests[self] = table;
 
         // Back off, because thousands of groups may wait for the same absent member. When that member starts, its own
         // requests announce it at once.
-        state.FoundingPauseNs = long.Clamp(
-            2 * state.FoundingPauseNs, state.Options.HeartbeatNs, 2 * state.Options.ElectionMaxNs);
-        state.FoundingDeadlineNs = state.NowNs + state.FoundingPauseNs;
-        foreach (ConfigurationMember founder in plan.Members)
+        state.BootstrapRetryNs = long.Clamp(
+            2 * state.BootstrapRetryNs, state.Options.HeartbeatNs, 2 * state.Options.ElectionMaxNs);
+        state.BootstrapDeadlineNs = state.NowNs + state.BootstrapRetryNs;
+        foreach (ConfigurationMember member in plan.Members)
         {
-            if (founder.Replica != state.Options.Replica)
+            if (member.Replica != state.Options.Replica)
             {
                 ref OutboundMessage message = ref outputs.Send();
-                Fill(state, ref message, MessageType.FoundRequest, founder.Replica, OwnWord(state, table));
+                Fill(state, ref message, MessageType.FoundRequest, member.Replica, SelfReport(state, table));
             }
         }
     }
@@ -81,12 +81,12 @@ internal static class Founding
     /// <summary>Replies with this replica's incarnation or, after bootstrap, with the committed members.</summary>
     internal static ReceiveResult OnRequest(RaftState state, in Message message, Outputs outputs)
     {
-        if (!FoundReplyBody.TryRead(message.Body, out FoundReplyBody body))
+        if (!BootstrapBody.TryRead(message.Body, out BootstrapBody body))
         {
             return ReceiveResult.Malformed;
         }
 
-        if (!IsOpen(state))
+        if (!IsPending(state))
         {
             Configuration agreed = state.Log.Configurations.At(state.CommitIndex);
 
@@ -94,14 +94,14 @@ internal static class Founding
             ulong known = agreed.Find(message.Header.From)?.Incarnation ?? 0;
             if (agreed.Epoch != 0 && (known == 0 ? agreed.PlaceOf(message.Header.From) < 0 : known != body.Incarnation))
             {
-                var excluded = new FoundReplyBody(agreed.Epoch, known, body.Plan, message.Header.From);
+                var excluded = new BootstrapBody(agreed.Epoch, known, body.Plan, message.Header.From);
                 Fill(state, ref outputs.Send(), MessageType.FoundReply, message.Header.From, excluded);
                 return ReceiveResult.Accepted;
             }
 
             foreach (ConfigurationMember member in agreed.Members)
             {
-                var row = new FoundReplyBody(agreed.Epoch, member.Incarnation, body.Plan, member.Replica);
+                var row = new BootstrapBody(agreed.Epoch, member.Incarnation, body.Plan, member.Replica);
                 ref OutboundMessage reply = ref outputs.Send();
                 Fill(state, ref reply, MessageType.FoundReply, message.Header.From, row);
                 reply.Header = reply.Header with { Sequence = IdDigest(agreed) };
@@ -116,13 +116,13 @@ internal static class Founding
             return ReceiveResult.Stranger;
         }
 
-        int place = state.Options.Founders!.PlaceOf(message.Header.From);
+        int place = state.Options.InitialMembers!.PlaceOf(message.Header.From);
         if (place >= 0 && body.Replica == message.Header.From && body.Epoch == 0)
         {
-            NoteOwnWord(state, place, body, message.Header.Term);
+            RecordSelfReport(state, place, body, message.Header.Term);
         }
 
-        FoundReplyBody own = OwnWord(state, TableDigest(state));
+        BootstrapBody own = SelfReport(state, TableDigest(state));
         Fill(state, ref outputs.Send(), MessageType.FoundReply, message.Header.From, own);
         return ReceiveResult.Accepted;
     }
@@ -130,15 +130,15 @@ internal static class Founding
     /// <summary>Handles a reply, which names the incarnation of one member.</summary>
     internal static ReceiveResult OnReply(RaftState state, in Message message, Outputs outputs)
     {
-        if (!FoundReplyBody.TryRead(message.Body, out FoundReplyBody body))
+        if (!BootstrapBody.TryRead(message.Body, out BootstrapBody body))
         {
             return ReceiveResult.Malformed;
         }
 
-        Configuration plan = state.Options.Founders ?? Configuration.None;
+        Configuration plan = state.Options.InitialMembers ?? Configuration.None;
         int place = plan.PlaceOf(body.Replica);
-        bool isOwnWord = body.Epoch != 0 || body.Replica == message.Header.From;
-        if (!IsOpen(state) || plan.PlaceOf(message.Header.From) < 0 || !isOwnWord || body.Plan != PlanDigest(state))
+        bool isAuthoritative = body.Epoch != 0 || body.Replica == message.Header.From;
+        if (!IsPending(state) || plan.PlaceOf(message.Header.From) < 0 || !isAuthoritative || body.Plan != PlanDigest(state))
         {
             return ReceiveResult.Stale;
         }
@@ -147,41 +147,41 @@ internal static class Founding
         {
             if (place >= 0)
             {
-                NoteOwnWord(state, place, body, message.Header.Term);
+                RecordSelfReport(state, place, body, message.Header.Term);
             }
 
             return ReceiveResult.Accepted;
         }
 
-        return TakeRow(state, place, body, message.Header, outputs);
+        return AcceptMember(state, place, body, message.Header, outputs);
     }
 
     /// <summary>Each initial member hears from all the others, so they agree on the highest proposal.</summary>
     private static void ProposeTerm(RaftState state)
     {
-        if (state.FoundingTerm == 0)
+        if (state.BootstrapTerm == 0)
         {
             ulong seed = state.Options.Seed ^ state.Options.Incarnation;
-            state.FoundingTerm = HistoryTerms.FirstTerm(state.WallNs, state.Term, seed);
+            state.BootstrapTerm = HistoryTerms.FirstTerm(state.WallNs, state.Term, seed);
         }
     }
 
     /// <summary>
     /// Records the incarnation that a member reports for itself, unless some member has bootstrapped.
     /// </summary>
-    private static void NoteOwnWord(RaftState state, int place, in FoundReplyBody word, ulong term)
+    private static void RecordSelfReport(RaftState state, int place, in BootstrapBody report, ulong term)
     {
-        if (!state.IsFounded)
+        if (!state.HasPeerBootstrapped)
         {
-            state.Founders![place] = word.Incarnation;
-            state.FounderTables![place] = word.Table;
+            state.InitialIncarnations![place] = report.Incarnation;
+            state.IncarnationDigests![place] = report.Table;
             ProposeTerm(state);
-            state.FoundingTerm = ulong.Max(state.FoundingTerm, term);
+            state.BootstrapTerm = ulong.Max(state.BootstrapTerm, term);
         }
     }
 
-    private static ReceiveResult TakeRow(
-        RaftState state, int place, in FoundReplyBody body, in MessageHeader header, Outputs outputs)
+    private static ReceiveResult AcceptMember(
+        RaftState state, int place, in BootstrapBody body, in MessageHeader header, Outputs outputs)
     {
         bool isOurs = body.Replica == state.Options.Replica;
         if (state.Options.Backup != 0 && body.Epoch != Configuration.FirstEpoch)
@@ -194,32 +194,32 @@ internal static class Founding
         {
             // The group has another incarnation of this replica, or none. This one must wait to be added.
             state.RemovedAt = ulong.Max(state.RemovedAt, body.Epoch);
-            state.IsFoundedElsewhere = state.Options.Backup == 0;
+            state.WaitsToJoin = state.Options.Backup == 0;
             return ReceiveResult.Accepted;
         }
 
         // Older builds send no digest. They never change the initial members.
-        bool isOurPlan = header.Sequence == 0 || header.Sequence == IdDigest(state.Options.Founders!);
+        bool isOurPlan = header.Sequence == 0 || header.Sequence == IdDigest(state.Options.InitialMembers!);
         if (body.Epoch != Configuration.FirstEpoch || !isOurPlan)
         {
             // The membership or our plan has changed. The leader's log will supply the members.
-            state.IsFoundedElsewhere = true;
+            state.WaitsToJoin = true;
             return ReceiveResult.Accepted;
         }
 
-        if (!state.IsFounded)
+        if (!state.HasPeerBootstrapped)
         {
-            state.IsFounded = true;
-            state.FoundingTerm = header.Term;
-            Array.Clear(state.Founders!);
+            state.HasPeerBootstrapped = true;
+            state.BootstrapTerm = header.Term;
+            Array.Clear(state.InitialIncarnations!);
         }
 
         if (place >= 0)
         {
-            state.Founders![place] = body.Incarnation;
+            state.InitialIncarnations![place] = body.Incarnation;
         }
 
-        _ = TryFound(state, TableDigest(state), outputs);
+        _ = TryComplete(state, TableDigest(state), outputs);
         return ReceiveResult.Accepted;
     }
 
@@ -228,11 +228,11 @@ internal static class Founding
     /// or one has already bootstrapped.
     /// </summary>
     /// <param name="table">The digest of the incarnations; 0 if some are unknown.</param>
-    private static bool TryFound(RaftState state, uint table, Outputs outputs)
+    private static bool TryComplete(RaftState state, uint table, Outputs outputs)
     {
-        Configuration plan = state.Options.Founders!;
-        ulong[] known = state.Founders!;
-        if (table == 0 || (!state.IsFounded && !AreAgreed(state, table)))
+        Configuration plan = state.Options.InitialMembers!;
+        ulong[] known = state.InitialIncarnations!;
+        if (table == 0 || (!state.HasPeerBootstrapped && !AreAgreed(state, table)))
         {
             return false;
         }
@@ -244,9 +244,9 @@ internal static class Founding
         }
 
         // Written first: a replica that recovers the configuration must also recover the term.
-        if (state.FoundingTerm > state.Term)
+        if (state.BootstrapTerm > state.Term)
         {
-            Election.AdoptTerm(state, state.FoundingTerm, 0, outputs);
+            Election.AdoptTerm(state, state.BootstrapTerm, 0, outputs);
         }
 
         state.Log.Configurations.SetBase(new Configuration(Configuration.FirstEpoch, members)
@@ -255,9 +255,9 @@ internal static class Founding
             ElectionSize = plan.ElectionSize,
             CommitSize = plan.CommitSize,
         });
-        (state.Founders, state.FounderTables) = (null, null);
+        (state.InitialIncarnations, state.IncarnationDigests) = (null, null);
         ConfigurationRule.Follow(state);
-        Durability.WriteFounding(state, outputs);
+        Durability.WriteBootstrap(state, outputs);
         Election.RestartTimer(state);
         if (state.IsAlone)
         {
@@ -269,26 +269,26 @@ internal static class Founding
 
     private static bool AreAgreed(RaftState state, uint table)
     {
-        int self = state.Options.Founders!.PlaceOf(state.Options.Replica);
+        int self = state.Options.InitialMembers!.PlaceOf(state.Options.Replica);
         bool agree = true;
-        for (int i = 0; i < state.FounderTables!.Length; i++)
+        for (int i = 0; i < state.IncarnationDigests!.Length; i++)
         {
-            agree &= i == self || state.FounderTables[i] == table;
+            agree &= i == self || state.IncarnationDigests[i] == table;
         }
 
         return agree;
     }
 
-    private static FoundReplyBody OwnWord(RaftState state, uint table) =>
+    private static BootstrapBody SelfReport(RaftState state, uint table) =>
         new(0, state.Options.Incarnation, PlanDigest(state), state.Options.Replica, table);
 
     /// <summary>The digest of all initial members' incarnations; 0 if some are unknown.</summary>
     private static uint TableDigest(RaftState state)
     {
-        ulong[] known = state.Founders!;
-        int self = state.Options.Founders!.PlaceOf(state.Options.Replica);
+        ulong[] known = state.InitialIncarnations!;
+        int self = state.Options.InitialMembers!.PlaceOf(state.Options.Replica);
         Invariant.Holds(self >= 0);
-        if (!state.IsFounded)
+        if (!state.HasPeerBootstrapped)
         {
             known[self] = state.Options.Incarnation;
         }
@@ -329,7 +329,7 @@ internal static class Founding
         if (state.PlanDigest == 0)
         {
             // Bit 32 keeps the digest from being 0, which means not yet computed.
-            state.PlanDigest = (1UL << 32) | Crc32C.Compute(ConfigurationBody.ToBytes(state.Options.Founders!));
+            state.PlanDigest = (1UL << 32) | Crc32C.Compute(ConfigurationBody.ToBytes(state.Options.InitialMembers!));
             state.PlanDigest ^= state.Options.Backup & ~(1UL << 32);
         }
 
@@ -337,12 +337,12 @@ internal static class Founding
     }
 
     private static void Fill(
-        RaftState state, ref OutboundMessage message, MessageType type, uint replica, in FoundReplyBody body)
+        RaftState state, ref OutboundMessage message, MessageType type, uint replica, in BootstrapBody body)
     {
         // Every message has a term above zero.
-        ulong term = ulong.Max(state.Term, IsOpen(state) ? state.FoundingTerm : 0);
+        ulong term = ulong.Max(state.Term, IsPending(state) ? state.BootstrapTerm : 0);
         message.Header = state.HeaderTo(type, replica) with { Term = ulong.Max(1, term) };
         body.Write(message.Body);
-        message.BodyLength = FoundReplyBody.Bytes;
+        message.BodyLength = BootstrapBody.Bytes;
     }
 }

@@ -1,7 +1,7 @@
 namespace CoreEngine.Simulation;
 
 /// <summary>Whether a group has begun, or could: a group begins when all its founders have met.</summary>
-internal static class FoundingPhase
+internal static class BootstrapPhase
 {
     /// <summary>Among those whose disks are sound, one of the core has founded.</summary>
     internal static bool HasFounded(World world, bool[] core)
@@ -21,14 +21,14 @@ internal static class FoundingPhase
         bool sound = true;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            sound &= !IsFounder(world, replica) || !replica.Disk.Mishaps.IsHarmed;
+            sound &= !IsInitialMember(world, replica) || !replica.Disk.Mishaps.IsHarmed;
         }
 
         return sound;
     }
 
     /// <summary>The group begins with it.</summary>
-    internal static bool IsFounder(World world, SimulatedReplica replica) =>
+    internal static bool IsInitialMember(World world, SimulatedReplica replica) =>
         replica.Number <= (world.Options.Founders ?? world.Options.Replicas);
 
     /// <summary>All founders know the lives of all.</summary>
@@ -37,7 +37,7 @@ internal static class FoundingPhase
         bool all = true;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            all &= !IsFounder(world, replica) || replica.HasFounded;
+            all &= !IsInitialMember(world, replica) || replica.HasFounded;
         }
 
         return all;

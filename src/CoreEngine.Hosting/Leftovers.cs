@@ -29,7 +29,7 @@ internal static class Leftovers
         }
 
         // Documents and their internal groups open in the background.
-        bool IsLeftover(StoredGroup group) => group.Id != ControlGroup.Number
+        bool IsLeftover(StoredGroup group) => group.Id != ControlGroup.Id
             && !DocumentPartitions.IsPartition(group.Id, group.Name) && !settings.Documents.ContainsKey(group.Name);
 
         // The application may open a group with an ID of its own later, and a backup must not omit that one.

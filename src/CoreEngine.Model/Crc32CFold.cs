@@ -101,12 +101,12 @@ internal static class Crc32CFold
         ^ next;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static Vector256<ulong> Narrow(ReadOnlySpan<byte> bytes, int place) =>
-        Vector256.Create(bytes.Slice(place * 32, 32)).AsUInt64();
+    private static Vector256<ulong> Narrow(ReadOnlySpan<byte> bytes, int register) =>
+        Vector256.Create(bytes.Slice(register * 32, 32)).AsUInt64();
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static Vector512<ulong> Wide(ReadOnlySpan<byte> bytes, int place) =>
-        Vector512.Create(bytes.Slice(place * 64, 64)).AsUInt64();
+    private static Vector512<ulong> Wide(ReadOnlySpan<byte> bytes, int register) =>
+        Vector512.Create(bytes.Slice(register * 64, 64)).AsUInt64();
 
     private static Vector512<ulong> Everywhere(Vector128<ulong> factor)
     {

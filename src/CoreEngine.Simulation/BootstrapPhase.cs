@@ -9,7 +9,7 @@ internal static class BootstrapPhase
         bool any = false;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            any |= core[replica.Number] && !replica.Disk.Mishaps.IsHarmed && replica.HasFounded;
+            any |= core[replica.Id] && !replica.Disk.Mishaps.IsHarmed && replica.HasFounded;
         }
 
         return any;
@@ -29,7 +29,7 @@ internal static class BootstrapPhase
 
     /// <summary>The group begins with it.</summary>
     internal static bool IsInitialMember(World world, SimulatedReplica replica) =>
-        replica.Number <= (world.Options.Founders ?? world.Options.Replicas);
+        replica.Id <= (world.Options.Founders ?? world.Options.Replicas);
 
     /// <summary>All founders know the lives of all.</summary>
     internal static bool HaveAllFounded(World world)

@@ -40,18 +40,18 @@ internal sealed class HealedCore
 
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            _candidates[replica.Number] = _inPlay.Exists(configuration =>
-                configuration.Find(replica.Number) is { } row
+            _candidates[replica.Id] = _inPlay.Exists(configuration =>
+                configuration.Find(replica.Id) is { } row
                 && (row.IsVoter || row.IsOutgoingVoter)
                 && !IsLost(replica, row));
         }
 
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            if (_candidates[replica.Number])
+            if (_candidates[replica.Id])
             {
-                _heard[replica.Number] = HeardBy(replica);
-                _agreed[replica.Number] = AgreedBy(replica);
+                _heard[replica.Id] = HeardBy(replica);
+                _agreed[replica.Id] = AgreedBy(replica);
             }
         }
     }
@@ -231,8 +231,8 @@ internal sealed class HealedCore
         ulong heard = 0;
         foreach (SimulatedReplica other in _world.Replicas)
         {
-            bool isHeard = !met.IsSilenced(other.Number) && met.IsAccepted(other.Number, other.Incarnation);
-            heard |= isHeard ? 1UL << (int)other.Number : 0;
+            bool isHeard = !met.IsSilenced(other.Id) && met.IsAccepted(other.Id, other.Incarnation);
+            heard |= isHeard ? 1UL << (int)other.Id : 0;
         }
 
         return heard;
@@ -317,7 +317,7 @@ internal sealed class HealedCore
 
         foreach (SimulatedReplica replica in _world.Replicas)
         {
-            if (_core[replica.Number] && MayBeElected(replica) && MayBecomeWhole(replica))
+            if (_core[replica.Id] && MayBeElected(replica) && MayBecomeWhole(replica))
             {
                 return true;
             }
@@ -333,7 +333,7 @@ internal sealed class HealedCore
         (ulong term, ulong index) = LastOf(replica);
         foreach (Configuration configuration in _inPlay)
         {
-            bool mayLead = configuration.Find(replica.Number) is { MayLead: true };
+            bool mayLead = configuration.Find(replica.Id) is { MayLead: true };
             if (!mayLead || !Majorities.Elect(configuration, PlacesOf(configuration, term, index)))
             {
                 return false;
@@ -355,8 +355,8 @@ internal sealed class HealedCore
         Configuration newest = _world.Monitors.Configurations.Newest;
         foreach (SimulatedReplica other in _world.Replicas)
         {
-            bool hasData = newest.Find(other.Number) is { Kind: not MemberKind.Witness };
-            if (other != replica && _core[other.Number] && hasData && !IsDamaged(other))
+            bool hasData = newest.Find(other.Id) is { Kind: not MemberKind.Witness };
+            if (other != replica && _core[other.Id] && hasData && !IsDamaged(other))
             {
                 return true;
             }
@@ -370,7 +370,7 @@ internal sealed class HealedCore
 
     private ulong PlacesOf(Configuration configuration, ulong term, ulong index) =>
         _world.Monitors.Configurations.PlacesOf(configuration, (replica, row) =>
-            _core[replica.Number] && !IsLost(replica, row) && LastOf(replica).CompareTo((term, index)) <= 0);
+            _core[replica.Id] && !IsLost(replica, row) && LastOf(replica).CompareTo((term, index)) <= 0);
 
     private (ulong Term, ulong Index) LastOf(SimulatedReplica replica)
     {
@@ -380,5 +380,5 @@ internal sealed class HealedCore
 
     /// <summary>Recovers each disk once. No replica runs during the lifetime of this object.</summary>
     private Recovery.RecoveredGroup DiskOf(SimulatedReplica replica) =>
-        _disks.GetValueOrDefault(replica.Number) ?? (_disks[replica.Number] = replica.ReadMedium());
+        _disks.GetValueOrDefault(replica.Id) ?? (_disks[replica.Id] = replica.ReadMedium());
 }

@@ -78,7 +78,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
             world.Check(
                 Monitor.ForcedLoss,
                 held.GetValueOrDefault(index) == value,
-                $"replica {survivor.Number} held value {value} at {index}, and has lost it in forced recovery");
+                $"replica {survivor.Id} held value {value} at {index}, and has lost it in forced recovery");
         }
 
         world.ThrowIfBroken();
@@ -105,7 +105,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
                 world.Check(
                     Monitor.ForcedFence,
                     survivor.IsLeader && survivor.Core.Term == term,
-                    $"replica {survivor.Number} was deposed by removed members");
+                    $"replica {survivor.Id} was deposed by removed members");
                 return world.Now >= end;
             },
             "virtual time does not advance");
@@ -129,14 +129,14 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
             other.FormatToJoin();
             other.IsGivenUp = false;
             other.Start();
-            var learner = new Member { Replica = other.Number, Kind = MemberKind.Learner, IsPromoted = true };
+            var learner = new Member { Replica = other.Id, Kind = MemberKind.Learner, IsPromoted = true };
             bool isIn = Ask(
                 () => survivor.ChangeAsync(new MembershipChange { Set = [learner] }),
-                () => survivor.Core.Configuration.Find(other.Number)?.Incarnation == other.Incarnation,
-                $"replica {other.Number}, reformatted, is not added");
+                () => survivor.Core.Configuration.Find(other.Id)?.Incarnation == other.Incarnation,
+                $"replica {other.Id}, reformatted, is not added");
             if (!isIn || !wait(
-                () => survivor.Core.Configuration.Find(other.Number) is { IsVoter: true },
-                $"replica {other.Number} does not become a voter"))
+                () => survivor.Core.Configuration.Find(other.Id) is { IsVoter: true },
+                $"replica {other.Id} does not become a voter"))
             {
                 return false;
             }
@@ -170,9 +170,9 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
         bool isFit = !isDamaged;
         foreach (Configuration configuration in new[] { newest, own })
         {
-            int place = configuration.PlaceOf(replica.Number);
+            int place = configuration.IndexOf(replica.Id);
             isFit = isFit
-                && configuration.Find(replica.Number) is { MayLead: true } row
+                && configuration.Find(replica.Id) is { MayLead: true } row
                 && !HealedCore.IsLost(replica, row)
                 && !Majorities.Elect(configuration, 1UL << place);
         }
@@ -226,7 +226,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
 
                 return isDone;
             },
-            $"replica {replica.Number} commits nothing after forced recovery");
+            $"replica {replica.Id} commits nothing after forced recovery");
     }
 
     private bool AreEqual(SimulatedReplica leader)

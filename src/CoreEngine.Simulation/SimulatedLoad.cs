@@ -75,7 +75,7 @@ internal sealed class SimulatedLoad
                     : chance.Chance(swarm.SessionPercent, 100) ? OperationKind.Session
                     : OperationKind.Propose;
                 ulong value = reads ? DrawLevel(chance) : _world.NextValue();
-                Do(new Operation(_world.Instant, kind, replica.Number, value));
+                Do(new Operation(_world.Instant, kind, replica.Id, value));
             }
         }
     }

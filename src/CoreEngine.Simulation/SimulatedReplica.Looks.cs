@@ -24,7 +24,7 @@ internal sealed partial class SimulatedReplica
     private void Say(string text)
     {
         LastWord = text;
-        world.Trace.Say(world.Now, number, text);
+        world.Trace.Say(world.Now, id, text);
     }
 
     /// <summary>What the medium alone holds of the group: recovered from a copy, the replica untouched.</summary>
@@ -43,7 +43,7 @@ internal sealed partial class SimulatedReplica
     {
         using SimulatedRing ring = RingOverMedium();
         var probe = new RecordProbe(index, term);
-        using SegmentedLog? log = SegmentedLog.Open(ring, LogOptionsOf(1), number, world.Cluster, probe).Log;
+        using SegmentedLog? log = SegmentedLog.Open(ring, LogOptionsOf(1), id, world.Cluster, probe).Log;
         return probe.IsFound;
     }
 
@@ -62,19 +62,19 @@ internal sealed partial class SimulatedReplica
         if (Loop!.Service<IncarnationResolver>().Openings != _openings)
         {
             _openings = Loop.Service<IncarnationResolver>().Openings;
-            world.Network.Redial(number);
+            world.Network.Redial(id);
         }
     }
 
     /// <summary>A ring of its own over a copy of what the medium alone holds.</summary>
     internal SimulatedRing RingOverMedium() =>
-        new(Disk.OfMedium(), new Prng(number), () => world.Now, new DiskTiming());
+        new(Disk.OfMedium(), new Prng(id), () => world.Now, new DiskTiming());
 
     private GroupRecovery RecoverMedium()
     {
         GroupRecovery recovery = RecoverMedium(out LogOpenResult result);
         world.Check(
-            Monitor.Recovery, result.Log is not null, $"the disk of replica {number} is refused: {result.Message}");
+            Monitor.Recovery, result.Log is not null, $"the disk of replica {id} is refused: {result.Message}");
         return recovery;
     }
 
@@ -83,7 +83,7 @@ internal sealed partial class SimulatedReplica
         // Chance of its own: looking must not change what happens.
         using SimulatedRing ring = RingOverMedium();
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
-        result = SegmentedLog.Open(ring, LogOptionsOf(1), number, world.Cluster, recovery);
+        result = SegmentedLog.Open(ring, LogOptionsOf(1), id, world.Cluster, recovery);
         using SegmentedLog? log = result.Log;
         using SnapshotStore snapshots = SnapshotStore.Open(ring, world.Memory.Slabs);
         recovery.Join(snapshots);
@@ -102,7 +102,7 @@ internal sealed partial class SimulatedReplica
         {
             yield return string.Create(
                 CultureInfo.InvariantCulture,
-                $"{group.Number}: core {group.Core.Deadline}, all {group.Deadline}, "
+                $"{group.Id}: core {group.Core.Deadline}, all {group.Deadline}, "
                 + $"snapshots {group.Snapshots.Deadline}, busy {group.Snapshots.IsBusy}, more {group.Applier.HasMore}");
         }
     }
@@ -132,7 +132,7 @@ internal sealed partial class SimulatedReplica
         catch (Exception error) when (error is InvalidOperationException or ArgumentException or ArithmeticException
             or IndexOutOfRangeException or NullReferenceException or KeyNotFoundException or InvalidCastException)
         {
-            world.Check(Monitor.OfFault(error), holds: false, $"replica {number}: {error}");
+            world.Check(Monitor.OfFault(error), holds: false, $"replica {id}: {error}");
             world.ThrowIfBroken();
             throw;
         }

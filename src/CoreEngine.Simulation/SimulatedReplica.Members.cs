@@ -17,7 +17,7 @@ internal sealed partial class SimulatedReplica
     internal int FeatureLevel { get; set; } = FeatureLevels.Highest;
 
     /// <summary>It is started to join a group that others have founded.</summary>
-    internal bool Joins { get; private set; } = number > (world.Options.Founders ?? world.Options.Replicas);
+    internal bool Joins { get; private set; } = id > (world.Options.Founders ?? world.Options.Replicas);
 
     /// <summary>Its quorum was lost and the group has begun again without it: it goes on in a history that is over, and
     /// no monitor judges it by the new one.</summary>

@@ -21,7 +21,7 @@ using Monitor = CoreEngine.Simulation.Monitoring.Monitor;
 namespace CoreEngine.Simulation;
 
 /// <summary>One replica of a world: its disk stays through crashes, its loop does not.</summary>
-internal sealed partial class SimulatedReplica(World world, uint number, Prng chance) : IDisposable
+internal sealed partial class SimulatedReplica(World world, uint id, Prng chance) : IDisposable
 {
     /// <summary>Small enough for ranges to end at a chunk's end now and then.</summary>
     private const int ChunkBytes = 32 * 1024;
@@ -37,7 +37,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     private long _deadline;
     private long _stopBy;
 
-    internal uint Number => number;
+    internal uint Id => id;
 
     /// <summary>Counts the starts.</summary>
     internal int BootId { get; private set; }
@@ -111,7 +111,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     {
         using var ring = new SimulatedRing(Disk, chance, () => world.Now, Timing);
         Incarnation = chance.Next() | 1;
-        SegmentedLog.Format(ring, new LogIdentity(world.Cluster, number, Incarnation), LogOptionsOf());
+        SegmentedLog.Format(ring, new LogIdentity(world.Cluster, id, Incarnation), LogOptionsOf());
     }
 
     /// <summary>The directory is wiped and formatted again under the old number.</summary>
@@ -172,10 +172,10 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         Disk.Mishaps.ForgetFailedReads();
 
         // Chance of its own for each life: what the disk did before does not decide what comes.
-        var chances = new Prng(unchecked(world.Options.Seed + ((ulong)BootId << 32) + number));
+        var chances = new Prng(unchecked(world.Options.Seed + ((ulong)BootId << 32) + id));
         _ring = new SimulatedRing(Disk, chance, () => world.Now, Timing);
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
-        LogOpenResult result = SegmentedLog.Open(_ring, LogOptionsOf(chances.Next()), number, world.Cluster, recovery);
+        LogOpenResult result = SegmentedLog.Open(_ring, LogOptionsOf(chances.Next()), id, world.Cluster, recovery);
         Report = result.Report;
         if (result.Log is null)
         {
@@ -197,7 +197,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         RecoveredGroup recovered = recovery.Find(1);
         world.Monitors.Restarted(this, recovered);
         long refused = world.Network.Refused;
-        _transport = world.Network.Join(number, _log.Identity.Incarnation, recovery.Peers.Admits);
+        _transport = world.Network.Join(id, _log.Identity.Incarnation, recovery.Peers.Admits);
         world.Monitors.Rare.Sometimes(
             RareState.WipedRefused, Disk.Mishaps.Harm == DiskHarm.Wiped && world.Network.Refused > refused);
         EngineOptions options = OptionsOf();
@@ -205,7 +205,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         options = options with { Taps = new EngineTaps(Tap, static transport => transport) };
         var setup = new LoopSetup(options, bootId, _ring, _transport, _log, _workers, recovery.Peers)
         {
-            Scratch = world.Memory.ScratchOf(number),
+            Scratch = world.Memory.ScratchOf(id),
             Clock = () => Clock.Local(world.Now),
             Snapshots = snapshots,
             Recovery = recovery,
@@ -227,8 +227,8 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
             : DocumentPart.Open(world, Loop, recovery, GroupOptionsOf(), membership);
         Opening?.Invoke(Loop, recovery, GroupOptionsOf(), membership);
         _ring.Ended = (token, result) =>
-            world.Trace.Add(world.Now, TraceKind.Completed, number, token, unchecked((ulong)result));
-        world.Trace.Add(world.Now, TraceKind.Started, number, (ulong)BootId, _log.Identity.Incarnation);
+            world.Trace.Add(world.Now, TraceKind.Completed, id, token, unchecked((ulong)result));
+        world.Trace.Add(world.Now, TraceKind.Started, id, (ulong)BootId, _log.Identity.Incarnation);
         _group = new Group(runtime);
         _again = true;
         return result;
@@ -237,7 +237,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     private void NoteRefusal(LogOpenResult result)
     {
         Refusal = result;
-        world.Trace.Add(world.Now, TraceKind.Refused, number, (ulong)result.Status, 0);
+        world.Trace.Add(world.Now, TraceKind.Refused, id, (ulong)result.Status, 0);
         DiskHarm harm = Disk.Mishaps.Harm;
         bool isIo = result.Status == LogOpenStatus.IoFailed;
         bool isExcused = (isIo && (Disk.IsFull || Disk.Mishaps.HasFailedReads)) || harm != DiskHarm.None;
@@ -249,7 +249,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         rare.Sometimes(RareState.LostWriteUnseen, isUnseen);
         rare.Sometimes(RareState.LostWriteRefused, (harm & DiskHarm.LostWrite) != 0 && !isUnseen);
         rare.Sometimes(RareState.ReplacedRefused, (harm & DiskHarm.Replaced) != 0);
-        world.Check(Monitor.Recovery, isExcused, $"replica {number} refuses its own disk: {result.Message}");
+        world.Check(Monitor.Recovery, isExcused, $"replica {id} refuses its own disk: {result.Message}");
         world.ThrowIfBroken();
     }
 
@@ -287,7 +287,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         _deadline = Clock.WorldOf(Loop!.NextDeadline());
         RaftState core = Core;
         world.Trace.Add(
-            world.Now, TraceKind.Turned, number, (core.Term << 8) | (ulong)core.Role, Runtime.Frontiers.Committed);
+            world.Now, TraceKind.Turned, id, (core.Term << 8) | (ulong)core.Role, Runtime.Frontiers.Committed);
     }
 
     /// <summary>The host disposes the engine: it hands over what it leads, and goes when <see cref="TryStop"/> lets
@@ -308,7 +308,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
             return false;
         }
 
-        world.Trace.Add(world.Now, TraceKind.Killed, number, 1, 0);
+        world.Trace.Add(world.Now, TraceKind.Killed, id, 1, 0);
         Closing.Seal(Loop);
         Leave();
         return true;
@@ -318,7 +318,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     internal void Kill()
     {
         Invariant.Holds(Loop is not null);
-        world.Trace.Add(world.Now, TraceKind.Killed, number, 0, 0);
+        world.Trace.Add(world.Now, TraceKind.Killed, id, 0, 0);
         world.Monitors.Snapshots.Crashed(this);
         _ring!.Kill();
         Leave();
@@ -327,7 +327,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     /// <summary>The power fails: unsynced data and writes under way are torn.</summary>
     internal void PowerCut()
     {
-        world.Trace.Add(world.Now, TraceKind.PowerCut, number, 0, 0);
+        world.Trace.Add(world.Now, TraceKind.PowerCut, id, 0, 0);
         if (Loop is not null)
         {
             world.Monitors.Snapshots.Crashed(this);
@@ -343,7 +343,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     /// <summary>Proposes one value; the world's checker hears of the receipt.</summary>
     internal Task<Receipt> ProposeAsync(ulong value, Model.Durability level = Model.Durability.QuorumDurable)
     {
-        world.Trace.Add(world.Now, TraceKind.Proposed, number, value, 0);
+        world.Trace.Add(world.Now, TraceKind.Proposed, id, value, 0);
         ValueTask<Receipt> pending = Group.ProposeAsync(world.BytesOf(value), level);
         _again = true;
         return Watch(value, pending);
@@ -358,12 +358,12 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
 
     /// <summary>Proposes one value to a group beside the watched one; the world's checker hears of the
     /// receipt.</summary>
-    internal Task<Receipt> ProposeTo(uint number, ulong value)
+    internal Task<Receipt> ProposeTo(uint id, ulong value)
     {
         Span<byte> command = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64LittleEndian(command, value);
         _again = true;
-        GroupRuntime group = Loop!.Find(number)!;
+        GroupRuntime group = Loop!.Find(id)!;
         return world.Monitors.Others.Watch(this, group, value, new Group(group).ProposeAsync(command));
     }
 
@@ -380,9 +380,9 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     }
 
     public override string ToString() => Loop is null || _group is null
-        ? string.Create(CultureInfo.InvariantCulture, $"{number} down, or not open")
+        ? string.Create(CultureInfo.InvariantCulture, $"{id} down, or not open")
         : string.Create(
-            CultureInfo.InvariantCulture, $"{number} {Status} fault {Loop.Fault?.Reason ?? Group.Fault?.Reason}");
+            CultureInfo.InvariantCulture, $"{id} {Status} fault {Loop.Fault?.Reason ?? Group.Fault?.Reason}");
 
     public void Dispose()
     {
@@ -410,7 +410,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         Read read, int floor, long askedNs, ValueTask<QueryResult<int>> pending)
     {
         QueryResult<int> result = await pending.ConfigureAwait(false);
-        world.Trace.Add(world.Now, TraceKind.Read, number, (ulong)result.Value, (ulong)result.Point.Refusal.Code);
+        world.Trace.Add(world.Now, TraceKind.Read, id, (ulong)result.Value, (ulong)result.Point.Refusal.Code);
         world.Monitors.ReadEnded(this, read, floor, askedNs, result);
         return result;
     }
@@ -474,7 +474,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
 
     private EngineOptions OptionsOf() => new()
     {
-        Replica = number,
+        Replica = id,
         Directory = "simulated",
         Listen = new IPEndPoint(IPAddress.Loopback, 0),
         Peers = [.. PeersOf()],
@@ -486,7 +486,7 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
         CrowdedGroups = world.Options.CrowdedGroups ?? EngineOptions.DefaultCrowdedGroups,
         ProposalTimeout = TimeSpan.FromMilliseconds(world.Options.ProposalTimeoutMs),
         FeatureLevel = FeatureLevel,
-        CounterStart = uint.MaxValue - number,
+        CounterStart = uint.MaxValue - id,
         ScrubBytesPerSecond = world.Options.ScrubBytesPerSecond,
         ScrubEvery = TimeSpan.FromMilliseconds(world.Options.ScrubEveryMs),
         GatherFor = TimeSpan.FromMicroseconds(world.Options.GatherMicros),
@@ -494,6 +494,6 @@ internal sealed partial class SimulatedReplica(World world, uint number, Prng ch
     };
 
     private IEnumerable<Peer> PeersOf() => Enumerable.Range(1, world.Options.Replicas)
-        .Where(i => i != number)
+        .Where(i => i != id)
         .Select(static i => new Peer((uint)i, new IPEndPoint(IPAddress.Loopback, 0)));
 }

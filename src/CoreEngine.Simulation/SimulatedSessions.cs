@@ -106,7 +106,7 @@ internal sealed class SimulatedSessions(World world)
     private Task<Receipt> ProposeAsync(
         Client? client, SimulatedReplica replica, ulong session, ulong sequence, ulong value, bool isRetried)
     {
-        world.Trace.Add(world.Now, TraceKind.Proposed, replica.Number, value, sequence);
+        world.Trace.Add(world.Now, TraceKind.Proposed, replica.Id, value, sequence);
         var terms = new ProposalTerms(EntryIdentity.OfSession(session, sequence), isRetried);
         return AskAsync(client, replica, terms, world.BytesOf(value), value);
     }
@@ -125,7 +125,7 @@ internal sealed class SimulatedSessions(World world)
         ValueTask<Receipt> pending = replica.Runtime.Inbox.AskAsync(terms, command, reply, default);
         replica.Nudge();
         Receipt receipt = await pending.ConfigureAwait(false);
-        world.Trace.Add(world.Now, TraceKind.Answered, replica.Number, value, (ulong)receipt.Outcome);
+        world.Trace.Add(world.Now, TraceKind.Answered, replica.Id, value, (ulong)receipt.Outcome);
         world.Monitors.Sessions.Answered(
             replica, identity.Session, identity.Second, value, receipt, BinaryPrimitives.ReadUInt64LittleEndian(reply));
         if (client?.Session == identity.Session)

@@ -254,7 +254,7 @@ internal sealed class Simulator : IDisposable
     {
         foreach (SimulatedReplica replica in _world.Replicas)
         {
-            BootstrapPhase.Prepare(replica, core[replica.Number]);
+            BootstrapPhase.Prepare(replica, core[replica.Id]);
         }
 
         long end = _world.Now + _options.LivenessNs;
@@ -270,7 +270,7 @@ internal sealed class Simulator : IDisposable
         Wait(() => IsEqual(core), "the healed quorum does not converge", end, core);
         foreach (SimulatedReplica replica in _world.Replicas)
         {
-            if (core[replica.Number] && IsMember(replica))
+            if (core[replica.Id] && IsMember(replica))
             {
                 _world.Trunk.CheckHolds(replica);
                 CalmChecker.Check(_world, replica);
@@ -355,13 +355,13 @@ internal sealed class Simulator : IDisposable
         foreach (SimulatedReplica replica in _world.Replicas)
         {
             FaultEffects.SetTiming(replica, new DiskTiming(WriteMinNs: LockstepNs, WriteMaxNs: LockstepNs + 1));
-            BootstrapPhase.Prepare(replica, all[replica.Number]);
+            BootstrapPhase.Prepare(replica, all[replica.Id]);
         }
 
         long end = _world.Now + _options.LivenessNs;
         Wait(() => LeaderIn(all) is not null, "no leader while all are up", end, all);
         Wait(() => IsEqual(all), "the replicas do not converge while all are up", end, all);
-        return _world.Leader?.Number ?? 0;
+        return _world.Leader?.Id ?? 0;
     }
 
     private void Record(bool[] core)
@@ -377,7 +377,7 @@ internal sealed class Simulator : IDisposable
 
     /// <summary>The leader counts on it, or sends to it: who was removed is left behind.</summary>
     private bool IsMember(SimulatedReplica replica) =>
-        _world.Leader?.Core.Configuration.Find(replica.Number) is not null;
+        _world.Leader?.Core.Configuration.Find(replica.Id) is not null;
 
     private void Wait(Func<bool> condition, string complaint, long end, bool[] core)
     {
@@ -394,7 +394,7 @@ internal sealed class Simulator : IDisposable
     }
 
     private SimulatedReplica? LeaderIn(bool[] core) =>
-        _world.Leader is { } leader && core[leader.Number] ? leader : null;
+        _world.Leader is { } leader && core[leader.Id] ? leader : null;
 
     /// <summary>Proposes until one proposal is committed: a change of leaders may cost some.</summary>
     private bool IsCommitted(ref Task<Receipt>? last, bool[] core)
@@ -419,7 +419,7 @@ internal sealed class Simulator : IDisposable
         ulong committed = LeaderIn(core)?.Core.CommitIndex ?? 0;
         foreach (SimulatedReplica replica in _world.Replicas)
         {
-            if (core[replica.Number] && IsMember(replica) && !IsCalmAt(replica, committed))
+            if (core[replica.Id] && IsMember(replica) && !IsCalmAt(replica, committed))
             {
                 return false;
             }
@@ -443,12 +443,12 @@ internal sealed class Simulator : IDisposable
         var text = new System.Text.StringBuilder("the quorum is");
         foreach (SimulatedReplica replica in _world.Replicas)
         {
-            if (core[replica.Number])
+            if (core[replica.Id])
             {
                 FrontierValues values = replica.Runtime.Frontiers.Values;
                 _ = text.Append(
                     CultureInfo.InvariantCulture,
-                    $" {replica.Number} ({replica.Core.Role}, term {replica.Core.Term}, E {values.Appended}, "
+                    $" {replica.Id} ({replica.Core.Role}, term {replica.Core.Term}, E {values.Appended}, "
                     + $"D {values.Durable}, C {values.Committed}, A {values.Applied}, "
                     + $"{replica.Runtime.Slots.InUse} waiting, "
                     + $"log {(replica.Loop!.Shard.IsLogFull ? "full" : "open")}, "

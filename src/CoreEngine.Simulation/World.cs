@@ -326,7 +326,7 @@ internal sealed class World : IDisposable
             Check(
                 Monitor.Progress,
                 replica.NextInstant > Now,
-                $"replica {replica.Number} loops forever at one instant: {replica.WhyAwake}");
+                $"replica {replica.Id} loops forever at one instant: {replica.WhyAwake}");
         }
 
         ThrowIfBroken();
@@ -421,7 +421,7 @@ internal sealed class World : IDisposable
     /// <summary>A proposer at a replica was answered.</summary>
     internal void Answered(SimulatedReplica replica, ulong value, in Receipt receipt)
     {
-        Trace.Add(Now, TraceKind.Answered, replica.Number, value, (ulong)receipt.Outcome);
+        Trace.Add(Now, TraceKind.Answered, replica.Id, value, (ulong)receipt.Outcome);
         Monitors.Answered(replica, value, receipt);
     }
 

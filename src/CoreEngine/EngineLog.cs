@@ -14,12 +14,12 @@ internal static class EngineLog
         options.Report(new LogLine(kind, message));
 
     internal static void Report(this GroupContext group, LogEvent kind, string message) =>
-        group.EngineOptions.Report(new LogLine(kind, $"group {group.Number} '{group.Name}': {message}", group.Name));
+        group.EngineOptions.Report(new LogLine(kind, $"group {group.Id} '{group.Name}': {message}", group.Name));
 
     internal static void ReportStop(this GroupContext group, EngineFault fault) =>
         group.EngineOptions.Report(new LogLine(
             fault.IsOrderly ? LogEvent.GroupClosed : LogEvent.GroupFaulted,
-            $"group {group.Number} '{group.Name}' stopped: {fault.Reason}",
+            $"group {group.Id} '{group.Name}' stopped: {fault.Reason}",
             group.Name,
             fault.Cause));
 

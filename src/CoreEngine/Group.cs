@@ -54,7 +54,7 @@ public sealed partial class Group
     public string Name => _runtime.Name;
 
     /// <summary>The group ID.</summary>
-    public uint Number => _runtime.Number;
+    public uint Number => _runtime.Id;
 
     /// <summary>Why the group stopped; null while it runs.</summary>
     public EngineFault? Fault => _runtime.Fault;

@@ -94,7 +94,7 @@ internal static class ChangeScenarios
             () => script.World.Leader is { } leader && !leader.Core.Configuration.IsJoint
                 && leader.Core.ConfigEpoch <= leader.Core.CommitIndex,
             "the next leader ends what the dead one began");
-        uint next = script.World.Leader!.Number;
+        uint next = script.World.Leader!.Id;
         DemandVoters(script, next, 2, 3, 4, 5);
         _ = script.Commit(next);
         script.UntilEqual();
@@ -154,7 +154,7 @@ internal static class ChangeScenarios
             () => !script[2].IsLeader && !script[3].IsLeader,
             "two of the old three elect nobody");
         script.UntilLeader();
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
     }
 
     /// <summary>S28: a leader that removes itself counts itself no more, tells the others what is committed, and
@@ -181,7 +181,7 @@ internal static class ChangeScenarios
             50 * Script.Millisecond);
         script.OnlyCandidate(0);
         script.Until(() => script.World.Leader is not null, "one of the two leads", 3 * Script.Second);
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
         script.Until(() => change.IsCompleted, "its host is answered");
         script.Holds(change.Result.Outcome == Outcome.Committed, $"the change ended as {change.Result}");
         script.Throughout(2 * Script.Second, () => !script[1].IsLeader, "who left does not lead");
@@ -243,9 +243,9 @@ internal static class ChangeScenarios
         }
 
         script.Until(
-            () => script.World.Leader is { } leader && leader.Number != 1 && leader.Core.CommitIndex >= epoch,
+            () => script.World.Leader is { } leader && leader.Id != 1 && leader.Core.CommitIndex >= epoch,
             "one that stays leads");
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
         script.Throughout(2 * Script.Second, () => !script[1].IsLeader, "who left does not lead");
     }
 
@@ -269,7 +269,7 @@ internal static class ChangeScenarios
         script.Until(() => script[1].Core.Configuration.Find(1) is null && !script[1].IsLeader, "it leaves");
         script.OnlyCandidate(0);
         script.Until(() => script.World.Leader is not null, "one of the others leads");
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
         script.Restart(1);
         script.Until(() => script[1].Runtime.Core.Status.IsRemoved, "it learns that it was removed", 5 * Script.Second);
         int asked = 0;

@@ -47,7 +47,7 @@ internal static class CrowdScenarios
         using Script script = Started(seed);
         script[1].Kill();
         script.Until(() => script[2].IsLeader || script[3].IsLeader, "another replica leads", Timeouts(script, 3));
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
     }
 
     /// <summary>A leader whose disk stalls steps down while its node keeps sending heartbeats.</summary>

@@ -251,7 +251,7 @@ internal static class DamageScenarios
         {
             replica.Kill();
             int place = Medium.Find(Medium.FirstSegment(replica), Value);
-            script.Holds(place >= 0, $"the entry is not found on the disk of replica {replica.Number}");
+            script.Holds(place >= 0, $"the entry is not found on the disk of replica {replica.Id}");
             bits.Add((place * 8L) + 3);
             Medium.FirstSegment(replica).FlipBit(bits[^1]);
         }
@@ -259,10 +259,10 @@ internal static class DamageScenarios
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
             LogOpenResult opened = replica.Recover();
-            script.Holds(opened.Log is not null, $"replica {replica.Number} does not open: {opened.Message}");
+            script.Holds(opened.Log is not null, $"replica {replica.Id} does not open: {opened.Message}");
             script.Holds(
                 replica.Core.Log.Holes.Touches(index, index),
-                $"replica {replica.Number} does not claim index {index}: {opened.Message}");
+                $"replica {replica.Id} does not claim index {index}: {opened.Message}");
         }
 
         script.Throughout(
@@ -272,7 +272,7 @@ internal static class DamageScenarios
             RepairStatus status = replica.Runtime.Core.Status.Repair;
             bool isNamed = status.IsStuck && status.First <= index && index <= status.Last && status.Damaged == 2
                 && status.ToString().Contains("no other replica can supply them", StringComparison.Ordinal);
-            script.Holds(isNamed, $"replica {replica.Number} does not name index {index}: {status}");
+            script.Holds(isNamed, $"replica {replica.Id} does not name index {index}: {status}");
         }
 
         script[1].Kill();

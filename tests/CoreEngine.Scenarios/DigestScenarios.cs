@@ -57,7 +57,7 @@ internal static class DigestScenarios
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
             script.Holds(
-                replica.Runtime.Fault is null, $"replica {replica.Number} stopped: {replica.Runtime.Fault?.Reason}");
+                replica.Runtime.Fault is null, $"replica {replica.Id} stopped: {replica.Runtime.Fault?.Reason}");
         }
     }
 
@@ -101,7 +101,7 @@ internal static class DigestScenarios
         {
             script.Holds(
                 replica.Runtime.Fault is null && replica.Loop!.Shard.Counters.DigestDivergences == 0,
-                $"replica {replica.Number} raised a false alarm: {replica.Runtime.Fault?.Reason}");
+                $"replica {replica.Id} raised a false alarm: {replica.Runtime.Fault?.Reason}");
         }
     }
 
@@ -158,17 +158,17 @@ internal static class DigestScenarios
         var stopped = new HashSet<uint>(bad);
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
-            if (stopped.Contains(replica.Number))
+            if (stopped.Contains(replica.Id))
             {
                 continue;
             }
 
             script.Holds(
-                replica.Runtime.Fault is null, $"replica {replica.Number} stopped: {replica.Runtime.Fault?.Reason}");
+                replica.Runtime.Fault is null, $"replica {replica.Id} stopped: {replica.Runtime.Fault?.Reason}");
             script.Until(
                 () => replica.Loop!.Shard.Counters.DigestDivergences > 0,
-                $"replica {replica.Number} counts the divergence");
-            _ = script.Commit(replica.Number);
+                $"replica {replica.Id} counts the divergence");
+            _ = script.Commit(replica.Id);
         }
     }
 }

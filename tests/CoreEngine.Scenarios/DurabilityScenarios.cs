@@ -196,8 +196,8 @@ internal static class DurabilityScenarios
         script.Holds(
             after.IsCompleted && after.Result.Refusal.Code == RefusalCode.GroupFaulted,
             $"a proposal at a stopped shard ended as {(after.IsCompleted ? after.Result.Refusal : default)}");
-        script.Until(() => script.World.Leader is { Number: not 1 }, "another leader");
-        _ = script.Commit(script.World.Leader!.Number);
+        script.Until(() => script.World.Leader is { Id: not 1 }, "another leader");
+        _ = script.Commit(script.World.Leader!.Id);
         for (int i = 0; i < 100; i++)
         {
             failed.Turn();
@@ -219,5 +219,5 @@ internal static class DurabilityScenarios
         Frames.TryReadReply(header, body, out AppendReplyBody reply) ? reply.Durable : 0;
 
     private static ulong MatchOf(Script script, uint follower) =>
-        script[1].Core.Peers[script[1].Core.Quorum.PlaceOf(follower)].Match;
+        script[1].Core.Peers[script[1].Core.Quorum.IndexOf(follower)].Match;
 }

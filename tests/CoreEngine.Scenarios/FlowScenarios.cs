@@ -273,5 +273,5 @@ internal static class FlowScenarios
     };
 
     private static Progress PeerOf(Script script, uint follower) =>
-        script[1].Core.Peers[script[1].Core.Quorum.PlaceOf(follower)];
+        script[1].Core.Peers[script[1].Core.Quorum.IndexOf(follower)];
 }

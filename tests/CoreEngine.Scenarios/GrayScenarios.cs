@@ -37,7 +37,7 @@ internal static class GrayScenarios
         script.Holds(
             took <= options.StallNs + (3 * options.ElectionMaxNs), $"taking over took {took / Script.Millisecond} ms");
         ulong campaign = stalled.Core.Campaign;
-        uint leader = script.World.Leader!.Number;
+        uint leader = script.World.Leader!.Id;
         _ = script.Commit(leader);
         script.Until(() => receipts.TrueForAll(static r => r.IsCompleted), "every proposal ends", 11 * Script.Second);
 
@@ -74,8 +74,8 @@ internal static class GrayScenarios
             receipt.Refusal.Code == RefusalCode.LogFull, $"a proposal at the full leader ended as {receipt}");
         script.Until(() => !full.IsLeader, "the full leader leaves", options.StallNs + (2 * options.HeartbeatNs));
         script.Until(
-            () => script.World.Leader is { Number: not 1 }, "one with room leads", 3 * options.ElectionMaxNs);
-        uint leader = script.World.Leader!.Number;
+            () => script.World.Leader is { Id: not 1 }, "one with room leads", 3 * options.ElectionMaxNs);
+        uint leader = script.World.Leader!.Id;
         script.Until(() => full.Status.Leader == leader, "the full replica follows", Script.Second);
         Task<Receipt> handedOn = full.ProposeAsync(script.World.NextValue());
         script.Until(() => handedOn.IsCompleted, "a proposal at the full replica is decided", 3 * Script.Second);
@@ -161,7 +161,7 @@ internal static class GrayScenarios
             script.Free();
             script.UntilLeader();
             script.UntilEqual();
-            _ = script.Commit(script.World.Leader!.Number);
+            _ = script.Commit(script.World.Leader!.Id);
         }
     }
 

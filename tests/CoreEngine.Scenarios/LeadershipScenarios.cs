@@ -123,7 +123,7 @@ internal static class LeadershipScenarios
             script.Cut(1, 4);
             script.Until(
                 () => !script[1].IsLeader && script.World.Leader is not null, "another leader", 5 * Script.Second);
-            uint leader = script.World.Leader!.Number;
+            uint leader = script.World.Leader!.Id;
             ulong term = script[leader].Core.Term;
             _ = script.Commit(leader);
             script.Throughout(20 * Script.Second, () => IsLeading(script, leader, term), "the new leader stays");
@@ -170,8 +170,8 @@ internal static class LeadershipScenarios
 
         ulong rounds = Campaigns(script) - before;
         script.Holds(rounds <= 12, $"the three that could win asked {rounds} times");
-        script.Holds(script.World.Leader.Number != 5, $"the lagging replica leads");
-        _ = script.Commit(script.World.Leader.Number);
+        script.Holds(script.World.Leader.Id != 5, $"the lagging replica leads");
+        _ = script.Commit(script.World.Leader.Id);
     }
 
     /// <summary>S12, deposed in silence: a leader without a quorum leaves leadership within one election timeout, and
@@ -191,7 +191,7 @@ internal static class LeadershipScenarios
             read.Result.Point.Refusal.Code == RefusalCode.NoQuorum, $"its read ended as {read.Result.Point.Refusal}");
         script.Until(() => write.IsCompleted, "its write ends", 11 * Script.Second);
         script.Holds(write.Result.Outcome == Outcome.Unknown, $"its write ended as {write.Result.Outcome}");
-        script.Until(() => script.World.Leader is not null && script.World.Leader.Number != 1, "another leader");
+        script.Until(() => script.World.Leader is not null && script.World.Leader.Id != 1, "another leader");
         script.Free();
         script.UntilEqual();
     }
@@ -230,12 +230,12 @@ internal static class LeadershipScenarios
             !writes.Exists(static write => write.Result.Outcome == Outcome.Committed), $"half of a cluster commits");
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
-            script.Holds(replica.Core.CommitIndex == committed, $"C of replica {replica.Number} moved");
+            script.Holds(replica.Core.CommitIndex == committed, $"C of replica {replica.Id} moved");
         }
 
         script.World.Network.Heal();
         script.UntilLeader();
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
         script.UntilEqual();
     }
 

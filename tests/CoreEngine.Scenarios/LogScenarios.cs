@@ -105,7 +105,7 @@ internal static class LogScenarios
         script.Until(() => script[2].IsLeader, "the shorter log with the newer last term wins", 5 * Script.Second);
         script.Free();
         script.UntilEqual();
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
     }
 
     /// <summary>Replica 1 holds terms 1 1 1 4 4 5 5 6 6 6, replicas 2 to 7 the logs a to f; every digit stands for
@@ -187,5 +187,5 @@ internal static class LogScenarios
     }
 
     private static ulong MatchOf(SimulatedReplica leader, uint follower) =>
-        leader.Core.Peers[leader.Core.Quorum.PlaceOf(follower)].Match;
+        leader.Core.Peers[leader.Core.Quorum.IndexOf(follower)].Match;
 }

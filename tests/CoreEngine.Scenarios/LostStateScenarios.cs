@@ -131,7 +131,7 @@ internal static class LostStateScenarios
         script.UntilEqual();
         script.Until(() => !rotten.IsDamaged, "replica 2 is whole again");
         script.Holds(rotten.Machine.Entries.Count > Many, $"replica 2 lacks what its snapshot held");
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
         script.UntilEqual();
         script.Restart(2);
         script.UntilEqual();
@@ -166,6 +166,6 @@ internal static class LostStateScenarios
         long taken = replica.Runtime.Snapshots.Taken;
         replica.Runtime.Snapshots.Ask(null);
         replica.Nudge();
-        script.Until(() => replica.Runtime.Snapshots.Taken > taken, $"replica {replica.Number} takes a snapshot");
+        script.Until(() => replica.Runtime.Snapshots.Taken > taken, $"replica {replica.Id} takes a snapshot");
     }
 }

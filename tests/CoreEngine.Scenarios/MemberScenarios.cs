@@ -113,7 +113,7 @@ internal static class MemberScenarios
         script.Holds(delivered > 0, $"the former life had said nothing");
         script.Throughout(
             100 * Script.Millisecond,
-            () => script[1].Core.Peers[script[1].Core.Quorum.PlaceOf(3)].Match == 0,
+            () => script[1].Core.Peers[script[1].Core.Quorum.IndexOf(3)].Match == 0,
             "the leader believes nothing of it");
         script.Holds(script[1].Core.Term == term, $"the term has changed: this is not the rejoin bug");
         script.EntriesToAll();
@@ -182,7 +182,7 @@ internal static class MemberScenarios
         script[1].Start();
         script.UntilLeader();
         script.UntilEqual();
-        uint leader = script.World.Leader!.Number;
+        uint leader = script.World.Leader!.Id;
         Demand(script, script.Change(leader, new MembershipChange { Set = [new Member { Replica = 4 }] }));
         ChangeScenarios.DemandVoters(script, leader, 1, 2, 3, 4);
 
@@ -306,7 +306,7 @@ internal static class MemberScenarios
             script.UntilEqual();
             script[3].Kill();
             script.Until(() => script.World.Leader is not null, "the two that came back go on alone");
-            _ = script.Commit(script.World.Leader!.Number);
+            _ = script.Commit(script.World.Leader!.Id);
         }
     }
 

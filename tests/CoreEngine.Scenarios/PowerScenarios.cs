@@ -39,7 +39,7 @@ internal static class PowerScenarios
             }
         }
 
-        _ = script.Commit(world.Leader!.Number);
+        _ = script.Commit(world.Leader!.Id);
         script.UntilEqual();
         world.Monitors.Durability.Audit(world.Monitors.Elections);
         world.ThrowIfBroken();

@@ -53,7 +53,7 @@ internal static class RestScenarios
         script[1].Kill();
         long patience = 3L * script.World.Options.ElectionMaxMs * Script.Millisecond;
         script.Until(() => script[2].IsLeader || script[3].IsLeader, "another one leads", patience);
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
     }
 
     /// <summary>S60: the leader's process dies and is back before anybody has missed it: it leads no more, and its

@@ -76,7 +76,7 @@ internal static class ScrubScenarios
     /// <summary>Two places of what was written long ago.</summary>
     private static void Rot(Script script, SimulatedReplica replica)
     {
-        var chance = new Prng(script.World.Options.Seed + replica.Number);
+        var chance = new Prng(script.World.Options.Seed + replica.Id);
         SimulatedFile segment = Medium.FirstSegment(replica);
         int end = Medium.EndOfData(segment);
         segment.FlipBit(chance.Between(end / 8, end / 4) * 8);
@@ -91,7 +91,7 @@ internal static class ScrubScenarios
         script.Until(
             () => replica.Loop!.Service<Scrubber>().Open == 0 && !replica.IsDamaged
                 && replica.Loop.Shard.Counters.DamageRepaired == replica.Loop.Shard.Counters.DamageFound,
-            $"what was lost at replica {replica.Number} is made good");
+            $"what was lost at replica {replica.Id} is made good");
     }
 
     /// <summary>A restart finds everything on its own medium.</summary>
@@ -99,9 +99,9 @@ internal static class ScrubScenarios
     {
         replica.Kill();
         LogOpenResult opened = replica.Recover();
-        script.Holds(opened.Log is not null, $"replica {replica.Number} does not open: {opened.Message}");
+        script.Holds(opened.Log is not null, $"replica {replica.Id} does not open: {opened.Message}");
         script.Holds(
             replica.Core.Log.Holes.Count == 0 && replica.Core.Repair.Doubt == StateLoss.None,
-            $"replica {replica.Number} opens with {replica.Core.Log.Holes.Count} holes");
+            $"replica {replica.Id} opens with {replica.Core.Log.Holes.Count} holes");
     }
 }

@@ -78,7 +78,7 @@ internal static class SessionScenarios
         script.UntilEqual();
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            script.Holds(Count(replica, value) == 1, $"replica {replica.Number} applied {Count(replica, value)} times");
+            script.Holds(Count(replica, value) == 1, $"replica {replica.Id} applied {Count(replica, value)} times");
         }
 
         script.Holds(!lost.IsCompleted || lost.Result.Coordinate == first.Coordinate, $"two answers differ");
@@ -128,11 +128,11 @@ internal static class SessionScenarios
         script.UntilEqual();
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            script.Holds(Count(replica, value) == 1, $"replica {replica.Number} applied {Count(replica, value)} times");
+            script.Holds(Count(replica, value) == 1, $"replica {replica.Id} applied {Count(replica, value)} times");
             script.Holds(
                 replica.Runtime.Sessions.Open == 1
                     && replica.Runtime.Sessions.Digest == script[1].Runtime.Sessions.Digest,
-                $"replica {replica.Number} holds other sessions");
+                $"replica {replica.Id} holds other sessions");
         }
     }
 
@@ -169,7 +169,7 @@ internal static class SessionScenarios
             script.Holds(
                 replica.Runtime.Sessions.Open == 1
                     && replica.Runtime.Sessions.Digest == script[1].Runtime.Sessions.Digest,
-                $"replica {replica.Number} holds {replica.Runtime.Sessions.Open} sessions");
+                $"replica {replica.Id} holds {replica.Runtime.Sessions.Open} sessions");
             script.Holds(Count(replica, value) == 1, $"the command was applied {Count(replica, value)} times");
         }
     }

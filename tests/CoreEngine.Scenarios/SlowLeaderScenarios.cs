@@ -24,9 +24,9 @@ internal static class SlowLeaderScenarios
         long start = script.World.Now;
         Settle(script, options.StallNs + (3 * Script.Second));
         SimulatedReplica? leader = script.World.Leader;
-        script.Holds(leader is { Number: > 2 }, $"{(script.World.Now - start) / Script.Millisecond} ms later");
+        script.Holds(leader is { Id: > 2 }, $"{(script.World.Now - start) / Script.Millisecond} ms later");
         script.Holds(leader!.Core.Term == term + 1, $"leadership changed more than once: term {leader.Core.Term}");
-        uint chosen = leader.Number;
+        uint chosen = leader.Id;
         Settle(script, 10 * Script.Second);
         script.Holds(
             script[chosen].IsLeader && script[chosen].Core.Term == term + 1, $"the new leader {chosen} did not stay");

@@ -60,7 +60,7 @@ internal static class SnapshotMemberScenarios
 
         script.Free();
         script.UntilEqual();
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
     }
 
     /// <summary>Who joins takes no snapshot before it has applied an entry that names the members: it would name

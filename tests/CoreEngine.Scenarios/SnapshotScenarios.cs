@@ -22,7 +22,7 @@ internal static class SnapshotScenarios
         Fill(script, 1);
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
-            _ = Snapshot(script, replica.Number);
+            _ = Snapshot(script, replica.Id);
         }
 
         ulong trimmed = script[1].Runtime.Frontiers.Trimmed;
@@ -40,15 +40,15 @@ internal static class SnapshotScenarios
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
             script.Holds(
-                replica.Runtime.Snapshots.Restored == 1, $"replica {replica.Number} did not restore its snapshot");
+                replica.Runtime.Snapshots.Restored == 1, $"replica {replica.Id} did not restore its snapshot");
             script.Holds(
-                replica.Loop!.Shard.Counters.Applied < Many, $"replica {replica.Number} applied its whole log again");
+                replica.Loop!.Shard.Counters.Applied < Many, $"replica {replica.Id} applied its whole log again");
             script.Holds(
                 replica.Runtime.Frontiers.Trimmed >= trimmed,
-                $"replica {replica.Number} begins at {replica.Runtime.Frontiers.Trimmed}, it was trimmed to {trimmed}");
+                $"replica {replica.Id} begins at {replica.Runtime.Frontiers.Trimmed}, it was trimmed to {trimmed}");
         }
 
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
         script.UntilEqual();
     }
 
@@ -78,7 +78,7 @@ internal static class SnapshotScenarios
         script[3].Start();
         script.Free();
         script.UntilEqual();
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
         script.UntilEqual();
     }
 
@@ -92,7 +92,7 @@ internal static class SnapshotScenarios
             Fill(script, 1);
             foreach (SimulatedReplica replica in script.World.Replicas)
             {
-                _ = Snapshot(script, replica.Number);
+                _ = Snapshot(script, replica.Id);
             }
         }
 
@@ -107,12 +107,12 @@ internal static class SnapshotScenarios
         {
             script.Holds(
                 replica.Core.Term >= term && replica.Core.Vote != 0,
-                $"replica {replica.Number} forgot term or vote: {replica.Core.Term}, {replica.Core.Vote}");
+                $"replica {replica.Id} forgot term or vote: {replica.Core.Term}, {replica.Core.Vote}");
         }
 
         script.Free();
         script.UntilEqual();
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
     }
 
     /// <summary>S38: a member holds entries of its own that contradict a snapshot; they are dropped, the snapshot

@@ -101,7 +101,7 @@ internal static class SurvivalTable
         world.RunFor(2 * Script.Second);
         Bring(script, beforeOld: seed % 4 >= 2);
         script.UntilLeader();
-        _ = script.Commit(world.Leader!.Number);
+        _ = script.Commit(world.Leader!.Id);
         script.UntilEqual();
         int lost = acknowledged.FindAll(one => !Holds(script[1], one.Value)).Count;
         return new Survival(acknowledged.Count, lost);
@@ -113,7 +113,7 @@ internal static class SurvivalTable
     {
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
-            if (!replica.IsRunning && !(beforeOld && replica.Number == 1))
+            if (!replica.IsRunning && !(beforeOld && replica.Id == 1))
             {
                 replica.Start();
             }

@@ -23,7 +23,7 @@ internal static class TransferScenarios
         for (uint asked = 1; asked <= 3; asked++)
         {
             // From the leader, from the target, from a third one.
-            uint leader = script.World.Leader!.Number;
+            uint leader = script.World.Leader!.Id;
             uint target = (leader % 3) + 1;
             uint at = asked == 1 ? leader : asked == 2 ? target : 6 - leader - target;
             receipts.Add(script[leader].ProposeAsync(script.World.NextValue()));
@@ -40,7 +40,7 @@ internal static class TransferScenarios
             script.UntilEqual();
         }
 
-        Task<TransferResult> again = script[2].TransferAsync(script.World.Leader!.Number, Script.Second);
+        Task<TransferResult> again = script[2].TransferAsync(script.World.Leader!.Id, Script.Second);
         script.Until(() => again.IsCompleted, "a transfer to the leader ends", 10 * Script.Millisecond);
         script.Holds(again.Result.IsDone && script.World.Leader.Core.Term == term, $"it ended as {again.Result}");
         script.Until(() => receipts.TrueForAll(static receipt => receipt.IsCompleted), "every proposal ends");
@@ -55,7 +55,7 @@ internal static class TransferScenarios
         var receipts = new List<Task<Receipt>>();
         for (int round = 0; round < 9; round++)
         {
-            uint leader = script.World.Leader!.Number;
+            uint leader = script.World.Leader!.Id;
             uint target = (leader % 3) + 1;
             Task<TransferResult> transfer = script[leader].TransferAsync(target, Script.Second);
             ProposeUntil(script, [1, 2, 3], receipts, () => transfer.IsCompleted && script[target].IsLeader);
@@ -77,8 +77,8 @@ internal static class TransferScenarios
         for (int round = 0; round < 6; round++)
         {
             SimulatedReplica leader = script.World.Leader!;
-            uint one = (leader.Number % 3) + 1;
-            uint other = 6 - leader.Number - one;
+            uint one = (leader.Id % 3) + 1;
+            uint other = 6 - leader.Id - one;
             leader.BeginStop();
             ProposeUntil(script, [one, other], receipts, leader.TryStop);
             ProposeUntil(script, [one, other], receipts, () => script.World.Leader is not null);
@@ -312,7 +312,7 @@ internal static class TransferScenarios
             script.Until(() => leader.TryStop(), "the old leader may go", electionNs);
             script.Holds(
                 receipts.TrueForAll(static receipt => receipt.IsCompleted), $"a proposal was left undecided");
-            _ = script.Commit(script.World.Leader!.Number);
+            _ = script.Commit(script.World.Leader!.Id);
             leader.Start();
             script.UntilEqual();
         }

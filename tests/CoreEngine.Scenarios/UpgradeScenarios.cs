@@ -39,7 +39,7 @@ internal static class UpgradeScenarios
 
         script.Free();
         script.Until(() => AllUse(script, New), "all use the new formats", 5 * Script.Second);
-        _ = script.Commit(script.World.Leader!.Number);
+        _ = script.Commit(script.World.Leader!.Id);
         script.UntilEqual();
         script.World.PowerCutAll();
         script.World.StartAll();
@@ -49,7 +49,7 @@ internal static class UpgradeScenarios
         {
             script.Holds(
                 replica.Machine.Entries.Count > 0 && replica.Machine.Entries[0].Index == first,
-                $"replica {replica.Number} lost the first write");
+                $"replica {replica.Id} lost the first write");
         }
     }
 

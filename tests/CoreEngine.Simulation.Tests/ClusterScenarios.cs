@@ -76,7 +76,7 @@ public sealed class ClusterScenarios
         world.RunUntil(() => receipt.IsCompleted && AllApplied(world, 1), "a first proposal everywhere");
         SimulatedReplica forgetful = Follower(world);
         SimulatedReplica leader = world.Leader!;
-        SimulatedReplica witness = world[6 - forgetful.Number - leader.Number];
+        SimulatedReplica witness = world[6 - forgetful.Id - leader.Id];
         forgetful.Kill();
         forgetful.Reformat();
         forgetful.Start();
@@ -92,7 +92,7 @@ public sealed class ClusterScenarios
         Assert.Null(world.Leader);
         leader.Start();
         world.RunUntil(() => world.Leader is not null, "the two that remember elect a leader");
-        Assert.NotEqual(forgetful.Number, world.Leader!.Number);
+        Assert.NotEqual(forgetful.Id, world.Leader!.Id);
     }
 
     [Fact]
@@ -165,7 +165,7 @@ public sealed class ClusterScenarios
                 victim.PowerCut();
                 break;
             case 2:
-                world.Network.Isolate(victim.Number);
+                world.Network.Isolate(victim.Id);
                 break;
             case 3:
                 world.Network.Heal();
@@ -206,7 +206,7 @@ public sealed class ClusterScenarios
         return world;
     }
 
-    private static SimulatedReplica Follower(World world) => world[world.Leader!.Number == 1 ? 2u : 1u];
+    private static SimulatedReplica Follower(World world) => world[world.Leader!.Id == 1 ? 2u : 1u];
 
     private static List<Task<Receipt>> ProposeAtLeader(World world, int count)
     {

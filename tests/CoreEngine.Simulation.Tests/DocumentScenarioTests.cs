@@ -284,7 +284,7 @@ public sealed class DocumentScenarioTests
         uint leader = 0;
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
-            leader = replica.Document?.ControlLog.IsLeader == true ? replica.Number : leader;
+            leader = replica.Document?.ControlLog.IsLeader == true ? replica.Id : leader;
         }
 
         return leader;
@@ -295,7 +295,7 @@ public sealed class DocumentScenarioTests
         foreach (SimulatedReplica replica in script.World.Replicas[..founders])
         {
             script.Until(
-                () => replica.Document is { IsOpen: true, State.Actor: > 0 }, $"replica {replica.Number} may write");
+                () => replica.Document is { IsOpen: true, State.Actor: > 0 }, $"replica {replica.Id} may write");
         }
     }
 

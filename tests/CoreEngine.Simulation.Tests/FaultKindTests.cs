@@ -80,7 +80,7 @@ public sealed class FaultKindTests
     public void ALostWrite_AtTheEnd_CannotBeToldFromATornTail_AndIsNotLetInAgain()
     {
         using World world = Filled(32);
-        SimulatedReplica replica = world[world.Leader!.Number == 3 ? 2u : 3u];
+        SimulatedReplica replica = world[world.Leader!.Id == 3 ? 2u : 3u];
         ulong durable = replica.Runtime.Frontiers.Durable;
         replica.Disk.Mishaps.Arm(WriteFate.Lost, 0, 0);
         _ = world.Leader!.ProposeAsync(world.NextValue());
@@ -94,7 +94,7 @@ public sealed class FaultKindTests
     public void AWipedDisk_IsRefusedByThoseWhoMetIt()
     {
         using World world = Filled(33);
-        SimulatedReplica wiped = world[world.Leader!.Number == 1 ? 2u : 1u];
+        SimulatedReplica wiped = world[world.Leader!.Id == 1 ? 2u : 1u];
         wiped.Kill();
         wiped.Reformat();
         Assert.True(wiped.TryStart());
@@ -131,7 +131,7 @@ public sealed class FaultKindTests
     public void AnOldFrame_DoesNotOutliveItsLink()
     {
         using World world = Filled(36);
-        uint leader = world.Leader!.Number;
+        uint leader = world.Leader!.Id;
         uint other = leader == 1 ? 2u : 1u;
         Assert.True(world.Network.TryRepeat(leader, other));
         Propose(world, 1);

@@ -86,7 +86,7 @@ public sealed class LocalGroupTests
         script.Until(() => last.IsCompleted, "it goes on");
         Assert.Equal(Outcome.Committed, last.Result.Outcome);
         JournalMachine machine = world[1].Others.Single(
-            static other => other.Group.Number == OtherGroups.Local).Machine;
+            static other => other.Group.Id == OtherGroups.Local).Machine;
         Assert.InRange(acknowledged.Count, 1000, int.MaxValue);
         Assert.Empty(acknowledged.Except(machine.Entries.Select(static entry => entry.Value)));
     }

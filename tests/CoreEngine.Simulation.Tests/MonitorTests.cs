@@ -69,7 +69,7 @@ public sealed class MonitorTests
     public void ADiskThatLies_IsCaughtAtTheRestart()
     {
         using World world = Started(13);
-        SimulatedReplica liar = world[world.Leader!.Number == 1 ? 2u : 1u];
+        SimulatedReplica liar = world[world.Leader!.Id == 1 ? 2u : 1u];
         liar.Disk.IsLying = true;
         ProposeAll(world, 5);
         world.RunFor(200 * Millisecond);
@@ -83,7 +83,7 @@ public sealed class MonitorTests
     {
         using World world = Started(14);
         SimulatedReplica leader = world.Leader!;
-        uint other = leader.Number == 1 ? 2u : 1u;
+        uint other = leader.Id == 1 ? 2u : 1u;
         world[other].Core.Term = leader.Core.Term;
         world[other].Core.Role = Role.Leader;
         world.Monitors.Elections.Observe(world[other]);
@@ -145,8 +145,8 @@ public sealed class MonitorTests
             }
         }
 
-        uint other = leader.Number == 1 ? 2u : 1u;
-        ulong voters = (1UL << ((int)leader.Number - 1)) | (1UL << ((int)other - 1));
+        uint other = leader.Id == 1 ? 2u : 1u;
+        ulong voters = (1UL << ((int)leader.Id - 1)) | (1UL << ((int)other - 1));
         Receipt two = honest with { Certificate = honest.Certificate with { Voters = voters } };
         world.Monitors.Durability.Acknowledged(two);
         world.ThrowIfBroken();
@@ -210,15 +210,15 @@ public sealed class MonitorTests
         using World world = Started(23);
         SimulatedReplica leader = world.Leader!;
         leader.PausedUntil = long.MaxValue / 2;
-        var header = new FrameHeader { From = leader.Number == 1 ? 2u : 1u, To = leader.Number };
+        var header = new FrameHeader { From = leader.Id == 1 ? 2u : 1u, To = leader.Id };
         while (leader.FramesUnderWay < MemoryChecker.FramesMax)
         {
-            world.Network.Carry(leader.Number, header, default, default);
+            world.Network.Carry(leader.Id, header, default, default);
         }
 
         MemoryChecker.Check(world, leader);
         world.ThrowIfBroken();
-        world.Network.Carry(leader.Number, header, default, default);
+        world.Network.Carry(leader.Id, header, default, default);
         MemoryChecker.Check(world, leader);
         AssertCaught(world, world.ThrowIfBroken, Monitor.BoundedMemory, "frames in flight");
     }
@@ -263,7 +263,7 @@ public sealed class MonitorTests
         // As if it had stood higher before: what is committed now is less.
         using World further = Started(27);
         ProposeAll(further, 6);
-        SimulatedReplica ahead = further[replica.Number];
+        SimulatedReplica ahead = further[replica.Id];
         var checker = new FrontierChecker(world);
         checker.Observe(ahead);
         checker.Observe(replica);

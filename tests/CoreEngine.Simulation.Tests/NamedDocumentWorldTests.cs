@@ -120,7 +120,7 @@ public sealed class NamedDocumentWorldTests
         {
             0 => () => replica.Kill(),
             1 => () => replica.PowerCut(),
-            < 6 => () => script.Cut(replica.Number, (replica.Number % 3) + 1),
+            < 6 => () => script.Cut(replica.Id, (replica.Id % 3) + 1),
             < 8 => () => script.Free(),
             _ => () => script.World.RunFor(chance.Between(0, Script.Second)),
         };
@@ -167,8 +167,8 @@ public sealed class NamedDocumentWorldTests
             foreach (string name in PartitionOf(replica) is { State.Ends.Count: 0 } ? Names : [])
             {
                 ulong generation = GenerationOf(PartitionOf(replica)!, name);
-                Assert.True(generation >= _seen.GetValueOrDefault((replica.Number, name)), $"seed {seed}: {name}");
-                _seen[(replica.Number, name)] = generation;
+                Assert.True(generation >= _seen.GetValueOrDefault((replica.Id, name)), $"seed {seed}: {name}");
+                _seen[(replica.Id, name)] = generation;
             }
         }
     }

@@ -109,7 +109,7 @@ public sealed class ThousandsOfGroupsTests
         EngineLoop loop = replica.Loop!;
         var request = new GroupRequest(
             $"group-{number}", new JournalMachine(), replica.Runtime.Options with { Group = number });
-        var membership = new GroupMembership([1, 2, 3], (number * 4) + replica.Number, replica.Incarnation);
+        var membership = new GroupMembership([1, 2, 3], (number * 4) + replica.Id, replica.Incarnation);
         loop.Add(GroupOpening.Create(
             loop, new GroupRecovery(ShardBuilder.Recoveries).Find(number), request, membership));
         replica.Wake();

@@ -26,7 +26,7 @@ public sealed class ControlGroupTests
         await using Cluster cluster = await Cluster.OpenAsync(3, static options => options with { Shards = 2 });
         ControlGroup[] controls = await ControlsAsync(cluster);
         Assert.Same(controls[0], await cluster.Engine(1).Host.Documents.ControlAsync(patience.Token));
-        Assert.Equal(ControlGroup.Number, controls[0].Group.Number);
+        Assert.Equal(ControlGroup.Id, controls[0].Group.Number);
         ControlReply[] given = await Task.WhenAll(
             controls.Select((control, i) => control.AssignAsync((ulong)i + 100, patience.Token).AsTask()));
         Assert.All(given, static reply => Assert.Equal(ControlVerdict.Done, reply.Verdict));

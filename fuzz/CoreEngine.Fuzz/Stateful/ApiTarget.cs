@@ -137,7 +137,7 @@ internal sealed class ApiTarget(FuzzCluster cluster)
                 cluster.World.Network.Heal();
                 if (a.Bit(0))
                 {
-                    cluster.World.Network.Isolate(replica.Number);
+                    cluster.World.Network.Isolate(replica.Id);
                 }
 
                 cluster.RunFor(b.Code * 2);

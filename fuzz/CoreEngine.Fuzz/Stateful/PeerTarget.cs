@@ -64,8 +64,8 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
     {
         _ = cluster.RunUntil(() => cluster.IsReady, timeoutMs: 1500);
         SimulatedReplica leader = cluster.World.Leader ?? cluster.Replicas[0];
-        SimulatedReplica follower = cluster.Replicas[leader.Number % 3];
-        SimulatedReplica lagging = cluster.Replicas[follower.Number % 3];
+        SimulatedReplica follower = cluster.Replicas[leader.Id % 3];
+        SimulatedReplica lagging = cluster.Replicas[follower.Id % 3];
         Wait(Task.CompletedTask);
         lagging.Kill();
         RunClients(follower);
@@ -75,10 +75,10 @@ internal sealed class PeerTarget(FuzzCluster cluster, FrameEdit[] edits)
         cluster.RunFor(60);
         lagging.Start();
         _ = cluster.RunUntil(() => lagging.Group.Frontiers.Applied >= leader.Group.Frontiers.Applied);
-        Task transfer = follower.TransferAsync(follower.Number, 1000 * FuzzCluster.Millisecond);
+        Task transfer = follower.TransferAsync(follower.Id, 1000 * FuzzCluster.Millisecond);
         Wait(lagging.Group.ProposeAsync(new byte[8]).AsTask());
         Wait(transfer);
-        Wait(leader.ChangeAsync(new MembershipChange { Remove = [lagging.Number] }));
+        Wait(leader.ChangeAsync(new MembershipChange { Remove = [lagging.Id] }));
         cluster.RunFor(300);
         Wait(leader.Group.ProposeAsync(new byte[8]).AsTask());
     }

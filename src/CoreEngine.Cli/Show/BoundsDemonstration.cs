@@ -124,7 +124,7 @@ internal sealed class BoundsDemonstration : IDemonstration
         world.StartAll();
         world.RunUntil(() => world.Leader is not null, "a leader");
         world.RunFor(500 * MillisecondNs);
-        uint leader = world.Leader!.Number;
+        uint leader = world.Leader!.Id;
         Series atLeader = Propose(world, leader, counter);
         Series atFollower = Propose(world, leader == 1 ? 2u : 1u, counter);
         int majority = (replicas / 2) + 1;

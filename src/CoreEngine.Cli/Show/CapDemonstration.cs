@@ -96,7 +96,7 @@ internal sealed class CapDemonstration : IDemonstration
     private void RunFive(ulong seed)
     {
         using World world = Started(seed, 5);
-        uint leader = world.Leader!.Number;
+        uint leader = world.Leader!.Id;
         uint friend = (leader % 5) + 1;
         uint other = (friend % 5) + 1;
         uint another = (other % 5) + 1;
@@ -110,7 +110,7 @@ internal sealed class CapDemonstration : IDemonstration
         _clients.Read(friend);
         _clients.Write(friend);
         _clients.RunUntil(
-            () => world.Leader is { } now && !_minority.Contains(now.Number), "a leader of the majority");
+            () => world.Leader is { } now && !_minority.Contains(now.Id), "a leader of the majority");
         _clients.Await(_clients.Write(other));
         _clients.Await(_clients.Read(another));
         _clients.Await(_clients.Write(another));
@@ -236,9 +236,9 @@ internal sealed class CapDemonstration : IDemonstration
         {
             foreach (SimulatedReplica to in world.Replicas)
             {
-                if (side.Contains(from.Number) != side.Contains(to.Number))
+                if (side.Contains(from.Id) != side.Contains(to.Id))
                 {
-                    world.Network.Cut(from.Number, to.Number);
+                    world.Network.Cut(from.Id, to.Id);
                 }
             }
         }

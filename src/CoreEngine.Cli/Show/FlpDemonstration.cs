@@ -175,7 +175,7 @@ internal sealed class FlpDemonstration : IDemonstration
         {
             for (uint from = 1; replica.Core.Role == Role.Candidate && from <= 3; from++)
             {
-                world.Network.Delays[(from, replica.Number)] = VoteDelayNs;
+                world.Network.Delays[(from, replica.Id)] = VoteDelayNs;
             }
         }
     }

@@ -158,7 +158,7 @@ internal sealed class MinLatencyDemonstration : IDemonstration
             Delay(world, roundTrips);
             world.StartAll();
             world.RunUntil(() => world.Leader is not null, "a leader");
-            if (world.Leader!.Number == (uint)leader + 1)
+            if (world.Leader!.Id == (uint)leader + 1)
             {
                 world.RunFor(2000 * MillisecondNs);
                 return world;

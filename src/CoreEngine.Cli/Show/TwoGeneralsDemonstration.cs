@@ -134,7 +134,7 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
         {
             Protocol.Log.LogSuffix medium = replica.ReadMedium().Suffix;
             bool holds = medium.LastIndex >= index && medium.TermAt(index) == receipt.Coordinate.LeaderEpoch;
-            bool isVoter = (receipt.Certificate.Voters & (1UL << ((int)replica.Number - 1))) != 0;
+            bool isVoter = (receipt.Certificate.Voters & (1UL << ((int)replica.Id - 1))) != 0;
             holders += holds ? 1 : 0;
             isFalse |= isVoter && !holds;
             knowers += replica.Core.CommitIndex >= index ? 1 : 0;

@@ -123,7 +123,7 @@ internal static class SlotCodec
 /// A hello or a flow-control credit, stored beside the rings. It uses 40 of its 64 B: <c>u64 epoch | u64 number | u64
 /// ackControl | u64 ackBulk | u32 kind | u32 crc</c>.
 /// </summary>
-internal readonly record struct FabricCell(ulong Epoch, ulong Number, ulong AckControl, ulong AckBulk, BellKind Kind)
+internal readonly record struct FabricCell(ulong Epoch, ulong Sequence, ulong AckControl, ulong AckBulk, BellKind Kind)
 {
     internal const int Bytes = 64;
 
@@ -133,7 +133,7 @@ internal readonly record struct FabricCell(ulong Epoch, ulong Number, ulong AckC
     internal void Write(Span<byte> cell)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(cell, Epoch);
-        BinaryPrimitives.WriteUInt64LittleEndian(cell[8..], Number);
+        BinaryPrimitives.WriteUInt64LittleEndian(cell[8..], Sequence);
         BinaryPrimitives.WriteUInt64LittleEndian(cell[16..], AckControl);
         BinaryPrimitives.WriteUInt64LittleEndian(cell[24..], AckBulk);
         BinaryPrimitives.WriteUInt32LittleEndian(cell[KindAt..], (uint)Kind);

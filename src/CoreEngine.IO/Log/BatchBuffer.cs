@@ -122,7 +122,7 @@ internal sealed class BatchBuffer : IDisposable
             Invariant.Holds(header.BodyLength >= 0);
             int size = RecordHeader.SizeOf(header.BodyLength);
             Invariant.Holds(size <= records.Length - offset);
-            Note(in header, records[offset..], PlaceFor(records, ref copied, offset), index);
+            Note(in header, records[offset..], PositionFor(records, ref copied, offset), index);
             offset += size;
         }
 
@@ -211,7 +211,7 @@ internal sealed class BatchBuffer : IDisposable
     /// Returns the position of the record at <paramref name="offset"/>. If its header would straddle two pages, copies
     /// the pending records and pads to the next page.
     /// </summary>
-    private int PlaceFor(ReadOnlySpan<byte> records, ref int copied, int offset)
+    private int PositionFor(ReadOnlySpan<byte> records, ref int copied, int offset)
     {
         int position = _position + (offset - copied);
         if (LeftInPage(position) >= RecordHeader.Bytes)
@@ -272,7 +272,7 @@ internal sealed class BatchBuffer : IDisposable
         {
             int inPage = position % LogFormat.StreamBytes;
             int part = Math.Min(LogFormat.StreamBytes - inPage, source.Length);
-            source[..part].CopyTo(memory[PlaceOf(position, inPage)..]);
+            source[..part].CopyTo(memory[SlabOffsetOf(position, inPage)..]);
             source = source[part..];
             position += part;
         }
@@ -286,7 +286,7 @@ internal sealed class BatchBuffer : IDisposable
         if (length > 0)
         {
             Invariant.Holds(inPage + length == LogFormat.StreamBytes);
-            _slab.Slice(PlaceOf(position, inPage), length).Clear();
+            _slab.Slice(SlabOffsetOf(position, inPage), length).Clear();
         }
 
         return position + length;
@@ -294,6 +294,6 @@ internal sealed class BatchBuffer : IDisposable
 
     private static int LeftInPage(int position) => LogFormat.StreamBytes - (position % LogFormat.StreamBytes);
 
-    private static int PlaceOf(int position, int inPage) =>
+    private static int SlabOffsetOf(int position, int inPage) =>
         (position / LogFormat.StreamBytes * LogFormat.PageBytes) + LogFormat.TagBytes + inPage;
 }

@@ -50,11 +50,11 @@ internal static class CompressedBlock
     /// <param name="scratch">One block long; allocated on first use.</param>
     internal static void RestoreAll(Span<byte> read, long offset, ref byte[]? scratch)
     {
-        int place = (int)((Bytes - (offset % Bytes)) % Bytes);
-        for (; read.Length - place >= Bytes; place += Bytes)
+        int start = (int)((Bytes - (offset % Bytes)) % Bytes);
+        for (; read.Length - start >= Bytes; start += Bytes)
         {
-            Span<byte> block = read.Slice(place, Bytes);
-            if (offset + place > 0 && IsOne(block))
+            Span<byte> block = read.Slice(start, Bytes);
+            if (offset + start > 0 && IsOne(block))
             {
                 scratch ??= new byte[Bytes];
                 Restore(block, scratch);

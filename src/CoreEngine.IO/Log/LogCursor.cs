@@ -327,8 +327,8 @@ internal sealed class LogCursor : IDisposable
                 return false;
             }
 
-            int place = (int)((next - _windowFrom) / LogFormat.StreamBytes) * LogFormat.PageBytes;
-            _batch.Add(_window.Slice(place, LogFormat.PageBytes));
+            int start = (int)((next - _windowFrom) / LogFormat.StreamBytes) * LogFormat.PageBytes;
+            _batch.Add(_window.Slice(start, LogFormat.PageBytes));
         }
 
         if (_batch.Finding != PageFinding.Sound)

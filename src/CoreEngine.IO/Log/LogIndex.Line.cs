@@ -176,7 +176,7 @@ internal sealed partial class LogIndex
         /// <summary>The approximate record bytes of the needed entries after an index.</summary>
         internal long BytesAfter(ulong index)
         {
-            int point = int.Max(PlaceOf(index + 1), FirstPointFrom(_needed));
+            int point = int.Max(PointOf(index + 1), FirstPointFrom(_needed));
             long bytes = point < _count && index < Last ? _bytes - _points[point].BytesBefore : 0;
             foreach (RangeMap<Copies>.Item copy in CopiesFrom(index + 1))
             {
@@ -198,7 +198,7 @@ internal sealed partial class LogIndex
         /// <summary>The originals up to an index are no longer needed: they are trimmed, or have been copied.</summary>
         internal void ReleaseOriginals(ulong index)
         {
-            int point = PlaceOf(index + 1);
+            int point = PointOf(index + 1);
             if (index >= Last)
             {
                 (_needed, _breaks) = (ulong.MaxValue, true);
@@ -279,32 +279,32 @@ internal sealed partial class LogIndex
 
         internal ulong IndexBefore(ulong index, ulong bytes)
         {
-            int place = PlaceOf(index);
-            if (place < 0)
+            int point = PointOf(index);
+            if (point < 0)
             {
                 return 0;
             }
 
-            ulong end = _points[place].Lsn;
-            while (place >= 0 && end - _points[place].Lsn < bytes)
+            ulong end = _points[point].Lsn;
+            while (point >= 0 && end - _points[point].Lsn < bytes)
             {
-                place--;
+                point--;
             }
 
-            return place < 0 ? 0 : _points[place].First - 1;
+            return point < 0 ? 0 : _points[point].First - 1;
         }
 
         internal bool TryFind(ulong index, out ulong batchLsn)
         {
-            int place = PlaceOf(index);
-            batchLsn = place >= 0 ? _points[place].BatchLsn : 0;
-            return place >= 0 && index <= Last;
+            int point = PointOf(index);
+            batchLsn = point >= 0 ? _points[point].BatchLsn : 0;
+            return point >= 0 && index <= Last;
         }
 
         internal bool IsInForce(ulong index, ulong lsn)
         {
-            int place = PlaceOf(index);
-            return place >= 0 && index <= Last && _points[place].Lsn <= lsn;
+            int point = PointOf(index);
+            return point >= 0 && index <= Last && _points[point].Lsn <= lsn;
         }
 
         internal void AddWithin(ulong lsn, ulong end, List<(uint Group, ulong First, ulong Last)> found)
@@ -356,7 +356,7 @@ internal sealed partial class LogIndex
         }
 
         /// <summary>The last point at or below an index.</summary>
-        private int PlaceOf(ulong index)
+        private int PointOf(ulong index)
         {
             int low = 0;
             int high = _count;

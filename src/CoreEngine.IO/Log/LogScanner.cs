@@ -276,16 +276,16 @@ internal sealed class LogScanner : IDisposable
     private static bool IsUnreached(PageFinding finding) => finding is PageFinding.Torn or PageFinding.Unwritten;
 
     /// <summary>Reports the segments that are missing before this one as corruption.</summary>
-    private void MeetGap(SegmentMap map, int place)
+    private void MeetGap(SegmentMap map, int index)
     {
-        SegmentHeader header = map.Live[place].Header;
-        ulong expected = place == 0 ? _oldest : map.Live[place - 1].Header.Sequence + 1;
+        SegmentHeader header = map.Live[index].Header;
+        ulong expected = index == 0 ? _oldest : map.Live[index - 1].Header.Sequence + 1;
         if (header.Sequence <= expected)
         {
             return;
         }
 
-        ulong start = place == 0 ? LogFormat.FirstLsn : Report.EndLsn;
+        ulong start = index == 0 ? LogFormat.FirstLsn : Report.EndLsn;
         if (header.BaseLsn <= start)
         {
             return;

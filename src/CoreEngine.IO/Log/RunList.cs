@@ -53,10 +53,10 @@ internal sealed class RunList
 {
     private const int LookBack = 4;
 
-    private const int PlacesFirst = 16;
+    private const int InitialCapacity = 16;
 
     /// <summary>Grows as needed and never shrinks.</summary>
-    private Run[] _runs = new Run[PlacesFirst];
+    private Run[] _runs = new Run[InitialCapacity];
     private int _count;
 
     /// <summary>How many of the next entries are copies that a repair marker has announced.</summary>
@@ -175,15 +175,15 @@ internal sealed class RunList
 
     private int RunOf(in RecordHeader first)
     {
-        int place = _count - 1;
-        while (_runs[place].Type != RecordType.Entry
-            || _runs[place].Group != first.Group
-            || _runs[place].Last != first.Index)
+        int index = _count - 1;
+        while (_runs[index].Type != RecordType.Entry
+            || _runs[index].Group != first.Group
+            || _runs[index].Last != first.Index)
         {
-            place--;
+            index--;
         }
 
-        return place;
+        return index;
     }
 
     /// <param name="isLast">No earlier run may be extended, because that would reorder dependent records.</param>

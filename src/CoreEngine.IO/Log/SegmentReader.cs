@@ -81,8 +81,8 @@ internal sealed class SegmentReader : IDisposable
             Load(window);
         }
 
-        int place = page % _windowPages;
-        return _bad[place] ? default : _slabs[_current].Slice(place * LogFormat.PageBytes, LogFormat.PageBytes);
+        int pageIndex = page % _windowPages;
+        return _bad[pageIndex] ? default : _slabs[_current].Slice(pageIndex * LogFormat.PageBytes, LogFormat.PageBytes);
     }
 
     public void Dispose()
@@ -131,12 +131,12 @@ internal sealed class SegmentReader : IDisposable
     /// <summary>Clears read errors in compressed blocks; checksums decide which pages survived.</summary>
     private void ForgetBadBlocks()
     {
-        for (int place = 0; place < _windowPages; place += CompressedBlock.Pages)
+        for (int pageIndex = 0; pageIndex < _windowPages; pageIndex += CompressedBlock.Pages)
         {
-            ReadOnlySpan<byte> first = _slabs[_current].Slice(place * LogFormat.PageBytes, LogFormat.PageBytes);
-            if (!_bad[place] && CompressedBlock.IsOne(first))
+            ReadOnlySpan<byte> first = _slabs[_current].Slice(pageIndex * LogFormat.PageBytes, LogFormat.PageBytes);
+            if (!_bad[pageIndex] && CompressedBlock.IsOne(first))
             {
-                Array.Clear(_bad, place, CompressedBlock.Pages);
+                Array.Clear(_bad, pageIndex, CompressedBlock.Pages);
             }
         }
     }
@@ -153,9 +153,9 @@ internal sealed class SegmentReader : IDisposable
             return;
         }
 
-        for (int place = 0; place < wanted / LogFormat.PageBytes; place++)
+        for (int pageIndex = 0; pageIndex < wanted / LogFormat.PageBytes; pageIndex++)
         {
-            int start = place * LogFormat.PageBytes;
+            int start = pageIndex * LogFormat.PageBytes;
             int one = _io.Run(new IoOp(
                 IoKind.Read,
                 IoFlags.None,
@@ -163,7 +163,7 @@ internal sealed class SegmentReader : IDisposable
                 ((long)_window * _windowBytes) + start,
                 _slabs[_current].Address + start,
                 LogFormat.PageBytes));
-            _bad[place] = one < 0;
+            _bad[pageIndex] = one < 0;
             if (one < 0)
             {
                 // Stale bytes of an earlier window must not look like a compressed block.

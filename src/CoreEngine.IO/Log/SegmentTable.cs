@@ -73,26 +73,26 @@ internal sealed class SegmentTable
     /// <summary>Marks a segment before a compressed file replaces it. False if it has been deleted.</summary>
     internal bool TryReplace(ulong sequence)
     {
-        int place = _segments.FindIndex(segment => segment.Sequence == sequence);
-        if (place >= 0)
+        int index = _segments.FindIndex(segment => segment.Sequence == sequence);
+        if (index >= 0)
         {
-            _segments[place] = _segments[place] with { IsPlain = false };
+            _segments[index] = _segments[index] with { IsPlain = false };
         }
 
-        return place >= 0;
+        return index >= 0;
     }
 
     /// <summary>Finds the first segment that ends after an LSN. False if that is already the oldest.</summary>
     internal bool TryFindNeeded(ulong needed, out SegmentEntry oldest)
     {
-        int place = 0;
-        while (place + 1 < _segments.Count && _segments[place].End <= needed)
+        int index = 0;
+        while (index + 1 < _segments.Count && _segments[index].End <= needed)
         {
-            place++;
+            index++;
         }
 
-        oldest = _segments[place];
-        return place > 0;
+        oldest = _segments[index];
+        return index > 0;
     }
 
     /// <summary>Moves the segments before a sequence number from the table to a queue.</summary>

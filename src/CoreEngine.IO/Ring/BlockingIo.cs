@@ -35,15 +35,15 @@ internal sealed class BlockingIo(IIoRing ring)
     internal int Await()
     {
         Invariant.Holds(_awaited < _sent);
-        int place = (int)(_awaited % (ulong)_ended.Length);
-        while (!_hasEnded[place])
+        int slot = (int)(_awaited % (ulong)_ended.Length);
+        while (!_hasEnded[slot])
         {
             Take(ring.SubmitAndReap(_events, 1_000_000_000));
         }
 
-        _hasEnded[place] = false;
+        _hasEnded[slot] = false;
         _awaited++;
-        return _ended[place];
+        return _ended[slot];
     }
 
     private void Take(int count)
@@ -51,9 +51,9 @@ internal sealed class BlockingIo(IIoRing ring)
         foreach (IoEvent ended in _events.AsSpan(0, count))
         {
             Invariant.Holds((ended.Token & FirstToken) == FirstToken);
-            int place = (int)((ended.Token & ~FirstToken) % (ulong)_ended.Length);
-            _ended[place] = ended.Result;
-            _hasEnded[place] = true;
+            int slot = (int)((ended.Token & ~FirstToken) % (ulong)_ended.Length);
+            _ended[slot] = ended.Result;
+            _hasEnded[slot] = true;
         }
     }
 }

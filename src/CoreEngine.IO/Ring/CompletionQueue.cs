@@ -28,8 +28,8 @@ internal sealed class CompletionQueue
     internal void Publish(int slot)
     {
         Invariant.Holds(slot >= 0);
-        long place = Interlocked.Increment(ref _tail) - 1;
-        Volatile.Write(ref _cells[place & (_cells.Length - 1)], slot + 1);
+        long position = Interlocked.Increment(ref _tail) - 1;
+        Volatile.Write(ref _cells[position & (_cells.Length - 1)], slot + 1);
     }
 
     internal bool TryTake(out int slot)

@@ -62,19 +62,19 @@ internal sealed class UringNetwork
     /// <summary>Registers a socket. The caller keeps its descriptor open until <see cref="Detach"/>.</summary>
     /// <param name="file">A connected stream socket in blocking mode.</param>
     /// <param name="group">The buffer group that it receives into.</param>
-    /// <param name="number">The socket's slot, for later calls.</param>
+    /// <param name="slotId">The socket's slot, for later calls.</param>
     /// <returns>False if no slot is free or the kernel refuses the file.</returns>
-    internal bool TryAttach(int file, int group, IUringSocket socket, out int number)
+    internal bool TryAttach(int file, int group, IUringSocket socket, out int slotId)
     {
         Bind();
-        number = -1;
+        slotId = -1;
         if (_freeCount == 0 || _bound!.SetFile(_free[_freeCount - 1], file) != 1)
         {
             return false;
         }
 
-        number = _free[--_freeCount];
-        ref Slot slot = ref _slots[number];
+        slotId = _free[--_freeCount];
+        ref Slot slot = ref _slots[slotId];
         Invariant.Holds(slot.Socket is null);
         Invariant.Holds(slot.UnderWay == 0);
         slot = new Slot { Socket = socket, Group = group, Generation = unchecked(slot.Generation + 1) };
@@ -82,16 +82,16 @@ internal sealed class UringNetwork
     }
 
     /// <summary>Starts or resumes receiving.</summary>
-    internal void Receive(int number)
+    internal void Receive(int slotId)
     {
-        _slots[number].IsWanted = true;
-        Arm(number);
+        _slots[slotId].IsWanted = true;
+        Arm(slotId);
     }
 
     /// <summary>Cancels the receive. Data that the kernel has already received is still delivered.</summary>
-    internal void StopReceiving(int number)
+    internal void StopReceiving(int slotId)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         slot.IsWanted = false;
         if (!slot.IsReceiving || slot.IsStopping)
         {
@@ -99,16 +99,16 @@ internal sealed class UringNetwork
         }
 
         slot.IsStopping = true;
-        Push(number, Cancelling, new UringEntry { Op = UringOp.Cancel, Address = MarkOf(number, Receiving) });
+        Push(slotId, Cancelling, new UringEntry { Op = UringOp.Cancel, Address = MarkOf(slotId, Receiving) });
     }
 
     /// <summary>
     /// Starts a send; only one may be in flight. The kernel owns the memory until <see cref="IUringSocket.Sent"/> or
     /// <see cref="IUringSocket.Released"/>.
     /// </summary>
-    internal void Send(int number, nint address, int length)
+    internal void Send(int slotId, nint address, int length)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         Invariant.Holds(!slot.IsSending);
         Invariant.Holds(!slot.IsDetaching);
         slot.IsSending = true;
@@ -116,18 +116,18 @@ internal sealed class UringNetwork
         {
             Op = UringOp.Send,
             Flags = UringEntry.FixedFile,
-            File = number,
+            File = slotId,
             Address = (ulong)address,
             Length = (uint)length,
             OpFlags = UringEntry.NoSignal,
         };
-        Push(number, Sending, entry);
+        Push(slotId, Sending, entry);
     }
 
     /// <summary>Cancels the socket's I/O and then calls <see cref="IUringSocket.Released"/>, at once if idle.</summary>
-    internal void Detach(int number)
+    internal void Detach(int slotId)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         Invariant.Holds(slot.Socket is not null);
         if (slot.IsDetaching)
         {
@@ -138,12 +138,12 @@ internal sealed class UringNetwork
         slot.IsWanted = false;
         if (slot.UnderWay == 0)
         {
-            Release(number);
+            Release(slotId);
             return;
         }
 
-        var entry = new UringEntry { Op = UringOp.Cancel, File = number, OpFlags = UringEntry.CancelFile };
-        Push(number, Cancelling, entry);
+        var entry = new UringEntry { Op = UringOp.Cancel, File = slotId, OpFlags = UringEntry.CancelFile };
+        Push(slotId, Cancelling, entry);
     }
 
     /// <summary>Received bytes, valid until <see cref="Return"/>.</summary>
@@ -177,21 +177,21 @@ internal sealed class UringNetwork
     /// <summary>Handles a completion, which may be one of many for a multishot receive.</summary>
     internal void Complete(ulong userData, int result, uint flags)
     {
-        int number = (int)(userData & ushort.MaxValue);
+        int slotId = (int)(userData & ushort.MaxValue);
         uint generation = (uint)(userData >> GenerationShift);
-        if (number >= SlotsMax || _slots[number].Socket is null || _slots[number].Generation != generation)
+        if (slotId >= SlotsMax || _slots[slotId].Socket is null || _slots[slotId].Generation != generation)
         {
             Strays++;
             return;
         }
 
         bool goesOn = (flags & UringEntry.HasMore) != 0;
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         slot.UnderWay -= goesOn ? 0 : 1;
         switch ((uint)(userData & ~Mark & uint.MaxValue) >> KindShift)
         {
             case Receiving:
-                TakeReceived(number, result, flags);
+                TakeReceived(slotId, result, flags);
                 break;
             case Sending:
                 slot.IsSending = false;
@@ -208,7 +208,7 @@ internal sealed class UringNetwork
         // The callback may have detached the socket, and the slot may have been reused.
         if (slot.Generation == generation && slot.IsDetaching && slot.UnderWay == 0)
         {
-            Release(number);
+            Release(slotId);
         }
     }
 
@@ -276,9 +276,9 @@ internal sealed class UringNetwork
         }
     }
 
-    private void Arm(int number)
+    private void Arm(int slotId)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         if (!slot.IsWanted || slot.IsReceiving || slot.IsStarved || slot.IsDetaching)
         {
             return;
@@ -290,15 +290,15 @@ internal sealed class UringNetwork
             Op = UringOp.Receive,
             Flags = UringEntry.FixedFile | UringEntry.SelectBuffer,
             Priority = UringEntry.ReceiveMany,
-            File = number,
+            File = slotId,
             BufferGroup = _groups[slot.Group].Group,
         };
-        Push(number, Receiving, entry);
+        Push(slotId, Receiving, entry);
     }
 
-    private void TakeReceived(int number, int result, uint flags)
+    private void TakeReceived(int slotId, int result, uint flags)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         IUringSocket socket = slot.Socket!;
         bool hasEnded = (flags & UringEntry.HasMore) == 0;
         slot.IsReceiving = !hasEnded;
@@ -316,11 +316,11 @@ internal sealed class UringNetwork
         switch (result)
         {
             case > 0 or -Errno.Cancelled or -Errno.WouldBlock or -Errno.Interrupted:
-                Arm(number);
+                Arm(slotId);
                 break;
             case -Errno.NoBuffers:
                 socket.Starved();
-                Starve(number);
+                Starve(slotId);
                 break;
             default:
                 slot.IsWanted = false;
@@ -342,12 +342,12 @@ internal sealed class UringNetwork
         }
     }
 
-    private void Starve(int number)
+    private void Starve(int slotId)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         if (HasEnough(_groups[slot.Group]))
         {
-            Arm(number);
+            Arm(slotId);
             return;
         }
 
@@ -355,29 +355,29 @@ internal sealed class UringNetwork
         _starved[slot.Group]++;
     }
 
-    private void Release(int number)
+    private void Release(int slotId)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         IUringSocket socket = slot.Socket!;
         Invariant.Holds(slot.UnderWay == 0);
         _starved[slot.Group] -= slot.IsStarved ? 1 : 0;
-        int result = _bound!.SetFile(number, -1);
+        int result = _bound!.SetFile(slotId, -1);
         Invariant.Holds(result == 1);
         slot = new Slot { Generation = unchecked(slot.Generation + 1) };
-        _free[_freeCount++] = number;
+        _free[_freeCount++] = slotId;
         socket.Released();
     }
 
-    private void Push(int number, uint kind, UringEntry entry)
+    private void Push(int slotId, uint kind, UringEntry entry)
     {
-        entry.UserData = MarkOf(number, kind);
+        entry.UserData = MarkOf(slotId, kind);
         Rewriter?.Invoke(ref entry);
-        _slots[number].UnderWay++;
+        _slots[slotId].UnderWay++;
         _ring.PushNetwork(in entry);
     }
 
-    private ulong MarkOf(int number, uint kind) =>
-        ((ulong)_slots[number].Generation << GenerationShift) | Mark | (kind << KindShift) | (uint)number;
+    private ulong MarkOf(int slotId, uint kind) =>
+        ((ulong)_slots[slotId].Generation << GenerationShift) | Mark | (kind << KindShift) | (uint)slotId;
 
     private struct Slot
     {

@@ -93,11 +93,11 @@ internal sealed unsafe class UringQueues : IDisposable
 
     /// <summary>Sets an entry of the file table; -1 clears it.</summary>
     /// <returns>1, or a negative errno.</returns>
-    internal int SetFile(int place, int file)
+    internal int SetFile(int index, int file)
     {
         // struct io_uring_rsrc_update: the index, and the descriptor's address. Read before the call returns.
         ulong* update = stackalloc ulong[2];
-        update[0] = (uint)place;
+        update[0] = (uint)index;
         update[1] = (ulong)(nint)(&file);
         return NativeMethods.RingRegister(_ring.File, UpdateFiles, (nint)update, 1);
     }

@@ -50,14 +50,14 @@ internal sealed class UringSlots : IDisposable
             return false;
         }
 
-        int number = _free[--_freeCount];
-        ref Slot slot = ref _slots[number];
+        int slotId = _free[--_freeCount];
+        ref Slot slot = ref _slots[slotId];
         slot.Op = op;
         slot.Token = token;
         slot.Done = 0;
         slot.Generation = unchecked(slot.Generation + 1);
         slot.IsBuffered = false;
-        _pending[(_pendingHead + _pendingCount) % Count] = number;
+        _pending[(_pendingHead + _pendingCount) % Count] = slotId;
         _pendingCount++;
         return true;
     }
@@ -71,29 +71,29 @@ internal sealed class UringSlots : IDisposable
             return false;
         }
 
-        int number = _pending[_pendingHead];
+        int slotId = _pending[_pendingHead];
         _pendingHead = (_pendingHead + 1) % Count;
         _pendingCount--;
-        entry = EntryOf(number);
+        entry = EntryOf(slotId);
         return true;
     }
 
     /// <summary>Finds a completion's slot; false if its generation is stale.</summary>
-    internal bool TryFind(ulong userData, out int number)
+    internal bool TryFind(ulong userData, out int slotId)
     {
-        number = unchecked((int)userData);
-        return number is >= 0 and < Count && _slots[number].Generation == (uint)(userData >> GenerationShift);
+        slotId = unchecked((int)userData);
+        return slotId is >= 0 and < Count && _slots[slotId].Generation == (uint)(userData >> GenerationShift);
     }
 
-    internal IoOp OpOf(int number) => _slots[number].Op;
+    internal IoOp OpOf(int slotId) => _slots[slotId].Op;
 
     /// <summary>Frees a slot; returns its token.</summary>
-    internal ulong Release(int number)
+    internal ulong Release(int slotId)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         slot.Op = default;
         slot.Generation = unchecked(slot.Generation + 1);
-        _free[_freeCount++] = number;
+        _free[_freeCount++] = slotId;
         return slot.Token;
     }
 
@@ -101,9 +101,9 @@ internal sealed class UringSlots : IDisposable
     /// Handles a completion. Returns true if the operation needs another entry; otherwise <paramref name="result"/> is
     /// its final result. A short or failed durable write is never continued.
     /// </summary>
-    internal bool TryContinue(int number, ref int result, out UringEntry entry)
+    internal bool TryContinue(int slotId, ref int result, out UringEntry entry)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         bool goesOn = slot.Op.Kind switch
         {
             IoKind.Open => MustOpenAgain(ref slot, result),
@@ -112,7 +112,7 @@ internal sealed class UringSlots : IDisposable
             IoKind.Write or IoKind.Zero => Advance(ref slot, ref result, mayEnd: false),
             _ => false,
         };
-        entry = goesOn ? EntryOf(number) : default;
+        entry = goesOn ? EntryOf(slotId) : default;
         return goesOn;
     }
 
@@ -164,13 +164,13 @@ internal sealed class UringSlots : IDisposable
         return result == -Errno.Interrupted;
     }
 
-    private UringEntry EntryOf(int number)
+    private UringEntry EntryOf(int slotId)
     {
-        ref Slot slot = ref _slots[number];
+        ref Slot slot = ref _slots[slotId];
         IoOp op = slot.Op;
         var entry = new UringEntry
         {
-            UserData = ((ulong)slot.Generation << GenerationShift) | (uint)number,
+            UserData = ((ulong)slot.Generation << GenerationShift) | (uint)slotId,
             Flags = (op.Flags & IoFlags.Background) != 0 ? UringEntry.Async : (byte)0,
             File = op.File,
         };
@@ -203,17 +203,17 @@ internal sealed class UringSlots : IDisposable
                 entry.Op = UringOp.Close;
                 break;
             default:
-                AddPaths(number, in op, slot.IsBuffered, ref entry);
+                AddPaths(slotId, in op, slot.IsBuffered, ref entry);
                 break;
         }
 
         return entry;
     }
 
-    private void AddPaths(int number, in IoOp op, bool isBuffered, ref UringEntry entry)
+    private void AddPaths(int slotId, in IoOp op, bool isBuffered, ref UringEntry entry)
     {
         entry.File = _directory.File;
-        entry.Address = (ulong)PathOf(2 * number, op.Path!);
+        entry.Address = (ulong)PathOf(2 * slotId, op.Path!);
         switch (op.Kind)
         {
             case IoKind.Open:
@@ -225,7 +225,7 @@ internal sealed class UringSlots : IDisposable
             case IoKind.Rename:
                 entry.Op = UringOp.RenameAt;
                 entry.Length = (uint)_directory.File;
-                entry.Offset = (ulong)PathOf((2 * number) + 1, op.TargetPath!);
+                entry.Offset = (ulong)PathOf((2 * slotId) + 1, op.TargetPath!);
                 break;
             default:
                 Invariant.Holds(op.Kind == IoKind.Delete);
@@ -235,15 +235,15 @@ internal sealed class UringSlots : IDisposable
     }
 
     /// <summary>Copies a path to memory that the kernel can read.</summary>
-    private nint PathOf(int place, string path)
+    private nint PathOf(int index, string path)
     {
-        Span<byte> target = _paths.Slice(place * PathBytes, PathBytes);
+        Span<byte> target = _paths.Slice(index * PathBytes, PathBytes);
 
         // The engine chooses all file names, so a longer one is a bug, not bad input.
         Invariant.Holds(Encoding.UTF8.GetByteCount(path) < PathBytes);
         int written = Encoding.UTF8.GetBytes(path, target);
         target[written] = 0;
-        return _paths.Address + (place * PathBytes);
+        return _paths.Address + (index * PathBytes);
     }
 
     private struct Slot

@@ -67,8 +67,8 @@ internal sealed class WorkQueue
     internal int Take()
     {
         AcquirePermit();
-        long place = Interlocked.Increment(ref _head) - 1;
-        ref int cell = ref _cells[place & (_cells.Length - 1)];
+        long position = Interlocked.Increment(ref _head) - 1;
+        ref int cell = ref _cells[position & (_cells.Length - 1)];
         int slot = Volatile.Read(ref cell);
         Invariant.Holds(slot != Empty);
         Volatile.Write(ref cell, Empty);

@@ -161,8 +161,8 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
     /// <summary>A page in the window; empty if it is unreadable.</summary>
     private ReadOnlySpan<byte> PageAt(ulong lsn)
     {
-        int place = (int)((lsn - _from) / LogFormat.StreamBytes) * LogFormat.PageBytes;
-        return place + LogFormat.PageBytes <= reader.Length ? reader.Bytes.Slice(place, LogFormat.PageBytes) : default;
+        int start = (int)((lsn - _from) / LogFormat.StreamBytes) * LogFormat.PageBytes;
+        return start + LogFormat.PageBytes <= reader.Length ? reader.Bytes.Slice(start, LogFormat.PageBytes) : default;
     }
 
     private LogDamage? Assemble(ReadOnlySpan<byte> page)

@@ -91,10 +91,10 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
     {
         while (_ordinal < file.Manifest.Chunks)
         {
-            int place = (int)(_next - reader.Offset);
-            ReadOnlySpan<byte> rest = place < bytes.Length ? bytes[place..] : default;
+            int start = (int)(_next - reader.Offset);
+            ReadOnlySpan<byte> rest = start < bytes.Length ? bytes[start..] : default;
             bool isWhole = SnapshotChunk.TryReadHeader(rest, out SnapshotChunk chunk) && chunk.Size <= rest.Length;
-            bool mayFollow = reader.Offset + bytes.Length < file.Manifest.FileBytes && place > LogFormat.PageBytes;
+            bool mayFollow = reader.Offset + bytes.Length < file.Manifest.FileBytes && start > LogFormat.PageBytes;
             if (!isWhole && mayFollow)
             {
                 // The chunk ends outside the window. It must fit once the window starts at its page.

@@ -89,20 +89,20 @@ internal sealed class SnapshotSink : ISnapshotIo
     internal SnapshotFile? File { get; private set; }
 
     /// <summary>A free buffer; null if none can be written now.</summary>
-    internal AlignedSlab? TryTake(out int place)
+    internal AlignedSlab? TryTake(out int buffer)
     {
-        place = _isTaken[0] ? 1 : 0;
-        return State == SinkState.Writing && _file != NoFile && !_isTaken[place] && !_isSyncing ? SlabAt(place) : null;
+        buffer = _isTaken[0] ? 1 : 0;
+        return State == SinkState.Writing && _file != NoFile && !_isTaken[buffer] && !_isSyncing ? SlabAt(buffer) : null;
     }
 
     /// <summary>Appends a buffer's contents to the file.</summary>
-    internal void Write(int place, int length)
+    internal void Write(int buffer, int length)
     {
         Invariant.Holds(State == SinkState.Writing);
-        Invariant.Holds(!_isTaken[place]);
-        _isTaken[place] = true;
-        var write = new IoOp(IoKind.Write, IoFlags.Background, _file, Offset, SlabAt(place).Address, length);
-        Enqueue(in write, WriteCode + place);
+        Invariant.Holds(!_isTaken[buffer]);
+        _isTaken[buffer] = true;
+        var write = new IoOp(IoKind.Write, IoFlags.Background, _file, Offset, SlabAt(buffer).Address, length);
+        Enqueue(in write, WriteCode + buffer);
         Offset += length;
         _unsynced += length;
         _store.BytesWritten += length;
@@ -175,7 +175,7 @@ internal sealed class SnapshotSink : ISnapshotIo
     /// <summary>The file's final name.</summary>
     private string Name => SnapshotFormat.NameOf(_manifest.Group, _manifest.Index);
 
-    private AlignedSlab SlabAt(int place) => place == 0 ? _first : _second;
+    private AlignedSlab SlabAt(int buffer) => buffer == 0 ? _first : _second;
 
     /// <summary>Reports to the store, because the sink's owner may be busy or may have aborted the snapshot.</summary>
     private void OnFailure(int errno)

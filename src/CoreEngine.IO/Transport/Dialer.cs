@@ -10,9 +10,9 @@ namespace CoreEngine.IO.Transport;
 
 /// <summary>Keeps one lane to one peer connected: dials, handshakes, runs the connection and redials.</summary>
 /// <remarks>Uses one thread, which also runs the connection while that is up.</remarks>
-/// <param name="number">This dialer's generation; see <see cref="PeerLink.MayDial"/>.</param>
+/// <param name="generation">This dialer's generation; see <see cref="PeerLink.MayDial"/>.</param>
 /// <param name="seed">Seeds the backoff jitter.</param>
-internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int number, ulong seed)
+internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int generation, ulong seed)
 {
     private readonly Prng _chance = new(seed);
     private HelloRefusal _lastRefusal;
@@ -27,7 +27,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     internal void Run()
     {
         TimeSpan pause = state.Options.BackoffMin;
-        while (!state.Stopping && link.MayDial(number))
+        while (!state.Stopping && link.MayDial(generation))
         {
             long start = Stopwatch.GetTimestamp();
             bool carried = TryEachAddress(DialOnce);
@@ -142,7 +142,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             port.Connect(address, lane);
 
             // The link may have been reversed meanwhile, and a hello would make the peer close it.
-            return link.MayDial(number) && Carry(port);
+            return link.MayDial(generation) && Carry(port);
         }
         finally
         {

@@ -129,7 +129,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         {
             // This may be a joining replica. Its real address comes later, with the membership.
             var where = new TransportPeer(replica, new IPEndPoint(IPAddress.Loopback, 0));
-            link = links.FindOrAdd(where, isDialer: false, isPassing: true);
+            link = links.FindOrAdd(where, isDialer: false, isNonMember: true);
         }
 
         if (link is null)

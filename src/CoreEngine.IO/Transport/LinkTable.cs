@@ -29,7 +29,7 @@ internal sealed class LinkTable(TransportState state)
     }
 
     /// <summary>Finds or creates the link to a peer; null if the table is full.</summary>
-    internal PeerLink? FindOrAdd(TransportPeer peer, bool isDialer, bool isPassing = false)
+    internal PeerLink? FindOrAdd(TransportPeer peer, bool isDialer, bool isNonMember = false)
     {
         lock (_gate)
         {
@@ -46,7 +46,7 @@ internal sealed class LinkTable(TransportState state)
             // The high half identifies the dialing process, even if seeds repeat; the low half counts sessions.
             ulong process = new Prng(_chance.Next() ^ (ulong)Stopwatch.GetTimestamp()).Next();
             ulong firstSession = (process & 0xFFFF_FFFF_0000_0000) | 1;
-            var link = new PeerLink(state, peer, firstSession, isDialer) { IsPassing = isPassing };
+            var link = new PeerLink(state, peer, firstSession, isDialer) { IsNonMember = isNonMember };
             Volatile.Write(ref _links, [.. _links, link]);
             return link;
         }

@@ -51,7 +51,7 @@ internal sealed class PeerLink
     private bool _isDialer;
     private bool _mustAsk;
     private int _isAsked;
-    private bool _isPassing;
+    private bool _isNonMember;
 
     /// <summary>Set permanently when the link leaves the table; no lane is installed afterwards.</summary>
     private bool _isRetired;
@@ -99,10 +99,10 @@ internal sealed class PeerLink
     /// Whether the peer is a non-member that dialed in, or a removed member. Such a peer is not dialed, and its link
     /// may be removed once it is down.
     /// </summary>
-    internal bool IsPassing
+    internal bool IsNonMember
     {
-        get => Volatile.Read(ref _isPassing);
-        set => Volatile.Write(ref _isPassing, value);
+        get => Volatile.Read(ref _isNonMember);
+        set => Volatile.Write(ref _isNonMember, value);
     }
 
     /// <summary>The lanes that the shard uses; <see cref="TryTakeEvent"/> changes them. Shard's thread only.</summary>
@@ -235,18 +235,18 @@ internal sealed class PeerLink
     }
 
     /// <summary>Whether a dialer of this generation should make another attempt.</summary>
-    internal bool MayDial(int number)
+    internal bool MayDial(int generation)
     {
         lock (_gate)
         {
-            if (IsPassing && _isDialer)
+            if (IsNonMember && _isDialer)
             {
                 // Also stop the other lane's dialer and close a lone lane, which would wait for this one forever.
                 TakeDown("the peer left the cluster");
                 Volatile.Write(ref _isDialer, false);
             }
 
-            return _isDialer && number == Dialers;
+            return _isDialer && generation == Dialers;
         }
     }
 
@@ -255,7 +255,7 @@ internal sealed class PeerLink
     {
         lock (_gate)
         {
-            bool isIdle = IsPassing && Adopted is null && _lanes[0] is null && _lanes[1] is null;
+            bool isIdle = IsNonMember && Adopted is null && _lanes[0] is null && _lanes[1] is null;
             _isRetired |= isIdle;
             Volatile.Write(ref _isDialer, _isDialer && !isIdle);
             return isIdle;

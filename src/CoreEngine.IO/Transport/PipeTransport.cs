@@ -128,7 +128,7 @@ internal sealed class PipeTransport : ITransport
         }
 
         link.Peer = where;
-        link.IsPassing = false;
+        link.IsNonMember = false;
         if (dials && (isNew || (!link.TryKeepReversed() && link.TryBecomeDialer())))
         {
             StartDialers(link);
@@ -140,7 +140,7 @@ internal sealed class PipeTransport : ITransport
     {
         if (_links.Find(peer) is { } link)
         {
-            link.IsPassing = true;
+            link.IsNonMember = true;
             _ = _links.TryRemove(link);
         }
     }
@@ -151,7 +151,7 @@ internal sealed class PipeTransport : ITransport
         PeerLink? link = _links.Find(peer);
 
         // If one lane is connected, the peer is dialing the other: taking over would close the first again.
-        if (link is { IsPassing: false, Peer.Address: not IPEndPoint { Port: 0 } }
+        if (link is { IsNonMember: false, Peer.Address: not IPEndPoint { Port: 0 } }
             && (link.Standing(Lane.Control) ?? link.Standing(Lane.Bulk)) is null
             && link.TryBecomeDialer())
         {
@@ -254,7 +254,7 @@ internal sealed class PipeTransport : ITransport
                     CallPeer(change.Peer);
                 }
 
-                _ = !change.Connected && link.IsPassing && _links.TryRemove(link);
+                _ = !change.Connected && link.IsNonMember && _links.TryRemove(link);
                 return true;
             }
 

@@ -7,8 +7,8 @@ namespace CoreEngine.Protocol.Crdt;
 internal static class DocumentLabel
 {
     /// <summary>For example <c>document 7 'shop'</c>.</summary>
-    internal static string Of(uint number, string name) =>
-        string.Create(CultureInfo.InvariantCulture, $"document {number} {Quote(name)}");
+    internal static string Of(uint id, string name) =>
+        string.Create(CultureInfo.InvariantCulture, $"document {id} {Quote(name)}");
 
     /// <summary>For example <c>document 'cart'</c>.</summary>
     internal static string Of(string name) => $"document {Quote(name)}";

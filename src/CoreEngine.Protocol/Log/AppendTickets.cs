@@ -76,7 +76,7 @@ internal sealed class AppendTickets
 
     private ref Pending Newest => ref At(_count - 1);
 
-    private ref Pending At(int place) => ref _ring[(_head + place) % _ring.Length];
+    private ref Pending At(int offset) => ref _ring[(_head + offset) % _ring.Length];
 
     private readonly record struct Pending(ulong Ticket, ulong Last);
 }

@@ -68,14 +68,14 @@ internal sealed class LogHoles
     {
         Invariant.Holds(hole.First > 0);
         Invariant.Holds(hole.First <= hole.Last);
-        int place = 0;
-        while (place < _holes.Count && _holes[place].First < hole.First)
+        int at = 0;
+        while (at < _holes.Count && _holes[at].First < hole.First)
         {
-            place++;
+            at++;
         }
 
         Invariant.Holds(!Touches(hole.First, hole.Last));
-        _holes.Insert(place, hole);
+        _holes.Insert(at, hole);
     }
 
     /// <summary>Removes a range that has been repaired or is covered by a snapshot.</summary>

@@ -23,7 +23,7 @@ internal sealed partial class LogSuffix
         }
 
         ref SuffixChunk chunk = ref ChunkAt(_newest);
-        return _places[LastIndex & (ulong)(_places.Length - 1)].Offset
+        return _positions[LastIndex & (ulong)(_positions.Length - 1)].Offset
             ^ chunk.Bytes[int.Max(0, chunk.Used - 1)]
             ^ chunk.Bytes[int.Min(chunk.Bytes.Length - 1, chunk.Used + RecordHeader.Bytes)];
     }
@@ -36,9 +36,9 @@ internal sealed partial class LogSuffix
             return false;
         }
 
-        if (LastIndex + 1 - FirstCached == (ulong)_places.Length)
+        if (LastIndex + 1 - FirstCached == (ulong)_positions.Length)
         {
-            GrowPlaces();
+            GrowPositions();
         }
 
         ref SuffixChunk chunk = ref ChunkAt(_newest);
@@ -50,7 +50,7 @@ internal sealed partial class LogSuffix
     {
         ref SuffixChunk chunk = ref ChunkAt(_newest);
         _terms.Append(term);
-        _places[LastIndex & (ulong)(_places.Length - 1)] = new SuffixPosition(NewestSerial, chunk.Used);
+        _positions[LastIndex & (ulong)(_positions.Length - 1)] = new SuffixPosition(NewestSerial, chunk.Used);
         chunk.Used += size;
     }
 
@@ -189,15 +189,15 @@ internal sealed partial class LogSuffix
         chunk = default;
     }
 
-    private void GrowPlaces()
+    private void GrowPositions()
     {
-        var grown = new SuffixPosition[_places.Length * 2];
+        var grown = new SuffixPosition[_positions.Length * 2];
         for (ulong i = FirstCached; i <= LastIndex; i++)
         {
-            grown[i & (ulong)(grown.Length - 1)] = _places[i & (ulong)(_places.Length - 1)];
+            grown[i & (ulong)(grown.Length - 1)] = _positions[i & (ulong)(_positions.Length - 1)];
         }
 
-        _places = grown;
+        _positions = grown;
     }
 
     private void GrowChunks()

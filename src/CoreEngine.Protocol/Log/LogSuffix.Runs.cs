@@ -20,7 +20,7 @@ internal sealed partial class LogSuffix
         ref SuffixChunk chunk = ref ChunkAt(_newest);
         ulong term = LastTerm;
         ulong first = LastIndex + 1;
-        int most = int.Min(countMax, _places.Length - (int)(first - FirstCached));
+        int most = int.Min(countMax, _positions.Length - (int)(first - FirstCached));
         Span<byte> room = chunk.Bytes.AsSpan(chunk.Used);
         room = room[..(int)long.Clamp(bytesMax, 0, room.Length)];
         int used = chunk.Used;
@@ -35,7 +35,7 @@ internal sealed partial class LogSuffix
 
             ulong index = first + (ulong)count;
             EntryCodec.WriteCommand(room[..size], _group, index, term, clock.NextAtOnce(), command);
-            _places[index & (ulong)(_places.Length - 1)] = new SuffixPosition(NewestSerial, used);
+            _positions[index & (ulong)(_positions.Length - 1)] = new SuffixPosition(NewestSerial, used);
             proposals.Pass(command.Length);
             room = room[size..];
             used += size;
@@ -59,14 +59,14 @@ internal sealed partial class LogSuffix
         Invariant.Holds(last.Index == LastIndex);
         ref SuffixChunk chunk = ref ChunkAt(_newest);
         int room = int.Min(records.Length, chunk.Bytes.Length - chunk.Used);
-        int most = _places.Length - (int)(LastIndex + 1 - FirstCached);
+        int most = _positions.Length - (int)(LastIndex + 1 - FirstCached);
         int bodyMin = EntryCodec.BodyMin(last);
         int count = 0;
         int at = 0;
         while (count < most && last.IsFollowedBy(records[at..room], count + 1, out int body) && body >= bodyMin)
         {
             count++;
-            _places[(last.Index + (ulong)count) & (ulong)(_places.Length - 1)] =
+            _positions[(last.Index + (ulong)count) & (ulong)(_positions.Length - 1)] =
                 new SuffixPosition(NewestSerial, chunk.Used + at);
             at += RecordHeader.SizeOf(body);
         }

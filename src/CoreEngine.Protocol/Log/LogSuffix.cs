@@ -20,7 +20,7 @@ internal sealed partial class LogSuffix
     internal const int DefaultCapacityBytes = 32 * 1024 * 1024;
     internal const int DefaultChunkBytes = 1024 * 1024;
     private const int FirstChunkBytes = 1024;
-    private const int FirstPlaces = 4;
+    private const int FirstPositions = 4;
     private const int StampOffset = RecordHeader.Bytes;
 
     private readonly uint _group;
@@ -50,7 +50,7 @@ internal sealed partial class LogSuffix
     private long _heldBytes;
 
     /// <summary>The position of each cached entry, by index modulo the length, which is a power of two.</summary>
-    private SuffixPosition[] _places = new SuffixPosition[FirstPlaces];
+    private SuffixPosition[] _positions = new SuffixPosition[FirstPositions];
 
     /// <summary>Entries up to this index were staged for the disk and may be evicted. At most LastIndex.</summary>
     private ulong _released;
@@ -215,7 +215,7 @@ internal sealed partial class LogSuffix
         if (_oldest > _newest)
         {
             Invariant.Holds(_heldBytes == 0);
-            _places = new SuffixPosition[FirstPlaces];
+            _positions = new SuffixPosition[FirstPositions];
             _chunks = new SuffixChunk[1];
         }
     }
@@ -236,8 +236,8 @@ internal sealed partial class LogSuffix
         else if (index + 1 <= LastIndex)
         {
             // The first removed entry marks the new end of its chunk. Later chunks are dropped whole.
-            SuffixPosition place = PlaceOf(index + 1);
-            ChunkAt(place.Serial).Used = place.Offset;
+            SuffixPosition at = PositionOf(index + 1);
+            ChunkAt(at.Serial).Used = at.Offset;
         }
 
         while (_oldest <= _newest && ChunkAt(_newest).First > index)
@@ -291,16 +291,16 @@ internal sealed partial class LogSuffix
     /// <summary>The whole record of a cached entry; valid until the log changes.</summary>
     internal ReadOnlySpan<byte> Record(ulong index)
     {
-        SuffixPosition place = PlaceOf(index);
-        return ChunkAt(place.Serial).Bytes.AsSpan(place.Offset, EndOf(index, place.Serial) - place.Offset);
+        SuffixPosition at = PositionOf(index);
+        return ChunkAt(at.Serial).Bytes.AsSpan(at.Offset, EndOf(index, at.Serial) - at.Offset);
     }
 
     /// <summary>The timestamp of a cached entry.</summary>
     internal ulong StampAt(ulong index)
     {
-        SuffixPosition place = PlaceOf(index);
+        SuffixPosition at = PositionOf(index);
         return BinaryPrimitives.ReadUInt64LittleEndian(
-            ChunkAt(place.Serial).Bytes.AsSpan(place.Offset + StampOffset, sizeof(ulong)));
+            ChunkAt(at.Serial).Bytes.AsSpan(at.Offset + StampOffset, sizeof(ulong)));
     }
 
     /// <summary>Bytes of the cached records above <paramref name="index"/>.</summary>
@@ -312,9 +312,9 @@ internal sealed partial class LogSuffix
             return 0;
         }
 
-        SuffixPosition place = PlaceOf(next);
+        SuffixPosition at = PositionOf(next);
         ref SuffixChunk newest = ref ChunkAt(_newest);
-        return newest.Position + newest.Used - ChunkAt(place.Serial).Position - place.Offset;
+        return newest.Position + newest.Used - ChunkAt(at.Serial).Position - at.Offset;
     }
 
     /// <summary>
@@ -330,15 +330,15 @@ internal sealed partial class LogSuffix
             return false;
         }
 
-        SuffixPosition place = PlaceOf(from);
-        ulong high = ulong.Min(ulong.Min(last, ChunkLast(place.Serial)), from + (ulong)entriesMax - 1);
-        if (EndOf(high, place.Serial) - place.Offset > bytesMax)
+        SuffixPosition at = PositionOf(from);
+        ulong high = ulong.Min(ulong.Min(last, ChunkLast(at.Serial)), from + (ulong)entriesMax - 1);
+        if (EndOf(high, at.Serial) - at.Offset > bytesMax)
         {
-            high = LastWithin(from, high, place, bytesMax);
+            high = LastWithin(from, high, at, bytesMax);
         }
 
-        int length = EndOf(high, place.Serial) - place.Offset;
-        range = new SuffixRange(from, (int)(high - from) + 1, place.Serial, place.Offset, length);
+        int length = EndOf(high, at.Serial) - at.Offset;
+        range = new SuffixRange(from, (int)(high - from) + 1, at.Serial, at.Offset, length);
         return true;
     }
 
@@ -350,9 +350,9 @@ internal sealed partial class LogSuffix
     internal ReadOnlySpan<byte> Bytes(ulong first, int count)
     {
         ulong last = first + (ulong)count - 1;
-        SuffixPosition place = PlaceOf(first);
-        Invariant.Holds(PlaceOf(last).Serial == place.Serial);
-        return ChunkAt(place.Serial).Bytes.AsSpan(place.Offset, EndOf(last, place.Serial) - place.Offset);
+        SuffixPosition at = PositionOf(first);
+        Invariant.Holds(PositionOf(last).Serial == at.Serial);
+        return ChunkAt(at.Serial).Bytes.AsSpan(at.Offset, EndOf(last, at.Serial) - at.Offset);
     }
 
     private void AdoptConfiguration(ReadOnlySpan<byte> payload)
@@ -381,15 +381,15 @@ internal sealed partial class LogSuffix
         return low;
     }
 
-    private SuffixPosition PlaceOf(ulong index)
+    private SuffixPosition PositionOf(ulong index)
     {
         Invariant.Holds(index >= FirstCached);
         Invariant.Holds(index <= LastIndex);
-        return _places[index & (ulong)(_places.Length - 1)];
+        return _positions[index & (ulong)(_positions.Length - 1)];
     }
 
     private int EndOf(ulong index, int serial) =>
-        index == ChunkLast(serial) ? ChunkAt(serial).Used : PlaceOf(index + 1).Offset;
+        index == ChunkLast(serial) ? ChunkAt(serial).Used : PositionOf(index + 1).Offset;
 
     private ulong ChunkLast(long serial) =>
         (serial & int.MaxValue) == NewestSerial ? LastIndex : ChunkAt(serial + 1).First - 1;

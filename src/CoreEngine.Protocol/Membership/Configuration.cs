@@ -74,7 +74,7 @@ internal sealed class Configuration
     }
 
     /// <summary>The replica's member index; -1 for a non-member.</summary>
-    internal int PlaceOf(uint replica)
+    internal int IndexOf(uint replica)
     {
         for (int i = 0; i < _members.Length; i++)
         {
@@ -89,8 +89,8 @@ internal sealed class Configuration
 
     internal ConfigurationMember? Find(uint replica)
     {
-        int place = PlaceOf(replica);
-        return place < 0 ? null : _members[place];
+        int member = IndexOf(replica);
+        return member < 0 ? null : _members[member];
     }
 
     /// <summary>Copies the configuration to another epoch, optionally raising its feature level.</summary>

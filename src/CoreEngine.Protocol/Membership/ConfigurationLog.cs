@@ -51,16 +51,16 @@ internal sealed class ConfigurationLog
     /// <summary>Adds the configuration of a repaired entry (Raft S18).</summary>
     internal void Insert(Configuration configuration)
     {
-        int place = 0;
-        while (place < _items.Length && _items[place].Epoch < configuration.Epoch)
+        int at = 0;
+        while (at < _items.Length && _items[at].Epoch < configuration.Epoch)
         {
-            place++;
+            at++;
         }
 
-        bool isKnown = place < _items.Length && _items[place].Epoch == configuration.Epoch;
-        if (!isKnown && place > 0)
+        bool isKnown = at < _items.Length && _items[at].Epoch == configuration.Epoch;
+        if (!isKnown && at > 0)
         {
-            _items = [.. _items[..place], configuration, .. _items[place..]];
+            _items = [.. _items[..at], configuration, .. _items[at..]];
         }
     }
 
@@ -95,13 +95,13 @@ internal sealed class ConfigurationLog
     /// <summary>The configuration in effect for a log that ends at an index not below the base.</summary>
     internal Configuration At(ulong index)
     {
-        int place = _items.Length - 1;
-        while (place > 0 && _items[place].Epoch > index)
+        int at = _items.Length - 1;
+        while (at > 0 && _items[at].Epoch > index)
         {
-            place--;
+            at--;
         }
 
-        return _items[place];
+        return _items[at];
     }
 
     /// <summary>The configuration with this epoch; null if it is unknown or was dropped.</summary>

@@ -40,13 +40,13 @@ internal sealed class QuorumSystem
     internal int Majority => (int)_incoming.CommitSize;
 
     /// <summary>The replica ID at a member index, voter or not.</summary>
-    internal uint VoterAt(int place) => _configuration.Members[place].Replica;
+    internal uint ReplicaAt(int member) => _configuration.Members[member].Replica;
 
     /// <summary>Whether the member votes in either half. False for index -1.</summary>
-    internal bool IsVoter(int place) => place >= 0 && ((Voters >> place) & 1) != 0;
+    internal bool IsVoter(int member) => member >= 0 && ((Voters >> member) & 1) != 0;
 
     /// <summary>The replica's member index; -1 for a non-member.</summary>
-    internal int PlaceOf(uint replica) => _configuration.PlaceOf(replica);
+    internal int IndexOf(uint replica) => _configuration.IndexOf(replica);
 
     /// <summary>Whether the mask contains only members, and enough weight to commit or confirm a read.</summary>
     internal bool IsQuorum(ulong bitmap) =>

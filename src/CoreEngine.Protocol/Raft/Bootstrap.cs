@@ -54,7 +54,7 @@ internal static class Bootstrap
             return;
         }
 
-        int self = plan.PlaceOf(state.Options.Replica);
+        int self = plan.IndexOf(state.Options.Replica);
         bool isNews = table != state.IncarnationDigests![self];
         if (!isNews && state.NowNs < state.BootstrapDeadlineNs)
         {
@@ -92,7 +92,7 @@ internal static class Bootstrap
 
             // A requester that is not a member must learn that first, because any row of a later epoch ends its wait.
             ulong known = agreed.Find(message.Header.From)?.Incarnation ?? 0;
-            if (agreed.Epoch != 0 && (known == 0 ? agreed.PlaceOf(message.Header.From) < 0 : known != body.Incarnation))
+            if (agreed.Epoch != 0 && (known == 0 ? agreed.IndexOf(message.Header.From) < 0 : known != body.Incarnation))
             {
                 var excluded = new BootstrapBody(agreed.Epoch, known, body.Plan, message.Header.From);
                 Fill(state, ref outputs.Send(), MessageType.FoundReply, message.Header.From, excluded);
@@ -116,10 +116,10 @@ internal static class Bootstrap
             return ReceiveResult.Stranger;
         }
 
-        int place = state.Options.InitialMembers!.PlaceOf(message.Header.From);
-        if (place >= 0 && body.Replica == message.Header.From && body.Epoch == 0)
+        int index = state.Options.InitialMembers!.IndexOf(message.Header.From);
+        if (index >= 0 && body.Replica == message.Header.From && body.Epoch == 0)
         {
-            RecordSelfReport(state, place, body, message.Header.Term);
+            RecordSelfReport(state, index, body, message.Header.Term);
         }
 
         BootstrapBody own = SelfReport(state, TableDigest(state));
@@ -136,24 +136,24 @@ internal static class Bootstrap
         }
 
         Configuration plan = state.Options.InitialMembers ?? Configuration.None;
-        int place = plan.PlaceOf(body.Replica);
+        int index = plan.IndexOf(body.Replica);
         bool isAuthoritative = body.Epoch != 0 || body.Replica == message.Header.From;
-        if (!IsPending(state) || plan.PlaceOf(message.Header.From) < 0 || !isAuthoritative || body.Plan != PlanDigest(state))
+        if (!IsPending(state) || plan.IndexOf(message.Header.From) < 0 || !isAuthoritative || body.Plan != PlanDigest(state))
         {
             return ReceiveResult.Stale;
         }
 
         if (body.Epoch == 0)
         {
-            if (place >= 0)
+            if (index >= 0)
             {
-                RecordSelfReport(state, place, body, message.Header.Term);
+                RecordSelfReport(state, index, body, message.Header.Term);
             }
 
             return ReceiveResult.Accepted;
         }
 
-        return AcceptMember(state, place, body, message.Header, outputs);
+        return AcceptMember(state, index, body, message.Header, outputs);
     }
 
     /// <summary>Each initial member hears from all the others, so they agree on the highest proposal.</summary>
@@ -169,19 +169,19 @@ internal static class Bootstrap
     /// <summary>
     /// Records the incarnation that a member reports for itself, unless some member has bootstrapped.
     /// </summary>
-    private static void RecordSelfReport(RaftState state, int place, in BootstrapBody report, ulong term)
+    private static void RecordSelfReport(RaftState state, int index, in BootstrapBody report, ulong term)
     {
         if (!state.HasPeerBootstrapped)
         {
-            state.InitialIncarnations![place] = report.Incarnation;
-            state.IncarnationDigests![place] = report.Table;
+            state.InitialIncarnations![index] = report.Incarnation;
+            state.IncarnationDigests![index] = report.Table;
             ProposeTerm(state);
             state.BootstrapTerm = ulong.Max(state.BootstrapTerm, term);
         }
     }
 
     private static ReceiveResult AcceptMember(
-        RaftState state, int place, in BootstrapBody body, in MessageHeader header, Outputs outputs)
+        RaftState state, int index, in BootstrapBody body, in MessageHeader header, Outputs outputs)
     {
         bool isOurs = body.Replica == state.Options.Replica;
         if (state.Options.Backup != 0 && body.Epoch != Configuration.FirstEpoch)
@@ -214,9 +214,9 @@ internal static class Bootstrap
             Array.Clear(state.InitialIncarnations!);
         }
 
-        if (place >= 0)
+        if (index >= 0)
         {
-            state.InitialIncarnations![place] = body.Incarnation;
+            state.InitialIncarnations![index] = body.Incarnation;
         }
 
         _ = TryComplete(state, TableDigest(state), outputs);
@@ -269,7 +269,7 @@ internal static class Bootstrap
 
     private static bool AreAgreed(RaftState state, uint table)
     {
-        int self = state.Options.InitialMembers!.PlaceOf(state.Options.Replica);
+        int self = state.Options.InitialMembers!.IndexOf(state.Options.Replica);
         bool agree = true;
         for (int i = 0; i < state.IncarnationDigests!.Length; i++)
         {
@@ -286,7 +286,7 @@ internal static class Bootstrap
     private static uint TableDigest(RaftState state)
     {
         ulong[] known = state.InitialIncarnations!;
-        int self = state.Options.InitialMembers!.PlaceOf(state.Options.Replica);
+        int self = state.Options.InitialMembers!.IndexOf(state.Options.Replica);
         Invariant.Holds(self >= 0);
         if (!state.HasPeerBootstrapped)
         {

@@ -10,10 +10,10 @@ namespace CoreEngine.Protocol.Raft;
 internal static class CatchUp
 {
     /// <summary>Starts the next round if a learner's acknowledgement completes the current one.</summary>
-    internal static void Note(RaftState state, int place)
+    internal static void Note(RaftState state, int member)
     {
-        Progress peer = state.Peers[place];
-        if (state.Configuration.Members[place].Kind != MemberKind.Learner || peer.Match < peer.RoundEnd)
+        Progress peer = state.Peers[member];
+        if (state.Configuration.Members[member].Kind != MemberKind.Learner || peer.Match < peer.RoundEnd)
         {
             return;
         }
@@ -28,13 +28,13 @@ internal static class CatchUp
     /// <summary>Whether the learner is in contact, its last round was short and the current one still is.</summary>
     internal static bool IsReady(RaftState state, uint replica)
     {
-        int place = state.Quorum.PlaceOf(replica);
-        if (place < 0 || state.Configuration.Members[place].Kind != MemberKind.Learner)
+        int member = state.Quorum.IndexOf(replica);
+        if (member < 0 || state.Configuration.Members[member].Kind != MemberKind.Learner)
         {
             return false;
         }
 
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         bool isInTime = peer.Match == state.LastIndex
             || state.NowNs - peer.RoundStartNs < state.Options.ElectionMinNs;
         bool isHeard = state.NowNs - SlowHeartbeats.ContactNs(state, peer) < state.Options.ElectionMinNs;
@@ -44,8 +44,8 @@ internal static class CatchUp
     /// <summary>The number of entries that a replica lacks.</summary>
     internal static ulong LagOf(RaftState state, uint replica)
     {
-        int place = state.Quorum.PlaceOf(replica);
-        return place < 0 ? state.LastIndex : state.LastIndex - ulong.Min(state.Peers[place].Match, state.LastIndex);
+        int member = state.Quorum.IndexOf(replica);
+        return member < 0 ? state.LastIndex : state.LastIndex - ulong.Min(state.Peers[member].Match, state.LastIndex);
     }
 
     /// <summary>The member index of a learner that is ready for automatic promotion, or -1.</summary>

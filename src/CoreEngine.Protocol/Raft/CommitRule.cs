@@ -65,6 +65,6 @@ internal static class CommitRule
     }
 
     // The leader counts like any other member: up to its last fsynced entry, not its last appended one.
-    private static ulong DurableAt(RaftState state, int place) =>
-        place == state.Self ? state.Frontiers.Durable : state.Peers[place].Match;
+    private static ulong DurableAt(RaftState state, int member) =>
+        member == state.Self ? state.Frontiers.Durable : state.Peers[member].Match;
 }

@@ -26,7 +26,7 @@ internal static class ConfigurationRule
 
         // Votes collected under the previous configuration no longer count.
         state.Grants = 0;
-        RepairAsking.ForgetPlaces(state);
+        RepairAsking.ResetPeerState(state);
         Invariant.Holds(state.ConfigEpoch <= ulong.Max(state.LastIndex, state.Log.Configurations.Base.Epoch));
     }
 
@@ -43,7 +43,7 @@ internal static class ConfigurationRule
             ConfigurationMember? before = state.Configuration.Find(member.Replica);
             if (before is not null && before.Incarnation == member.Incarnation)
             {
-                peers[i] = state.Peers[state.Configuration.PlaceOf(member.Replica)];
+                peers[i] = state.Peers[state.Configuration.IndexOf(member.Replica)];
                 continue;
             }
 
@@ -55,9 +55,9 @@ internal static class ConfigurationRule
     }
 
     /// <summary>Whether the configuration lists this incarnation for the member, or lists none.</summary>
-    internal static bool HasIncarnation(RaftState state, int place, ulong incarnation)
+    internal static bool HasIncarnation(RaftState state, int member, ulong incarnation)
     {
-        ulong named = state.Configuration.Members[place].Incarnation;
+        ulong named = state.Configuration.Members[member].Incarnation;
         return named == 0 || named == incarnation;
     }
 

@@ -70,14 +70,14 @@ internal static class Election
         return ReceiveResult.Accepted;
     }
 
-    internal static ReceiveResult OnPreVoteReply(RaftState state, int place, in Message message, Outputs outputs)
+    internal static ReceiveResult OnPreVoteReply(RaftState state, int member, in Message message, Outputs outputs)
     {
         if (!VoteReplyBody.TryRead(message.Body, out VoteReplyBody body))
         {
             return ReceiveResult.Malformed;
         }
 
-        if (!ConfigurationRule.HasIncarnation(state, place, body.Incarnation))
+        if (!ConfigurationRule.HasIncarnation(state, member, body.Incarnation))
         {
             return ReceiveResult.Stranger;
         }
@@ -94,7 +94,7 @@ internal static class Election
             return ReceiveResult.Stale;
         }
 
-        state.Grants |= 1UL << place;
+        state.Grants |= 1UL << member;
         if (state.Quorum.IsElectionQuorum(state.Grants))
         {
             StartVote(state, isTransfer: false, outputs);
@@ -151,14 +151,14 @@ internal static class Election
         return ReceiveResult.Accepted;
     }
 
-    internal static ReceiveResult OnVoteReply(RaftState state, int place, in Message message, Outputs outputs)
+    internal static ReceiveResult OnVoteReply(RaftState state, int member, in Message message, Outputs outputs)
     {
         if (!VoteReplyBody.TryRead(message.Body, out VoteReplyBody body))
         {
             return ReceiveResult.Malformed;
         }
 
-        if (!ConfigurationRule.HasIncarnation(state, place, body.Incarnation))
+        if (!ConfigurationRule.HasIncarnation(state, member, body.Incarnation))
         {
             return ReceiveResult.Stranger;
         }
@@ -176,7 +176,7 @@ internal static class Election
 
         if (body.Granted)
         {
-            state.Grants |= 1UL << place;
+            state.Grants |= 1UL << member;
             WinIfGranted(state, outputs);
         }
 
@@ -343,9 +343,9 @@ internal static class Election
     }
 
     private static void FillRequest(
-        RaftState state, ref OutboundMessage message, MessageType type, int place, bool isTransfer = false)
+        RaftState state, ref OutboundMessage message, MessageType type, int member, bool isTransfer = false)
     {
-        message.Header = state.HeaderTo(type, place, state.Campaign);
+        message.Header = state.HeaderTo(type, member, state.Campaign);
         new VoteRequestBody(state.LastIndex, state.Log.LastTerm, state.Incarnation, isTransfer)
             .Write(message.Body);
         message.BodyLength = VoteRequestBody.Bytes;

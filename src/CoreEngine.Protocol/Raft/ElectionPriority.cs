@@ -30,12 +30,12 @@ internal static class ElectionPriority
         return ranks * (state.Options.ElectionMaxNs - state.Options.ElectionMinNs);
     }
 
-    private static bool IsFirstOf(Configuration configuration, int place)
+    private static bool IsFirstOf(Configuration configuration, int index)
     {
-        for (int i = 0; i < place; i++)
+        for (int i = 0; i < index; i++)
         {
             ConfigurationMember member = configuration.Members[i];
-            if (member.MayLead && member.Priority == configuration.Members[place].Priority)
+            if (member.MayLead && member.Priority == configuration.Members[index].Priority)
             {
                 return false;
             }

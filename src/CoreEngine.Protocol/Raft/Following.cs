@@ -29,7 +29,7 @@ internal static class Following
         if (header.Term == state.Term && state.LeaderOfTerm != 0 && state.LeaderOfTerm != header.From)
         {
             // Two leaders in one term stop the group, but a non-member's claim must not.
-            return state.Quorum.PlaceOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
+            return state.Quorum.IndexOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
         }
 
         Follow(state, header, outputs);
@@ -76,7 +76,7 @@ internal static class Following
 
         if (header.Term == state.Term && state.LeaderOfTerm != 0 && state.LeaderOfTerm != header.From)
         {
-            return state.Quorum.PlaceOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
+            return state.Quorum.IndexOf(header.From) < 0 ? ReceiveResult.Stranger : ReceiveResult.Contradiction;
         }
 
         Follow(state, header, outputs);

@@ -90,7 +90,7 @@ internal static class ForcedRecovery
 
     /// <summary>After a forced recovery non-members are ignored, because they may be the lost replicas.</summary>
     internal static bool IsFenced(RaftState state, uint replica) =>
-        state.Configuration.ForcedEpoch != 0 && state.Quorum.PlaceOf(replica) < 0;
+        state.Configuration.ForcedEpoch != 0 && state.Quorum.IndexOf(replica) < 0;
 
     /// <summary>Derives a new, nonzero incarnation for the same data directory.</summary>
     internal static ulong IncarnationAfter(ulong incarnation, ulong epoch) =>

@@ -21,14 +21,14 @@ internal static class Forgetting
     /// Sends a follower its match index if it rejects an append directly after that index. A delayed rejection only
     /// causes a needless notice.
     /// </summary>
-    internal static void TellIfForgotten(RaftState state, int place, in AppendReplyBody body, Outputs outputs)
+    internal static void TellIfForgotten(RaftState state, int member, in AppendReplyBody body, Outputs outputs)
     {
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         bool isAsked = peer.State == ProgressState.Probe && peer.Match > 0 && peer.Next == peer.Match + 1;
         if (isAsked && body.RejectedPrev == peer.Match && body.HintIndex < peer.Match)
         {
             ref OutboundMessage message = ref outputs.Send();
-            message.Header = state.HeaderTo(MessageType.Forgotten, place, peer.Match);
+            message.Header = state.HeaderTo(MessageType.Forgotten, member, peer.Match);
             BinaryPrimitives.WriteUInt64LittleEndian(message.Body, body.Incarnation);
             message.BodyLength = NoticeBytes;
         }

@@ -72,10 +72,10 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     void RequestLevel(int level);
 
     /// <summary>The replica's member index in the current configuration; -1 for a non-member.</summary>
-    int PlaceOf(uint replica);
+    int IndexOf(uint replica);
 
     /// <summary>The replica ID at a member index.</summary>
-    uint ReplicaAt(int place);
+    uint ReplicaAt(int member);
 
     /// <summary>The highest index that is durable on every member; 0 unless this replica leads.</summary>
     ulong SlowestNeed();

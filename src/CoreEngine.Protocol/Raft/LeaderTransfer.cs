@@ -85,13 +85,13 @@ internal static class LeaderTransfer
             return new Refusal(RefusalCode.TransferTargetSilent);
         }
 
-        int place = state.Quorum.PlaceOf(chosen);
-        if (place < 0 || place == state.Self || !MayLead(state, place))
+        int member = state.Quorum.IndexOf(chosen);
+        if (member < 0 || member == state.Self || !MayLead(state, member))
         {
             return new Refusal(RefusalCode.TransferTargetUnfit, chosen);
         }
 
-        if (!IsHeard(state, place))
+        if (!IsHeard(state, member))
         {
             return new Refusal(RefusalCode.TransferTargetSilent, chosen);
         }
@@ -209,20 +209,20 @@ internal static class LeaderTransfer
             return;
         }
 
-        int place = state.Quorum.PlaceOf(transfer.Target);
-        if (place < 0 || !MayLead(state, place))
+        int member = state.Quorum.IndexOf(transfer.Target);
+        if (member < 0 || !MayLead(state, member))
         {
             Abort(state, new Refusal(RefusalCode.TransferTargetUnfit, transfer.Target), outputs);
             return;
         }
 
-        ulong lag = state.LastIndex - state.Peers[place].Match;
+        ulong lag = state.LastIndex - state.Peers[member].Match;
         transfer.IsHolding |= lag <= (ulong)state.Options.AppendEntriesMax || state.NowNs >= transfer.HoldNs;
         if (transfer.IsHolding)
         {
             // Appends an entry that spares the target from waiting for our lease to expire.
             Lease.Renounce(state, outputs);
-            lag = state.LastIndex - state.Peers[place].Match;
+            lag = state.LastIndex - state.Peers[member].Match;
         }
 
         if (!transfer.IsHolding || lag > 0 || (transfer.IsSent && state.NowNs < transfer.ResendNs))
@@ -237,8 +237,8 @@ internal static class LeaderTransfer
         transfer.BarrierIndex = state.LastIndex;
         transfer.BarrierTerm = state.Term;
         ref OutboundMessage message = ref outputs.Send();
-        message.Header = state.HeaderTo(MessageType.TimeoutNow, place);
-        new TimeoutNowBody(state.LastIndex, state.Peers[place].Incarnation).Write(message.Body);
+        message.Header = state.HeaderTo(MessageType.TimeoutNow, member);
+        new TimeoutNowBody(state.LastIndex, state.Peers[member].Incarnation).Write(message.Body);
         message.BodyLength = TimeoutNowBody.Bytes;
         Invariant.Holds(!AllowsLease(state));
     }
@@ -295,23 +295,23 @@ internal static class LeaderTransfer
             }
         }
 
-        return chosen < 0 ? 0 : state.Quorum.VoterAt(chosen);
+        return chosen < 0 ? 0 : state.Quorum.ReplicaAt(chosen);
     }
 
     /// <summary>Whether the member is a voter that holds data and is not being removed.</summary>
-    internal static bool MayLead(RaftState state, int place) =>
-        place >= 0 && state.Configuration.Members[place] is { Kind: MemberKind.Voter, MayLead: true };
+    internal static bool MayLead(RaftState state, int member) =>
+        member >= 0 && state.Configuration.Members[member] is { Kind: MemberKind.Voter, MayLead: true };
 
-    private static bool IsFit(RaftState state, int place) =>
-        place != state.Self && MayLead(state, place) && IsHeard(state, place) && state.Peers[place].Incarnation != 0;
+    private static bool IsFit(RaftState state, int member) =>
+        member != state.Self && MayLead(state, member) && IsHeard(state, member) && state.Peers[member].Incarnation != 0;
 
     private static bool IsFitter(Progress one, Progress other) =>
         one.FlushMicros == 0 || other.FlushMicros == 0
             ? one.Match > other.Match
             : one.FlushMicros < other.FlushMicros;
 
-    private static bool IsHeard(RaftState state, int place) =>
-        state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[place]) < state.Options.ElectionMinNs;
+    private static bool IsHeard(RaftState state, int member) =>
+        state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[member]) < state.Options.ElectionMinNs;
 
     private static void Open(RaftState state, uint wanted, long withinNs)
     {
@@ -367,14 +367,14 @@ internal static class LeaderTransfer
 
     private static void Refuse(RaftState state, uint asker, ulong askerId, Refusal refusal, Outputs outputs)
     {
-        int place = state.Quorum.PlaceOf(asker);
-        if (place < 0)
+        int member = state.Quorum.IndexOf(asker);
+        if (member < 0)
         {
             return;
         }
 
         ref OutboundMessage message = ref outputs.Send();
-        message.Header = state.HeaderTo(MessageType.Transfer, place, correlation: askerId);
+        message.Header = state.HeaderTo(MessageType.Transfer, member, correlation: askerId);
         new TransferBody(0, 0, refusal).Write(message.Body);
         message.BodyLength = TransferBody.Bytes;
     }

@@ -7,11 +7,11 @@ namespace CoreEngine.Protocol.Raft;
 internal static class ProgressFacts
 {
     /// <summary>Records that a message of any kind arrived from a member.</summary>
-    internal static void Heard(RaftState state, int place)
+    internal static void Heard(RaftState state, int member)
     {
-        if (place >= 0)
+        if (member >= 0)
         {
-            state.Peers[place].HeardNs = state.NowNs;
+            state.Peers[member].HeardNs = state.NowNs;
         }
     }
 
@@ -33,7 +33,7 @@ internal static class ProgressFacts
 
     internal static PeerProgress OfPeer(RaftState state, uint replica)
     {
-        int index = state.Quorum.PlaceOf(replica);
+        int index = state.Quorum.IndexOf(replica);
         if (index < 0)
         {
             return default;
@@ -48,7 +48,7 @@ internal static class ProgressFacts
     /// <summary>Those that have not replied; once all have, those that have not confirmed the same members.</summary>
     private static ulong MissingInitialMembers(RaftState state)
     {
-        int self = state.Options.InitialMembers!.PlaceOf(state.Options.Replica);
+        int self = state.Options.InitialMembers!.IndexOf(state.Options.Replica);
         ulong silent = 0;
         ulong unconfirmed = 0;
         for (int i = 0; i < state.InitialIncarnations!.Length; i++)

@@ -70,7 +70,7 @@ internal static class Quiescence
             SlowHeartbeats.End(state, state.Peers[i], state.NowNs);
             if (i != state.Self && !state.Peers[i].IsNodeSilent)
             {
-                Send(state, state.Quorum.VoterAt(i), QuiesceKind.Ask, state.LastIndex, outputs);
+                Send(state, state.Quorum.ReplicaAt(i), QuiesceKind.Ask, state.LastIndex, outputs);
             }
         }
 
@@ -121,12 +121,12 @@ internal static class Quiescence
     }
 
     /// <summary>Wakes the group if an incoming message requires it. Called before the message is handled.</summary>
-    internal static void Hear(RaftState state, int place, in MessageHeader header)
+    internal static void Hear(RaftState state, int member, in MessageHeader header)
     {
         if (state.Role == Role.Leader)
         {
             bool isAnswer = header.Type is MessageType.AppendReply or MessageType.Quiesce;
-            if (!isAnswer || (state.IsQuiescent && place >= 0 && state.Peers[place].Match != state.LastIndex))
+            if (!isAnswer || (state.IsQuiescent && member >= 0 && state.Peers[member].Match != state.LastIndex))
             {
                 Touch(state);
             }
@@ -138,7 +138,7 @@ internal static class Quiescence
         }
     }
 
-    internal static ReceiveResult OnQuiesce(RaftState state, int place, in Message message, Outputs outputs)
+    internal static ReceiveResult OnQuiesce(RaftState state, int member, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
         if (!QuiesceBody.TryRead(message.Body, out QuiesceBody body))
@@ -154,9 +154,9 @@ internal static class Quiescence
         switch (body.Kind)
         {
             case QuiesceKind.Ask:
-                return OnAsk(state, place, header, outputs);
+                return OnAsk(state, member, header, outputs);
             case QuiesceKind.Agree:
-                return OnAgree(state, place, header, body);
+                return OnAgree(state, member, header, body);
             default:
                 if (Trusts(state, header.From))
                 {
@@ -171,13 +171,13 @@ internal static class Quiescence
     /// <param name="wasLost">Whether the node was silent or restarted since the last report.</param>
     internal static void OnPeerChanged(RaftState state, uint peer, PeerLiveness level, bool wasLost)
     {
-        int place = state.Quorum.PlaceOf(peer);
-        if (place < 0 || place == state.Self)
+        int member = state.Quorum.IndexOf(peer);
+        if (member < 0 || member == state.Self)
         {
             return;
         }
 
-        Progress progress = state.Peers[place];
+        Progress progress = state.Peers[member];
         bool wasSilent = progress.IsNodeSilent || wasLost;
         SlowHeartbeats.OnPeerChanged(state, progress, wasLost || level != PeerLiveness.Alive);
         progress.IsNodeSilent = level != PeerLiveness.Alive;
@@ -207,7 +207,7 @@ internal static class Quiescence
         {
             if (i != state.Self)
             {
-                Send(state, state.Quorum.VoterAt(i), QuiesceKind.Wake, 0, outputs);
+                Send(state, state.Quorum.ReplicaAt(i), QuiesceKind.Wake, 0, outputs);
             }
         }
     }
@@ -241,7 +241,7 @@ internal static class Quiescence
         return ReceiveResult.Accepted;
     }
 
-    private static ReceiveResult OnAsk(RaftState state, int place, in MessageHeader header, Outputs outputs)
+    private static ReceiveResult OnAsk(RaftState state, int member, in MessageHeader header, Outputs outputs)
     {
         if (state.Role != Role.Follower || state.Leader != header.From)
         {
@@ -258,7 +258,7 @@ internal static class Quiescence
             && state.Frontiers.Durable == state.LastIndex;
 
         // Ignore a delayed request from a node that is already silent: no liveness change would wake us.
-        bool canBeTrusted = place >= 0 && !state.Peers[place].IsNodeSilent;
+        bool canBeTrusted = member >= 0 && !state.Peers[member].IsNodeSilent;
         if (hasAll && canBeTrusted && state.Options.QuiesceAfterNs > 0 && state.Asked.Count == 0)
         {
             state.IsQuiescent = true;
@@ -269,14 +269,14 @@ internal static class Quiescence
         return ReceiveResult.Accepted;
     }
 
-    private static ReceiveResult OnAgree(RaftState state, int place, in MessageHeader header, in QuiesceBody body)
+    private static ReceiveResult OnAgree(RaftState state, int member, in MessageHeader header, in QuiesceBody body)
     {
         if (state.Role != Role.Leader)
         {
             return ReceiveResult.Stale;
         }
 
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         if (peer.Incarnation != body.Incarnation)
         {
             return ReceiveResult.Stranger;

@@ -131,7 +131,7 @@ internal sealed class RaftCore : IRaftCore
     /// <inheritdoc/>
     public ReceiveResult Receive(in Message message, Outputs outputs)
     {
-        int place = _state.Quorum.PlaceOf(message.Header.From);
+        int member = _state.Quorum.IndexOf(message.Header.From);
         bool isOurs = message.Header.Group == _state.Options.Group && message.Header.To == _state.Options.Replica;
         if (!isOurs || message.Header.From is 0 || message.Header.From == _state.Options.Replica)
         {
@@ -139,7 +139,7 @@ internal sealed class RaftCore : IRaftCore
         }
 
         // A candidate or leader may be a member that we do not know yet. Replies need a member index.
-        if (place < 0 && !ConfigurationRule.IsHeardFromAnybody(message.Header.Type))
+        if (member < 0 && !ConfigurationRule.IsHeardFromAnybody(message.Header.Type))
         {
             return ReceiveResult.Stranger;
         }
@@ -161,7 +161,7 @@ internal sealed class RaftCore : IRaftCore
             return ReceiveResult.Malformed;
         }
 
-        ProgressFacts.Heard(_state, place);
+        ProgressFacts.Heard(_state, member);
 
         // A replica that may have lost its vote handles only repair until it has an upper bound on that term.
         bool isRepair = message.Header.Type is MessageType.RepairRequest or MessageType.RepairReply;
@@ -170,20 +170,20 @@ internal sealed class RaftCore : IRaftCore
             return ReceiveResult.Stale;
         }
 
-        Quiescence.Hear(_state, place, message.Header);
+        Quiescence.Hear(_state, member, message.Header);
         return message.Header.Type switch
         {
-            MessageType.RepairRequest => RepairServing.OnRequest(_state, place, message, outputs),
-            MessageType.RepairReply => RepairAsking.OnReply(_state, place, message, outputs),
+            MessageType.RepairRequest => RepairServing.OnRequest(_state, member, message, outputs),
+            MessageType.RepairReply => RepairAsking.OnReply(_state, member, message, outputs),
             MessageType.PreVoteRequest => Election.OnPreVoteRequest(_state, message, outputs),
-            MessageType.PreVoteReply => Election.OnPreVoteReply(_state, place, message, outputs),
+            MessageType.PreVoteReply => Election.OnPreVoteReply(_state, member, message, outputs),
             MessageType.VoteRequest => Election.OnVoteRequest(_state, message, outputs),
-            MessageType.VoteReply => Election.OnVoteReply(_state, place, message, outputs),
+            MessageType.VoteReply => Election.OnVoteReply(_state, member, message, outputs),
             MessageType.AppendEntries => Following.OnAppendEntries(_state, message, outputs),
-            MessageType.AppendReply => Replication.OnAppendReply(_state, place, message, outputs),
-            MessageType.Quiesce => Quiescence.OnQuiesce(_state, place, message, outputs),
+            MessageType.AppendReply => Replication.OnAppendReply(_state, member, message, outputs),
+            MessageType.Quiesce => Quiescence.OnQuiesce(_state, member, message, outputs),
             MessageType.InstallSnapshot => Following.OnInstallSnapshot(_state, message, outputs),
-            MessageType.InstallReply => Replication.OnInstallReply(_state, place, message, outputs),
+            MessageType.InstallReply => Replication.OnInstallReply(_state, member, message, outputs),
             MessageType.ReadIndexRequest => LeaderReads.OnRequest(_state, message, outputs),
             MessageType.ReadIndexReply => FollowerReads.OnReply(_state, message, outputs),
             MessageType.Removed => Removal.OnNotice(_state, message),
@@ -253,16 +253,16 @@ internal sealed class RaftCore : IRaftCore
     /// <inheritdoc/>
     public void Loaded(uint peer, ulong first, ulong last, Outputs outputs)
     {
-        int place = _state.Quorum.PlaceOf(peer);
-        if (place >= 0 && place == _state.Self)
+        int member = _state.Quorum.IndexOf(peer);
+        if (member >= 0 && member == _state.Self)
         {
             RepairServing.OnLoaded(_state, first, last, outputs);
         }
-        else if (place >= 0)
+        else if (member >= 0)
         {
             // If the group has quiesced meanwhile, wake it to send the entries.
             Quiescence.TouchLeader(_state);
-            Replication.OnLoaded(_state, place, first, last, outputs);
+            Replication.OnLoaded(_state, member, first, last, outputs);
         }
     }
 
@@ -290,10 +290,10 @@ internal sealed class RaftCore : IRaftCore
     public void RequestLevel(int level) => LevelRule.Request(_state, level);
 
     /// <inheritdoc/>
-    public int PlaceOf(uint replica) => _state.Quorum.PlaceOf(replica);
+    public int IndexOf(uint replica) => _state.Quorum.IndexOf(replica);
 
     /// <inheritdoc/>
-    public uint ReplicaAt(int place) => _state.Quorum.VoterAt(place);
+    public uint ReplicaAt(int member) => _state.Quorum.ReplicaAt(member);
 
     /// <inheritdoc/>
     public ulong SlowestNeed() => SnapshotRule.SlowestNeed(_state);
@@ -319,10 +319,10 @@ internal sealed class RaftCore : IRaftCore
     /// <inheritdoc/>
     public void LinkChanged(uint peer, bool connected, Outputs outputs)
     {
-        int place = _state.Quorum.PlaceOf(peer);
-        if (place >= 0 && place != _state.Self && !_state.IsQuiescent)
+        int member = _state.Quorum.IndexOf(peer);
+        if (member >= 0 && member != _state.Self && !_state.IsQuiescent)
         {
-            Replication.OnLinkChanged(_state, place, connected, outputs);
+            Replication.OnLinkChanged(_state, member, connected, outputs);
             if (!connected)
             {
                 LeaderTransfer.OnLinkLost(_state, peer, outputs);

@@ -344,14 +344,14 @@ internal sealed class RaftState
         Invariant.Holds(peers.Length == quorum.Count);
         Configuration = configuration;
         Quorum = quorum;
-        Self = quorum.PlaceOf(Options.Replica);
+        Self = quorum.IndexOf(Options.Replica);
         Peers = peers;
         PriorityDelayNs = ElectionPriority.DelayNs(this);
     }
 
     /// <summary>A header in the current term, addressed by member index.</summary>
-    internal MessageHeader HeaderTo(MessageType type, int place, ulong sequence = 0, ulong correlation = 0) =>
-        HeaderTo(type, Quorum.VoterAt(place), sequence, correlation);
+    internal MessageHeader HeaderTo(MessageType type, int member, ulong sequence = 0, ulong correlation = 0) =>
+        HeaderTo(type, Quorum.ReplicaAt(member), sequence, correlation);
 
     /// <summary>A header in the current term, addressed by replica ID. The replica need not be a member.</summary>
     internal MessageHeader HeaderTo(MessageType type, uint replica, ulong sequence = 0, ulong correlation = 0) =>

@@ -24,11 +24,11 @@ internal static class RepairAsking
         repair.Round++;
         if (repair.Doubt != StateLoss.None)
         {
-            for (int place = 0; place < state.Quorum.Count; place++)
+            for (int member = 0; member < state.Quorum.Count; member++)
             {
-                if (place != state.Self)
+                if (member != state.Self)
                 {
-                    Ask(state, place, new RepairRequestBody(0, state.LastIndex, 0, 0), outputs);
+                    Ask(state, member, new RepairRequestBody(0, state.LastIndex, 0, 0), outputs);
                 }
             }
         }
@@ -39,7 +39,7 @@ internal static class RepairAsking
         }
     }
 
-    internal static ReceiveResult OnReply(RaftState state, int place, in Message message, Outputs outputs)
+    internal static ReceiveResult OnReply(RaftState state, int member, in Message message, Outputs outputs)
     {
         if (!RepairReplyBody.TryRead(message.Body, out RepairReplyBody body, out ReadOnlySpan<byte> records))
         {
@@ -53,7 +53,7 @@ internal static class RepairAsking
             return ReceiveResult.Stale;
         }
 
-        NoteStanding(state, place, header, body, outputs);
+        NoteStanding(state, member, header, body, outputs);
         bool isAnswer = body.First != 0 && state.Log.Holes.Count > 0 && repair.CopiesTicket == 0
             && body.First == state.Log.Holes.Wanted(state.Frontiers.Applied).First;
         if (!isAnswer)
@@ -70,8 +70,8 @@ internal static class RepairAsking
             result = ReceiveResult.Malformed;
         }
 
-        repair.NoteAnswer(place, verdict);
-        bool isNext = place == repair.Target && verdict is not (RepairVerdict.Have or RepairVerdict.Busy);
+        repair.NoteAnswer(member, verdict);
+        bool isNext = member == repair.Target && verdict is not (RepairVerdict.Have or RepairVerdict.Busy);
         if (isNext && !IsExhausted(state))
         {
             repair.DeadlineNs = state.NowNs;
@@ -99,7 +99,7 @@ internal static class RepairAsking
     }
 
     /// <summary>Discards state kept by member index, after a configuration change.</summary>
-    internal static void ForgetPlaces(RaftState state)
+    internal static void ResetPeerState(RaftState state)
     {
         RepairState repair = state.Repair;
         repair.ForgetAnswers();
@@ -130,9 +130,9 @@ internal static class RepairAsking
         }
     }
 
-    internal static MessageHeader HeaderTo(RaftState state, MessageType type, int place, ulong round)
+    internal static MessageHeader HeaderTo(RaftState state, MessageType type, int member, ulong round)
     {
-        MessageHeader header = state.HeaderTo(type, place, round);
+        MessageHeader header = state.HeaderTo(type, member, round);
         return header with { Term = ulong.Max(1, header.Term) };
     }
 
@@ -143,9 +143,9 @@ internal static class RepairAsking
     /// <summary>Whether every peer has replied that it cannot supply the hole.</summary>
     internal static bool IsExhausted(RaftState state)
     {
-        for (int place = 0; place < state.Quorum.Count; place++)
+        for (int member = 0; member < state.Quorum.Count; member++)
         {
-            if (place != state.Self && state.Repair.VerdictOf(place) is RepairVerdict.None or RepairVerdict.Busy)
+            if (member != state.Self && state.Repair.VerdictOf(member) is RepairVerdict.None or RepairVerdict.Busy)
             {
                 return false;
             }
@@ -158,15 +158,15 @@ internal static class RepairAsking
     internal static bool IsGivenUp(RaftState state)
     {
         bool isRefused = false;
-        for (int place = 0; place < state.Quorum.Count; place++)
+        for (int member = 0; member < state.Quorum.Count; member++)
         {
-            bool isUndecided = state.Repair.VerdictOf(place) is RepairVerdict.None or RepairVerdict.Busy;
-            if (place != state.Self && isUndecided && ((state.Repair.Silent >> place) & 1) == 0)
+            bool isUndecided = state.Repair.VerdictOf(member) is RepairVerdict.None or RepairVerdict.Busy;
+            if (member != state.Self && isUndecided && ((state.Repair.Silent >> member) & 1) == 0)
             {
                 return false;
             }
 
-            isRefused |= place != state.Self && !isUndecided;
+            isRefused |= member != state.Self && !isUndecided;
         }
 
         return isRefused;
@@ -200,22 +200,22 @@ internal static class RepairAsking
             outputs);
     }
 
-    private static void Ask(RaftState state, int place, in RepairRequestBody body, Outputs outputs)
+    private static void Ask(RaftState state, int member, in RepairRequestBody body, Outputs outputs)
     {
         ref OutboundMessage message = ref outputs.Send();
-        message.Header = HeaderTo(state, MessageType.RepairRequest, place, state.Repair.Round);
+        message.Header = HeaderTo(state, MessageType.RepairRequest, member, state.Repair.Round);
         body.Write(message.Body);
         message.BodyLength = RepairRequestBody.Bytes;
     }
 
     private static void NoteStanding(
-        RaftState state, int place, in MessageHeader header, in RepairReplyBody body, Outputs outputs)
+        RaftState state, int member, in MessageHeader header, in RepairReplyBody body, Outputs outputs)
     {
         RepairState repair = state.Repair;
         bool knows = (body.Standing & RepairStanding.KnowsItsTerm) != 0 && body.ConfigEpoch <= state.ConfigEpoch;
         if ((repair.Doubt & StateLoss.Vote) != 0 && knows)
         {
-            repair.TermsHeard |= 1UL << place;
+            repair.TermsHeard |= 1UL << member;
             repair.TermMax = ulong.Max(repair.TermMax, header.Term);
             EndVoteDoubt(state, outputs);
         }

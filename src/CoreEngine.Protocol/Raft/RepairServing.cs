@@ -7,7 +7,7 @@ namespace CoreEngine.Protocol.Raft;
 internal static class RepairServing
 {
     /// <summary>Handles a request for entries or, if its first index is 0, for this replica's term and role.</summary>
-    internal static ReceiveResult OnRequest(RaftState state, int place, in Message message, Outputs outputs)
+    internal static ReceiveResult OnRequest(RaftState state, int member, in Message message, Outputs outputs)
     {
         if (!RepairRequestBody.TryRead(message.Body, out RepairRequestBody body))
         {
@@ -16,33 +16,33 @@ internal static class RepairServing
 
         if (body.First == 0 && state.Role == Role.Leader)
         {
-            state.Peers[place].ForgetAbove(body.Last, state.NowNs);
+            state.Peers[member].ForgetAbove(body.Last, state.NowNs);
         }
 
         RepairVerdict verdict = body.First == 0 ? RepairVerdict.None : Judge(state, body.First, body.Last, body.Term);
         ulong round = message.Header.Sequence;
         if (verdict == RepairVerdict.Trimmed)
         {
-            SnapshotRule.NoteLostBelowBase(state, place, body.First);
+            SnapshotRule.NoteLostBelowBase(state, member, body.First);
         }
 
         if (verdict != RepairVerdict.Have)
         {
-            Answer(state, place, round, body.First, verdict, outputs);
+            Answer(state, member, round, body.First, verdict, outputs);
         }
         else if (state.Log.TryRange(
             body.First, body.Last, state.Options.AppendEntriesMax, body.BytesMax, out SuffixRange range))
         {
             state.Log.Pin(range.First);
-            Give(state, place, round, range.First, range.Count, EntrySource.Suffix, outputs);
+            Give(state, member, round, range.First, range.Count, EntrySource.Suffix, outputs);
         }
         else if (state.Repair.Served.Place >= 0)
         {
-            Answer(state, place, round, body.First, RepairVerdict.Busy, outputs);
+            Answer(state, member, round, body.First, RepairVerdict.Busy, outputs);
         }
         else
         {
-            state.Repair.Served = (place, body.First, body.Last, body.Term, round);
+            state.Repair.Served = (member, body.First, body.Last, body.Term, round);
             ulong last = ulong.Min(body.Last, body.First + (ulong)state.Options.AppendEntriesMax - 1);
             outputs.Load(new LoadRequest(state.Options.Replica, body.First, last, body.BytesMax));
         }
@@ -53,9 +53,9 @@ internal static class RepairServing
     /// <summary>Replies to the pending request after the loop has read its entries from disk.</summary>
     internal static void OnLoaded(RaftState state, ulong first, ulong last, Outputs outputs)
     {
-        (int place, ulong wanted, ulong wantedLast, ulong term, ulong round) = state.Repair.Served;
+        (int member, ulong wanted, ulong wantedLast, ulong term, ulong round) = state.Repair.Served;
         state.Repair.Served = (-1, 0, 0, 0, 0);
-        if (place < 0)
+        if (member < 0)
         {
             return;
         }
@@ -64,12 +64,12 @@ internal static class RepairServing
         RepairVerdict verdict = Judge(state, wanted, wantedLast, term);
         if (verdict == RepairVerdict.Have && first == wanted && last >= first)
         {
-            Give(state, place, round, first, (int)(last - first) + 1, EntrySource.OwnWindow, outputs);
+            Give(state, member, round, first, (int)(last - first) + 1, EntrySource.OwnWindow, outputs);
         }
         else
         {
             RepairVerdict other = verdict == RepairVerdict.Have ? RepairVerdict.Busy : verdict;
-            Answer(state, place, round, wanted, other, outputs);
+            Answer(state, member, round, wanted, other, outputs);
         }
     }
 
@@ -94,15 +94,15 @@ internal static class RepairServing
     }
 
     private static void Answer(
-        RaftState state, int place, ulong round, ulong first, RepairVerdict verdict, Outputs outputs) =>
-        Fill(state, ref Durability.Reply(state, outputs), place, round, first, verdict, 0);
+        RaftState state, int member, ulong round, ulong first, RepairVerdict verdict, Outputs outputs) =>
+        Fill(state, ref Durability.Reply(state, outputs), member, round, first, verdict, 0);
 
     private static void Give(
-        RaftState state, int place, ulong round, ulong first, int count, EntrySource source, Outputs outputs)
+        RaftState state, int member, ulong round, ulong first, int count, EntrySource source, Outputs outputs)
     {
         // Entries are copied out in this turn, so the message cannot wait for fsync. It promises nothing.
         ref OutboundMessage message = ref outputs.Send();
-        Fill(state, ref message, place, round, first, RepairVerdict.Have, count);
+        Fill(state, ref message, member, round, first, RepairVerdict.Have, count);
         message.Source = source;
         message.FirstEntry = first;
         message.EntryCount = count;
@@ -111,7 +111,7 @@ internal static class RepairServing
     private static void Fill(
         RaftState state,
         ref OutboundMessage message,
-        int place,
+        int member,
         ulong round,
         ulong first,
         RepairVerdict verdict,
@@ -124,7 +124,7 @@ internal static class RepairServing
             standing |= (state.Repair.Doubt & StateLoss.Vote) == 0 ? RepairStanding.KnowsItsTerm : RepairStanding.None;
         }
 
-        message.Header = RepairAsking.HeaderTo(state, MessageType.RepairReply, place, round);
+        message.Header = RepairAsking.HeaderTo(state, MessageType.RepairReply, member, round);
         new RepairReplyBody(first, state.LastIndex, verdict, count, standing, state.ConfigEpoch).Write(message.Body);
         message.BodyLength = RepairReplyBody.Bytes;
     }

@@ -73,20 +73,20 @@ internal sealed class RepairState
         Silent = 0;
     }
 
-    internal RepairVerdict VerdictOf(int place) => _verdicts is null ? RepairVerdict.None : _verdicts[place];
+    internal RepairVerdict VerdictOf(int member) => _verdicts is null ? RepairVerdict.None : _verdicts[member];
 
-    internal void NoteAsked(int place)
+    internal void NoteAsked(int member)
     {
-        Silent |= Asked & (1UL << place);
-        Asked |= 1UL << place;
+        Silent |= Asked & (1UL << member);
+        Asked |= 1UL << member;
     }
 
-    internal void NoteAnswer(int place, RepairVerdict verdict)
+    internal void NoteAnswer(int member, RepairVerdict verdict)
     {
         _verdicts ??= new RepairVerdict[Limits.ReplicasMax];
-        _verdicts[place] = verdict;
-        Asked &= ~(1UL << place);
-        Silent &= ~(1UL << place);
+        _verdicts[member] = verdict;
+        Asked &= ~(1UL << member);
+        Silent &= ~(1UL << member);
     }
 
     internal RepairState(StateLoss doubt, ulong firstRound)

@@ -89,9 +89,9 @@ internal static class Replication
     }
 
     /// <summary>Sends a follower one probe, or entries until its window is full.</summary>
-    internal static void Pump(RaftState state, int place, Outputs outputs)
+    internal static void Pump(RaftState state, int member, Outputs outputs)
     {
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         if (peer.State != ProgressState.Snapshot && SnapshotRule.IsBelowCliff(state, peer))
         {
             peer.BecomeSnapshot();
@@ -99,9 +99,9 @@ internal static class Replication
 
         if (peer.State == ProgressState.Probe && !peer.IsProbeSent)
         {
-            if (!TrySendEntries(state, place, outputs))
+            if (!TrySendEntries(state, member, outputs))
             {
-                SendEmpty(state, place, outputs);
+                SendEmpty(state, member, outputs);
                 peer.IsProbeSent = true;
             }
 
@@ -112,9 +112,9 @@ internal static class Replication
             && peer.Next <= state.LastIndex
             && peer.Inflights.HasRoom(state.InflightCreditBytes))
         {
-            if (!TrySendEntries(state, place, outputs))
+            if (!TrySendEntries(state, member, outputs))
             {
-                AskLoad(state, place, outputs);
+                AskLoad(state, member, outputs);
             }
         }
     }
@@ -166,7 +166,7 @@ internal static class Replication
         state.IsNoticeAwaited = false;
     }
 
-    internal static ReceiveResult OnAppendReply(RaftState state, int place, in Message message, Outputs outputs)
+    internal static ReceiveResult OnAppendReply(RaftState state, int member, in Message message, Outputs outputs)
     {
         MessageHeader header = message.Header;
         if (!AppendReplyBody.TryRead(message.Body, out AppendReplyBody body))
@@ -191,8 +191,8 @@ internal static class Replication
             return ReceiveResult.Malformed;
         }
 
-        Progress peer = state.Peers[place];
-        if (!ConfigurationRule.HasIncarnation(state, place, body.Incarnation)
+        Progress peer = state.Peers[member];
+        if (!ConfigurationRule.HasIncarnation(state, member, body.Incarnation)
             || (peer.Incarnation != 0 && peer.Incarnation != body.Incarnation))
         {
             return ReceiveResult.Stranger;
@@ -206,13 +206,13 @@ internal static class Replication
         peer.RoundEchoed = ulong.Max(peer.RoundEchoed, header.Sequence);
         if (peer.Acknowledged(body.Durable, body.Received, state.NowNs))
         {
-            CatchUp.Note(state, place);
+            CatchUp.Note(state, member);
             AdvanceCommit(state, outputs);
         }
 
         if (body.Verdict == AppendVerdict.Rejected)
         {
-            Forgetting.TellIfForgotten(state, place, body, outputs);
+            Forgetting.TellIfForgotten(state, member, body, outputs);
             Repair(state, peer, body);
         }
         else
@@ -223,7 +223,7 @@ internal static class Replication
         if (!state.IsQuiescent)
         {
             // While quiescent, this is a late reply from a silent node. If it is alive, its heartbeats wake us.
-            Pump(state, place, outputs);
+            Pump(state, member, outputs);
         }
 
         LeaderReads.Confirm(state, outputs);
@@ -232,7 +232,7 @@ internal static class Replication
     }
 
     /// <summary>Counts a snapshot reply as contact with the follower. The loop sends the next chunk.</summary>
-    internal static ReceiveResult OnInstallReply(RaftState state, int place, in Message message, Outputs outputs)
+    internal static ReceiveResult OnInstallReply(RaftState state, int member, in Message message, Outputs outputs)
     {
         if (!InstallReplyBody.TryRead(message.Body, out InstallReplyBody body))
         {
@@ -250,8 +250,8 @@ internal static class Replication
             return ReceiveResult.Stale;
         }
 
-        Progress peer = state.Peers[place];
-        if (!ConfigurationRule.HasIncarnation(state, place, body.Incarnation)
+        Progress peer = state.Peers[member];
+        if (!ConfigurationRule.HasIncarnation(state, member, body.Incarnation)
             || (peer.Incarnation != 0 && peer.Incarnation != body.Incarnation))
         {
             return ReceiveResult.Stranger;
@@ -292,10 +292,10 @@ internal static class Replication
     /// <summary>Records a forwarded proposal, whose caller waits until that follower learns of the commit.</summary>
     private static void NoteAwaited(RaftState state, in EntryOrigin origin)
     {
-        int place = origin.Replica == 0 ? -1 : state.Quorum.PlaceOf(origin.Replica);
-        if (place >= 0)
+        int member = origin.Replica == 0 ? -1 : state.Quorum.IndexOf(origin.Replica);
+        if (member >= 0)
         {
-            state.Peers[place].Awaited = state.LastIndex;
+            state.Peers[member].Awaited = state.LastIndex;
         }
     }
 
@@ -310,9 +310,9 @@ internal static class Replication
     }
 
     /// <summary>Sends the entries that the loop has read from disk for a follower.</summary>
-    internal static void OnLoaded(RaftState state, int place, ulong first, ulong last, Outputs outputs)
+    internal static void OnLoaded(RaftState state, int member, ulong first, ulong last, Outputs outputs)
     {
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         peer.IsLoadOwed = false;
         if (state.Role != Role.Leader || peer.State != ProgressState.Loading)
         {
@@ -322,7 +322,7 @@ internal static class Replication
         peer.BecomeReplicate(peer.Next);
         if (SnapshotRule.IsBelowCliff(state, peer))
         {
-            Pump(state, place, outputs);
+            Pump(state, member, outputs);
             return;
         }
 
@@ -338,17 +338,17 @@ internal static class Replication
         {
             Invariant.Holds(last <= state.LastIndex);
             Invariant.Holds(last - first < (ulong)state.Options.AppendEntriesMax);
-            SendAppend(state, place, first, (int)(last - first) + 1, EntrySource.Window, outputs);
+            SendAppend(state, member, first, (int)(last - first) + 1, EntrySource.Window, outputs);
             peer.Sent(last, state.Options.AppendBytesMax, state.NowNs);
         }
 
-        Pump(state, place, outputs);
+        Pump(state, member, outputs);
     }
 
     /// <summary>Probes again after a link change, because appends in flight may be lost.</summary>
-    internal static void OnLinkChanged(RaftState state, int place, bool connected, Outputs outputs)
+    internal static void OnLinkChanged(RaftState state, int member, bool connected, Outputs outputs)
     {
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         if (state.Role != Role.Leader)
         {
             return;
@@ -363,7 +363,7 @@ internal static class Replication
         peer.BecomeProbe(ulong.Max(peer.Match, state.Log.BaseIndex) + 1, state.NowNs);
         if (connected)
         {
-            Pump(state, place, outputs);
+            Pump(state, member, outputs);
         }
     }
 
@@ -383,9 +383,9 @@ internal static class Replication
         peer.BecomeProbe(ulong.Max(peer.Match, agreed) + 1, state.NowNs);
     }
 
-    private static void AskLoad(RaftState state, int place, Outputs outputs)
+    private static void AskLoad(RaftState state, int member, Outputs outputs)
     {
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         peer.BecomeLoading();
         if (peer.IsLoadOwed)
         {
@@ -396,12 +396,12 @@ internal static class Replication
         ulong last = ulong.Min(state.Log.FirstCached - 1, peer.Next + (ulong)state.Options.AppendEntriesMax - 1);
         peer.IsLoadOwed = true;
         peer.LoadTerm = state.Term;
-        outputs.Load(new LoadRequest(state.Quorum.VoterAt(place), peer.Next, last, state.Options.AppendBytesMax));
+        outputs.Load(new LoadRequest(state.Quorum.ReplicaAt(member), peer.Next, last, state.Options.AppendBytesMax));
     }
 
-    private static bool TrySendEntries(RaftState state, int place, Outputs outputs)
+    private static bool TrySendEntries(RaftState state, int member, Outputs outputs)
     {
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         RaftOptions options = state.Options;
         if (!state.Log.TryRange(
             peer.Next, state.LastIndex, options.AppendEntriesMax, options.AppendBytesMax, out SuffixRange range))
@@ -410,7 +410,7 @@ internal static class Replication
         }
 
         state.Log.Pin(range.First);
-        SendAppend(state, place, range.First, range.Count, EntrySource.Suffix, outputs);
+        SendAppend(state, member, range.First, range.Count, EntrySource.Suffix, outputs);
         peer.Sent(range.First + (ulong)range.Count - 1, range.Length, state.NowNs);
         return true;
     }
@@ -418,31 +418,31 @@ internal static class Replication
     /// <summary>
     /// Sends an append without entries. It can overtake appends in flight, so it must not depend on them.
     /// </summary>
-    private static void SendEmpty(RaftState state, int place, Outputs outputs)
+    private static void SendEmpty(RaftState state, int member, Outputs outputs)
     {
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         ulong next = peer.State == ProgressState.Probe ? peer.Next : peer.Match + 1;
 
         // Terms before the log's base are unknown, but index 0 matches every log.
         next = next - 1 < state.Log.BaseIndex ? 1 : next;
-        SendAppend(state, place, next, 0, EntrySource.None, outputs);
+        SendAppend(state, member, next, 0, EntrySource.None, outputs);
     }
 
     private static void SendAppend(
-        RaftState state, int place, ulong first, int count, EntrySource source, Outputs outputs)
+        RaftState state, int member, ulong first, int count, EntrySource source, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
         ulong prev = first - 1;
         ref OutboundMessage message = ref outputs.Send();
-        message.Header = state.HeaderTo(MessageType.AppendEntries, place, state.Round) with
+        message.Header = state.HeaderTo(MessageType.AppendEntries, member, state.Round) with
         {
-            Flags = SlowHeartbeats.Offer(state, state.Peers[place]),
+            Flags = SlowHeartbeats.Offer(state, state.Peers[member]),
         };
         new AppendEntriesBody(prev, state.Log.TermAt(prev), count, state.CommitProof).Write(message.Body);
         message.BodyLength = AppendEntriesBody.Bytes;
         message.Source = source;
         message.FirstEntry = count > 0 ? first : 0;
         message.EntryCount = count;
-        state.Peers[place].CommitSent = state.CommitIndex;
+        state.Peers[member].CommitSent = state.CommitIndex;
     }
 }

@@ -65,8 +65,8 @@ internal static class SlowFlush
         state.SlowSinceNs = 0;
         state.SlowPatienceNs = long.Min(2 * state.SlowPatienceNs, PatienceFactorMax * state.Options.StallNs);
         uint target = LeaderTransfer.Fittest(state);
-        int place = target == 0 ? -1 : state.Quorum.PlaceOf(target);
-        uint flush = place < 0 ? 0 : state.Peers[place].FlushMicros;
+        int member = target == 0 ? -1 : state.Quorum.IndexOf(target);
+        uint flush = member < 0 ? 0 : state.Peers[member].FlushMicros;
         if (flush != 0 && state.Flush.MedianMicros >= (ulong)state.Options.SlowFlushFactor * flush)
         {
             _ = LeaderTransfer.TryBegin(state, target, state.Options.ElectionMaxNs, outputs);

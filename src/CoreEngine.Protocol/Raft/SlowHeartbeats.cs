@@ -37,7 +37,7 @@ internal static class SlowHeartbeats
             return;
         }
 
-        int leader = state.Quorum.PlaceOf(header.From);
+        int leader = state.Quorum.IndexOf(header.From);
         if (leader >= 0 && !state.Peers[leader].IsNodeSilent)
         {
             state.TrustsLeaderNode = true;

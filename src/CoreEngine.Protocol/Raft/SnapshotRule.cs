@@ -126,14 +126,14 @@ internal static class SnapshotRule
     /// <summary>
     /// Leader: sends a snapshot to a member that lost entries which are trimmed here, whatever it acknowledged before.
     /// </summary>
-    internal static void NoteLostBelowBase(RaftState state, int place, ulong first)
+    internal static void NoteLostBelowBase(RaftState state, int member, ulong first)
     {
         if (state.Role != Role.Leader)
         {
             return;
         }
 
-        Progress peer = state.Peers[place];
+        Progress peer = state.Peers[member];
         peer.ForgetAbove(first - 1, state.NowNs);
         if (peer.State != ProgressState.Snapshot && peer.Match < state.Log.BaseIndex)
         {

@@ -4,13 +4,13 @@ using CoreEngine.Model;
 namespace CoreEngine.Protocol.Sessions;
 
 /// <summary>A client session: the outcomes of its most recent sequence numbers and their cached replies.</summary>
-internal sealed class ClientSession(ulong number, uint timeoutMs)
+internal sealed class ClientSession(ulong id, uint timeoutMs)
 {
     /// <summary>Indexed by sequence modulo the length. Holds only sequences within the window.</summary>
     private readonly TakenSequence[] _window = new TakenSequence[Limits.SessionWindow];
 
     /// <summary>The session ID, which is the index of the entry that opened it.</summary>
-    internal ulong Number => number;
+    internal ulong Id => id;
 
     /// <summary>The session may expire after this long without an entry, measured by log timestamps.</summary>
     internal uint TimeoutMs => timeoutMs;
@@ -32,8 +32,8 @@ internal sealed class ClientSession(ulong number, uint timeoutMs)
     internal ReadOnlySpan<TakenSequence> Window => _window;
 
     internal TableDigest HeaderHash() => new(
-        StateHash.Of(Number, TimeoutMs, LastStamp, Highest, Replies.Tail),
-        StateHash.Of(Number, TimeoutMs, LastStamp, Highest, 0));
+        StateHash.Of(Id, TimeoutMs, LastStamp, Highest, Replies.Tail),
+        StateHash.Of(Id, TimeoutMs, LastStamp, Highest, 0));
 
     /// <summary>Whether the sequence is 0 or below the window.</summary>
     internal bool IsForgotten(ulong sequence) =>

@@ -100,9 +100,9 @@ internal sealed class IdempotencyKeys
 
         (_nextExpiryMs, _nextExpiryIndex) = (ulong.MaxValue, ulong.MaxValue);
         int head = Count;
-        for (int place = Count - 1; place >= 0; place--)
+        for (int slot = Count - 1; slot >= 0; slot--)
         {
-            TakenKey key = _keys[place];
+            TakenKey key = _keys[slot];
             if (key.ForgetMs > nowMs)
             {
                 _nextExpiryMs = ulong.Min(_nextExpiryMs, key.ForgetMs);
@@ -113,13 +113,13 @@ internal sealed class IdempotencyKeys
             }
             else
             {
-                Remove(place, key);
+                Remove(slot, key);
                 continue;
             }
 
-            if (--head != place)
+            if (--head != slot)
             {
-                _keys.Unlink(place);
+                _keys.Unlink(slot);
                 _keys.Set(head, key);
                 _keys.Link(head);
             }
@@ -130,9 +130,9 @@ internal sealed class IdempotencyKeys
 
     internal bool TryFind(ulong high, ulong low, out TakenKey key)
     {
-        int place = _keys.Find(high, low);
-        key = place < 0 ? default : _keys[place];
-        return place >= 0;
+        int slot = _keys.Find(high, low);
+        key = slot < 0 ? default : _keys[slot];
+        return slot >= 0;
     }
 
     /// <returns>False if the table is full.</returns>
@@ -155,9 +155,9 @@ internal sealed class IdempotencyKeys
     internal void Answer(ulong high, ulong low, ulong index, ReadOnlySpan<byte> reply)
     {
         ulong position = Replies.Add(reply);
-        if (_keys.Find(high, low) is >= 0 and var place && _keys[place] is var key && key.Taken.Index == index)
+        if (_keys.Find(high, low) is >= 0 and var slot && _keys[slot] is var key && key.Taken.Index == index)
         {
-            Replace(place, key, key.Taken with
+            Replace(slot, key, key.Taken with
             {
                 ReplyLength = reply.Length,
                 ReplyPosition = position,
@@ -182,18 +182,18 @@ internal sealed class IdempotencyKeys
         (Replies.Capacity, ReplyScale) = (Limits.KeyReplyBytesMax << scale, scale);
     }
 
-    private void Replace(int place, in TakenKey key, in TakenSequence taken)
+    private void Replace(int slot, in TakenKey key, in TakenSequence taken)
     {
         TakenKey changed = key with { Taken = taken };
         Digest += changed.Hash() - key.Hash();
-        _keys.Set(place, changed);
+        _keys.Set(slot, changed);
     }
 
-    private void Remove(int place, in TakenKey key)
+    private void Remove(int slot, in TakenKey key)
     {
         Digest -= key.Hash();
         Quota.Add(key.Signer, -1);
-        _keys.Unlink(place);
+        _keys.Unlink(slot);
     }
 
     /// <summary>Replies are stored in key order, so those before the oldest key's are not needed.</summary>

@@ -29,11 +29,11 @@ internal sealed class KeyQueue
 
     internal int Count { get; private set; }
 
-    internal TakenKey this[int place]
+    internal TakenKey this[int position]
     {
         get
         {
-            ref Slot slot = ref At(place);
+            ref Slot slot = ref At(position);
             int length = (int)(slot.SignerAndLength & ((1 << LengthBits) - 1));
             var taken = new TakenSequence(
                 1, slot.Index, slot.Term, slot.Checksum, length, slot.Position, slot.ReplyChecksum, slot.Fingerprint);
@@ -47,10 +47,10 @@ internal sealed class KeyQueue
     {
         for (int link = Count == 0 ? 0 : BucketOf(high, low); link != 0;)
         {
-            ref Slot slot = ref At(PlaceOf(link));
+            ref Slot slot = ref At(PositionOf(link));
             if (slot.High == high && slot.Low == low)
             {
-                return PlaceOf(link);
+                return PositionOf(link);
             }
 
             link = slot.Next;
@@ -85,9 +85,9 @@ internal sealed class KeyQueue
     }
 
     /// <summary>Overwrites a position, without changing the hash index.</summary>
-    internal void Set(int place, in TakenKey key)
+    internal void Set(int position, in TakenKey key)
     {
-        ref Slot slot = ref _slots.Edit(_head + place)[0];
+        ref Slot slot = ref _slots.Edit(_head + position)[0];
         TakenSequence taken = key.Taken;
         (slot.High, slot.Low, slot.Index, slot.Term) = (key.High, key.Low, taken.Index, taken.Term);
         (slot.Entries, slot.ForgetMs) = ((uint)(key.ForgetIndex - taken.Index), key.ForgetMs);
@@ -97,22 +97,22 @@ internal sealed class KeyQueue
     }
 
     /// <summary>Adds a position to the hash index.</summary>
-    internal void Link(int place)
+    internal void Link(int position)
     {
-        ref Slot slot = ref At(place);
+        ref Slot slot = ref At(position);
         ref int first = ref BucketOf(slot.High, slot.Low);
-        (slot.Next, first) = (first, (int)((_head + place) & LinkMask) + 1);
+        (slot.Next, first) = (first, (int)((_head + position) & LinkMask) + 1);
     }
 
     /// <summary>Removes a position from the hash index.</summary>
-    internal void Unlink(int place)
+    internal void Unlink(int position)
     {
-        ref Slot slot = ref At(place);
+        ref Slot slot = ref At(position);
         ref int link = ref BucketOf(slot.High, slot.Low);
-        while (PlaceOf(link) != place)
+        while (PositionOf(link) != position)
         {
             Invariant.Holds(link != 0);
-            link = ref At(PlaceOf(link)).Next;
+            link = ref At(PositionOf(link)).Next;
         }
 
         link = slot.Next;
@@ -136,9 +136,9 @@ internal sealed class KeyQueue
         new() { _slots = _slots.Share(), _signers = _signers[..], _head = _head, Count = Count };
 
     /// <summary>Links change in shared pages too, since copies do not read them.</summary>
-    private ref Slot At(int place) => ref _slots.From(_head + place)[0];
+    private ref Slot At(int position) => ref _slots.From(_head + position)[0];
 
-    private int PlaceOf(int link) => (int)((link - 1 - _head) & LinkMask);
+    private int PositionOf(int link) => (int)((link - 1 - _head) & LinkMask);
 
     private ref int BucketOf(ulong high, ulong low)
     {
@@ -153,9 +153,9 @@ internal sealed class KeyQueue
         (int link, _buckets.From(bucket)[0]) = (_buckets.From(bucket)[0], 0);
         while (link != 0)
         {
-            int place = PlaceOf(link);
-            link = At(place).Next;
-            Link(place);
+            int position = PositionOf(link);
+            link = At(position).Next;
+            Link(position);
         }
     }
 

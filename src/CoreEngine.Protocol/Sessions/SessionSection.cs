@@ -16,7 +16,7 @@ internal sealed class SessionSection
     private readonly bool _isSigned;
     private readonly ulong? _keptAfter;
     private int _offset;
-    private int _place;
+    private int _nextKey;
 
     /// <param name="repliesKeptAfter">If set, the bytes do not depend on the replies of entries up to this index: those
     /// are left out, and positions count from a tail that equals the ring's capacity.</param>
@@ -34,7 +34,7 @@ internal sealed class SessionSection
         }
     }
 
-    internal bool IsAtEnd => _offset == _encoded.WrittenCount && _place == _keys.Count;
+    internal bool IsAtEnd => _offset == _encoded.WrittenCount && _nextKey == _keys.Count;
 
     /// <summary>Fills the target, unless the section ends first.</summary>
     /// <returns>The number of bytes written.</returns>
@@ -47,7 +47,7 @@ internal sealed class SessionSection
             {
                 _encoded.ResetWrittenCount();
                 _offset = 0;
-                Write(_keys[_place++]);
+                Write(_keys[_nextKey++]);
             }
 
             int part = int.Min(target.Length - filled, _encoded.WrittenCount - _offset);
@@ -69,7 +69,7 @@ internal sealed class SessionSection
         }
 
         WriteIfSigned(session.Signer | (session.IsPinned ? 1UL << 32 : 0));
-        Write([session.Number, session.TimeoutMs, session.LastStamp, session.Highest, TailOf(session.Replies), count]);
+        Write([session.Id, session.TimeoutMs, session.LastStamp, session.Highest, TailOf(session.Replies), count]);
         for (ulong back = ulong.Min(session.Highest, Limits.SessionWindow); back > 0; back--)
         {
             if (session.At(session.Highest - (back - 1)) is { Sequence: > 0 } taken)

@@ -69,7 +69,7 @@ internal sealed class SessionTable
         unchecked((_digest + Keys.Digest).WithoutReplies + StateHash.Of(0, (ulong)Keys.Scale, 0, 0, 0));
 
     /// <summary>The sessions in ascending ID order.</summary>
-    internal ClientSession this[int place] => _ordered[place];
+    internal ClientSession this[int position] => _ordered[position];
 
     /// <summary>Classifies and records the next entry with an identity. Call it in log order.</summary>
     internal SessionDecision Take(in SessionEntry entry) => entry.Identity.Kind switch
@@ -102,14 +102,14 @@ internal sealed class SessionTable
         ref TakenSequence taken = ref session.At(identity.Sequence);
         if (taken.Index == entry.Index)
         {
-            _digest -= taken.Hash(session.Number);
+            _digest -= taken.Hash(session.Id);
             taken = taken with
             {
                 ReplyLength = reply.Length,
                 ReplyPosition = position,
                 ReplyChecksum = Crc32C.Compute(reply),
             };
-            _digest += taken.Hash(session.Number);
+            _digest += taken.Hash(session.Id);
         }
     }
 
@@ -141,18 +141,18 @@ internal sealed class SessionTable
     /// <summary>Adds a session from a snapshot. Returns false if its ID is not above the previous one.</summary>
     internal bool Restore(ClientSession session)
     {
-        if (_ordered.Count > 0 && _ordered[^1].Number >= session.Number)
+        if (_ordered.Count > 0 && _ordered[^1].Id >= session.Id)
         {
             return false;
         }
 
-        _sessions.Add(session.Number, session);
+        _sessions.Add(session.Id, session);
         _ordered.Add(session);
         _quota.Add(session.Signer, 1);
         Add(session);
         foreach (ref readonly TakenSequence taken in session.Window)
         {
-            _digest += taken.Sequence == 0 ? default : taken.Hash(session.Number);
+            _digest += taken.Sequence == 0 ? default : taken.Hash(session.Id);
         }
 
         return true;
@@ -325,8 +325,8 @@ internal sealed class SessionTable
             Signer = entry.Signer,
             IsPinned = entry.Signer != 0 && entry.Identity.First != 0,
         };
-        Invariant.Holds(_ordered.Count == 0 || _ordered[^1].Number < entry.Index);
-        _sessions.Add(session.Number, session);
+        Invariant.Holds(_ordered.Count == 0 || _ordered[^1].Id < entry.Index);
+        _sessions.Add(session.Id, session);
         _ordered.Add(session);
         _quota.Add(session.Signer, 1);
         Add(session);
@@ -379,12 +379,12 @@ internal sealed class SessionTable
         for (ulong i = 1; i <= ulong.Min(advance, Limits.SessionWindow); i++)
         {
             ref TakenSequence passed = ref session.At(highest + i);
-            _digest -= passed.Sequence == 0 ? default : passed.Hash(session.Number);
+            _digest -= passed.Sequence == 0 ? default : passed.Hash(session.Id);
             passed = default;
         }
 
         session.Take(taken);
-        _digest += taken.Hash(session.Number);
+        _digest += taken.Hash(session.Id);
     }
 
     private void Remove(ClientSession session)
@@ -392,11 +392,11 @@ internal sealed class SessionTable
         Subtract(session);
         foreach (ref readonly TakenSequence taken in session.Window)
         {
-            _digest -= taken.Sequence == 0 ? default : taken.Hash(session.Number);
+            _digest -= taken.Sequence == 0 ? default : taken.Hash(session.Id);
         }
 
         _quota.Add(session.Signer, -1);
-        bool removed = _sessions.Remove(session.Number) && _ordered.Remove(session);
+        bool removed = _sessions.Remove(session.Id) && _ordered.Remove(session);
         Invariant.Holds(removed);
     }
 
@@ -409,7 +409,7 @@ internal sealed class SessionTable
         verdict,
         entry.Index,
         entry.Term,
-        session?.Number ?? entry.Identity.Session,
+        session?.Id ?? entry.Identity.Session,
         session?.Highest ?? 0,
         session?.TimeoutMs / 1000 ?? 0);
 }

@@ -76,7 +76,7 @@ internal static class SessionTableCodec
     private static bool TryReadSession(ref Fields reader, SessionTable table)
     {
         ulong owner = reader.IfSigned();
-        ulong number = reader.U64();
+        ulong id = reader.U64();
         ulong timeoutMs = reader.U64();
         ulong lastStamp = reader.U64();
         ulong highest = reader.U64();
@@ -92,7 +92,7 @@ internal static class SessionTableCodec
             return false;
         }
 
-        var session = new ClientSession(number, (uint)timeoutMs)
+        var session = new ClientSession(id, (uint)timeoutMs)
         {
             LastStamp = lastStamp,
             Signer = unchecked((uint)owner),

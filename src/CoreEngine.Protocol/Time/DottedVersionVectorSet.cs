@@ -101,9 +101,9 @@ public sealed class DottedVersionVectorSet<TValue>
         Invariant.Holds(last < SequenceMask);
         ulong dot = ((ulong)actor << SequenceBits) | (last + 1);
         Join([], [], context);
-        int place = ~_dots.AsSpan().BinarySearch(dot);
-        _dots = [.. _dots.AsSpan(0, place), dot, .. _dots.AsSpan(place)];
-        _values = [.. _values.AsSpan(0, place), value, .. _values.AsSpan(place)];
+        int at = ~_dots.AsSpan().BinarySearch(dot);
+        _dots = [.. _dots.AsSpan(0, at), dot, .. _dots.AsSpan(at)];
+        _values = [.. _values.AsSpan(0, at), value, .. _values.AsSpan(at)];
         _context = Join(_context, [dot]);
         return DottedWrite.Written;
     }
@@ -177,9 +177,9 @@ public sealed class DottedVersionVectorSet<TValue>
     /// <summary>The highest sequence of an actor in a context; 0 when there is none.</summary>
     private static ulong SeenOf(ReadOnlySpan<ulong> context, ushort actor)
     {
-        int place = context.BinarySearch(((ulong)actor << SequenceBits) | SequenceMask);
-        place = place < 0 ? ~place - 1 : place;
-        bool isOwn = place >= 0 && context[place] >> SequenceBits == actor;
-        return isOwn ? context[place] & SequenceMask : 0;
+        int at = context.BinarySearch(((ulong)actor << SequenceBits) | SequenceMask);
+        at = at < 0 ? ~at - 1 : at;
+        bool isOwn = at >= 0 && context[at] >> SequenceBits == actor;
+        return isOwn ? context[at] & SequenceMask : 0;
     }
 }

@@ -82,7 +82,7 @@ internal sealed class CausalityChecker(World world)
             world.Check(
                 Monitor.CausalDelivery,
                 state.Vector.Includes(written[low].Saw),
-                $"replica {replica.Number} shows event {shown} of actor {actor}, whose writer had seen "
+                $"replica {replica.Id} shows event {shown} of actor {actor}, whose writer had seen "
                 + $"{written[low].Saw}; it shows {state.Vector}");
         }
     }

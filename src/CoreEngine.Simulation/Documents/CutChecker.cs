@@ -16,7 +16,7 @@ internal sealed class CutChecker(World world, HeldChecker held)
     internal void Observe(SimulatedReplica replica, DocumentPart part)
     {
         VersionVector stable = part.State.Stable;
-        StableCut cut = part.Control.Find(part.Log.Number)?.Cut ?? StableCut.None;
+        StableCut cut = part.Control.Find(part.Log.Id)?.Cut ?? StableCut.None;
         bool isTold = Vectors.Covers(cut.Vector, stable.Sequences);
         if (_checked.Includes(stable) || cut.Epoch != part.Control.Epoch || !isTold)
         {
@@ -34,7 +34,7 @@ internal sealed class CutChecker(World world, HeldChecker held)
             world.Check(
                 Monitor.StableCut,
                 isExcused || Includes(held.Of(member.Replica), stable),
-                $"replica {replica.Number} takes {stable} for stable, and member {member.Replica} has "
+                $"replica {replica.Id} takes {stable} for stable, and member {member.Replica} has "
                 + $"{held.Of(member.Replica)}");
         }
     }

@@ -16,7 +16,7 @@ internal static class DocumentBounds
         world.Check(
             Monitor.BoundedMemory,
             state.Events.Bytes <= bound,
-            $"replica {replica.Number} keeps {state.Events.Bytes} bytes of events, the bound is {bound}");
+            $"replica {replica.Id} keeps {state.Events.Bytes} bytes of events, the bound is {bound}");
     }
 
     /// <summary>A group of the document that stopped is a bug, unless its medium was harmed.</summary>
@@ -38,7 +38,7 @@ internal static class DocumentBounds
                 world.Check(
                     monitor,
                     isHarmed && fault.Cause is null,
-                    $"replica {replica.Number}, group {group.Number}: {fault.Reason} {fault.Cause}");
+                    $"replica {replica.Id}, group {group.Id}: {fault.Reason} {fault.Cause}");
             }
         }
     }

@@ -66,9 +66,9 @@ internal static class DocumentCalm
     {
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            bool isFit = members.Find(replica.Number) is { } row && !HealedCore.IsLost(replica, row);
-            core[replica.Number] |= isFit;
-            BootstrapPhase.Prepare(replica, core[replica.Number]);
+            bool isFit = members.Find(replica.Id) is { } row && !HealedCore.IsLost(replica, row);
+            core[replica.Id] |= isFit;
+            BootstrapPhase.Prepare(replica, core[replica.Id]);
         }
     }
 
@@ -135,7 +135,7 @@ internal static class DocumentCalm
         VersionVector? first = null;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            if (!core[replica.Number])
+            if (!core[replica.Id])
             {
                 continue;
             }
@@ -160,7 +160,7 @@ internal static class DocumentCalm
         DotStore? entries = null;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            if (!core[replica.Number])
+            if (!core[replica.Id])
             {
                 continue;
             }
@@ -173,7 +173,7 @@ internal static class DocumentCalm
             world.Check(
                 Monitor.DocumentsConverge,
                 first.AsSpan().SequenceEqual(bytes),
-                $"replica {replica.Number} reflects the same events as others, {state.Vector}, and has other entries: "
+                $"replica {replica.Id} reflects the same events as others, {state.Vector}, and has other entries: "
                 + $"{DocumentObjects.Difference(entries, state.Store)}; {Describe(world)}");
         }
 
@@ -225,7 +225,7 @@ internal static class DocumentCalm
                     + $"{part.Replication.Counters.Refused} refused, "
                     + $"{part.Replication.Counters.Early} early; log {part.Log.Core.Status.Role} "
                     + $"{part.Log.Frontiers.Values}; last log line: {replica.LastWord}; control {Reports(part)}");
-            _ = text.Append(CultureInfo.InvariantCulture, $" [{replica.Number}: {shown}]");
+            _ = text.Append(CultureInfo.InvariantCulture, $" [{replica.Id}: {shown}]");
         }
 
         return text.ToString();
@@ -237,7 +237,7 @@ internal static class DocumentCalm
         CoreStatus log = part.ControlLog.Core.Status;
         var text = new StringBuilder($"{part.Control.Index} ({log.Role} of {log.Leader} in term {log.Term}, ");
         _ = text.Append(SimulatedReplica.TextOf(part.ControlLog.Configuration)).Append(')');
-        ControlDocument? document = part.Control.Find(part.Log.Number);
+        ControlDocument? document = part.Control.Find(part.Log.Id);
         foreach (ControlMember member in part.Control.Members)
         {
             ushort actor = part.Control.Actors.LiveOf(member.Replica);
@@ -255,8 +255,8 @@ internal static class DocumentCalm
         bool isSilent = true;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            long sentNs = world.Monitors.Documents.LastSentNs(replica.Number);
-            isSilent &= !members[replica.Number] || world.Now - sentNs > SilenceNs;
+            long sentNs = world.Monitors.Documents.LastSentNs(replica.Id);
+            isSilent &= !members[replica.Id] || world.Now - sentNs > SilenceNs;
         }
 
         return isSilent;

@@ -183,7 +183,7 @@ internal sealed class DocumentLoad
         _world.Trace.Add(
             _world.Now,
             TraceKind.Answered,
-            replica.Number,
+            replica.Id,
             receipt.Coordinate.Dot.Value,
             ((ulong)receipt.Outcome << 8) | (ulong)receipt.Refusal.Code);
         if (receipt.Outcome != Outcome.Acknowledged || replica.BootId != bootId)

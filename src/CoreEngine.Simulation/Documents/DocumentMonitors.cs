@@ -28,7 +28,7 @@ internal sealed class DocumentMonitors
         Cuts = new CutChecker(world, Held);
         Promises = new PromiseChecker(world, Held);
         Receipts = new ReceiptChecker(world, Held);
-        Numbers = new NumberChecker(world);
+        ActorIds = new ActorIdChecker(world);
         Rights = new RightsChecker(world);
         Sequences = new SequenceChecker(world);
     }
@@ -47,7 +47,7 @@ internal sealed class DocumentMonitors
 
     internal ReceiptChecker Receipts { get; }
 
-    internal NumberChecker Numbers { get; }
+    internal ActorIdChecker ActorIds { get; }
 
     internal RightsChecker Rights { get; }
 
@@ -61,7 +61,7 @@ internal sealed class DocumentMonitors
             return;
         }
 
-        Seen seen = _seen[replica.Number];
+        Seen seen = _seen[replica.Id];
         DocumentState state = part.State;
         bool isOpened = seen.BootId != replica.BootId;
         if (isOpened)
@@ -80,7 +80,7 @@ internal sealed class DocumentMonitors
             Held.Observe(replica, state);
             Removals.Observe(replica, part);
             Cuts.Observe(replica, part);
-            Numbers.Observe(replica, part);
+            ActorIds.Observe(replica, part);
             Sequences.Observe(state);
             CheckWhole(replica, state);
             CheckEqual(replica, state);
@@ -94,7 +94,7 @@ internal sealed class DocumentMonitors
     /// <summary>A directory was formatted anew: what it held is lost with leave.</summary>
     internal void Wiped(SimulatedReplica replica)
     {
-        _seen[replica.Number].Vector.Clear();
+        _seen[replica.Id].Vector.Clear();
         Held.Wiped(replica);
         Removals.Wiped(replica);
     }
@@ -113,7 +113,7 @@ internal sealed class DocumentMonitors
             string confirmed = state.IsUnconfirmed ? $"confirmed through {state.ConfirmedThrough}" : "confirmed";
             _world.Trace.Say(
                 _world.Now,
-                replica.Number,
+                replica.Id,
                 $"document: actor {state.Actor}, {state.Vector}, news {state.Seen}, {confirmed}");
         }
     }
@@ -125,7 +125,7 @@ internal sealed class DocumentMonitors
         _world.Check(
             Monitor.WholeTransactions,
             left == right,
-            $"replica {replica.Number} shows {left} and {right} where every transaction changes both alike");
+            $"replica {replica.Id} shows {left} and {right} where every transaction changes both alike");
     }
 
     /// <summary>The same events make the same state, at any time, if they are all part of the history.</summary>
@@ -134,13 +134,13 @@ internal sealed class DocumentMonitors
         foreach (SimulatedReplica other in _world.Replicas)
         {
             if (other != replica && other.Document is { IsOpen: true } part && part.State.Vector.Equals(state.Vector)
-                && !RetiredNumbers.EndBefore(_world, state.Vector, part.Log.Number))
+                && !RetiredActors.EndBefore(_world, state.Vector, part.Log.Id))
             {
                 DotStore there = part.State.Store;
                 _world.Check(
                     Monitor.DocumentsConverge,
                     there.Digest == state.Store.Digest,
-                    $"replicas {replica.Number} and {other.Number} reflect {state.Vector}, and their states differ: "
+                    $"replicas {replica.Id} and {other.Id} reflect {state.Vector}, and their states differ: "
                     + $"{DocumentObjects.Difference(state.Store, there)}");
             }
         }

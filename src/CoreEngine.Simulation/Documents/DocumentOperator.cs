@@ -68,7 +68,7 @@ internal sealed class DocumentOperator(World world)
         if (leader?.Document!.ControlLog.Configuration is { IsJoint: false } have
             && Next(have, world.Monitors.Configurations.Newest) is { } change)
         {
-            _askedAt = (leader.Number, leader.BootId);
+            _askedAt = (leader.Id, leader.BootId);
             _asked = leader.Document.Document!.Control.ChangeMembersAsync(change);
             leader.Wake();
         }

@@ -70,10 +70,10 @@ internal sealed class DocumentPart
     internal static DocumentPart Open(
         World world, EngineLoop loop, GroupRecovery recovery, GroupOptions options, GroupMembership membership)
     {
-        GroupOptions shared = options with { Group = ControlGroup.Number, Lease = null };
+        GroupOptions shared = options with { Group = ControlGroup.Id, Lease = null };
         GroupRuntime control = GroupOpening.Create(
             loop,
-            recovery.Find(ControlGroup.Number),
+            recovery.Find(ControlGroup.Id),
             new GroupRequest(ControlGroup.Name, new ControlMachine(), shared),
             membership);
         loop.Add(control);
@@ -83,7 +83,7 @@ internal sealed class DocumentPart
             Partition = world.Options.NamedDocumentsFromNs is not { } fromNs ? null : new DocumentPart(
                 loop,
                 control,
-                Log(DocumentPartitions.NumberOf(0), DocumentPartitions.NameOf(0)),
+                Log(DocumentPartitions.IdOf(0), DocumentPartitions.NameOf(0)),
                 world.Options,
                 membership.Incarnation)
             {

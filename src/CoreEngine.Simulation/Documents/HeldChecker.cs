@@ -22,7 +22,7 @@ internal sealed class HeldChecker(World world)
         {
             // It may have been taken in within this very turn.
             bool isShown = replica.Document is { IsOpen: true } part && part.State.Vector.Covers(dot.Value);
-            bool isHeld = _held[replica.Number].Covers(dot.Value) || _lost[replica.Number].Covers(dot.Value);
+            bool isHeld = _held[replica.Id].Covers(dot.Value) || _lost[replica.Id].Covers(dot.Value);
             holders += isShown || isHeld ? 1 : 0;
         }
 
@@ -32,33 +32,33 @@ internal sealed class HeldChecker(World world)
     /// <summary>A replica has recovered the document.</summary>
     internal void Opened(SimulatedReplica replica, DocumentState state)
     {
-        VersionVector held = _held[replica.Number];
-        DropBeyondEnds(replica.Number, state);
+        VersionVector held = _held[replica.Id];
+        DropBeyondEnds(replica.Id, state);
         world.Check(
             Monitor.DocumentHeld,
             replica.Disk.Mishaps.WasHarmed || state.Vector.Includes(held),
-            $"replica {replica.Number} has shown {held}, and comes back with {state.Vector}");
-        _lost[replica.Number].Join(held);
+            $"replica {replica.Id} has shown {held}, and comes back with {state.Vector}");
+        _lost[replica.Id].Join(held);
         held.CopyFrom(state.Vector);
     }
 
     /// <summary>A replica has taken something in.</summary>
     internal void Observe(SimulatedReplica replica, DocumentState state)
     {
-        VersionVector held = _held[replica.Number];
-        DropBeyondEnds(replica.Number, state);
+        VersionVector held = _held[replica.Id];
+        DropBeyondEnds(replica.Id, state);
         world.Check(
             Monitor.DocumentHeld,
             state.Vector.Includes(held),
-            $"replica {replica.Number} has shown {held}, and now shows {state.Vector}");
+            $"replica {replica.Id} has shown {held}, and now shows {state.Vector}");
         held.CopyFrom(state.Vector);
     }
 
     /// <summary>Its directory was formatted anew.</summary>
     internal void Wiped(SimulatedReplica replica)
     {
-        _lost[replica.Number].Join(_held[replica.Number]);
-        _held[replica.Number].Clear();
+        _lost[replica.Id].Join(_held[replica.Id]);
+        _held[replica.Id].Clear();
     }
 
     /// <summary>What nobody will take of a number that was retired is given up, and written again under another one.

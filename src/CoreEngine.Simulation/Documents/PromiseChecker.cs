@@ -30,23 +30,23 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
         world.Check(
             Monitor.DocumentHeld,
             !dot.IsValid || isReturning || state.Vector.Covers(dot.Value),
-            $"replica {replica.Number} acknowledged {dot} and does not show it");
+            $"replica {replica.Id} acknowledged {dot} and does not show it");
     }
 
     /// <summary>A client waits until so many replicas have a change.</summary>
     internal void Await(SimulatedReplica replica, DocumentToken token, VersionVector before, int copies) =>
-        _copies[replica.Number].Add(new Copies(
+        _copies[replica.Id].Add(new Copies(
             replica.BootId, token.Dot, before, copies, replica.Document!.Replication!.Waits.ForCopies(token, copies)));
 
     /// <summary>A client that has seen something elsewhere reads here.</summary>
     internal void Await(SimulatedReplica replica, VersionVector seen, DocumentRead read) =>
-        _sessions[replica.Number].Add(new Session(
+        _sessions[replica.Id].Add(new Session(
             replica.BootId, new VersionVector(seen), replica.Document!.Replication!.Waits.ForState(read)));
 
     /// <summary>A replica has turned: some waits may be over.</summary>
     internal void Observe(SimulatedReplica replica)
     {
-        List<Copies> copies = _copies[replica.Number];
+        List<Copies> copies = _copies[replica.Id];
         for (int i = copies.Count - 1; i >= 0; i--)
         {
             if (copies[i].Wait.Done.Task.IsCompleted || copies[i].BootId != replica.BootId)
@@ -56,7 +56,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
             }
         }
 
-        List<Session> sessions = _sessions[replica.Number];
+        List<Session> sessions = _sessions[replica.Id];
         for (int i = sessions.Count - 1; i >= 0; i--)
         {
             if (sessions[i].Wait.Done.Task.IsCompleted || sessions[i].BootId != replica.BootId)
@@ -76,7 +76,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
             world.Check(
                 Monitor.DocumentHeld,
                 !asked.Dot.IsValid || holders >= asked.Count,
-                $"replica {replica.Number} said that {asked.Count} disks hold {asked.Dot}; {holders} do");
+                $"replica {replica.Id} said that {asked.Count} disks hold {asked.Dot}; {holders} do");
             world.Monitors.Documents.Receipts.Copied(replica, asked.Before, asked.Count);
         }
     }
@@ -90,7 +90,7 @@ internal sealed class PromiseChecker(World world, HeldChecker held)
             world.Check(
                 Monitor.DocumentSession,
                 shown.Includes(asked.Seen),
-                $"replica {replica.Number} reads {shown} to a client that had seen {asked.Seen}");
+                $"replica {replica.Id} reads {shown} to a client that had seen {asked.Seen}");
         }
     }
 

@@ -21,7 +21,7 @@ internal sealed class ReceiptChecker(World world, HeldChecker held)
         world.Check(
             Monitor.DocumentReceipt,
             receipt.Token.IsValid && (dot.IsValid ? !before.Covers(dot.Value) : !mustWrite),
-            $"replica {replica.Number} acknowledged a change as {dot}, which is not a new event after {before}");
+            $"replica {replica.Id} acknowledged a change as {dot}, which is not a new event after {before}");
         VersionVector basis = WithoutRetired(before);
         foreach (SimulatedReplica other in world.Replicas)
         {
@@ -30,7 +30,7 @@ internal sealed class ReceiptChecker(World world, HeldChecker held)
                 world.Check(
                     Monitor.DocumentReceipt,
                     part.State.Vector.Includes(basis),
-                    $"replica {other.Number} satisfies a token with {part.State.Vector}, but the change saw {basis}");
+                    $"replica {other.Id} satisfies a token with {part.State.Vector}, but the change saw {basis}");
             }
         }
     }
@@ -44,7 +44,7 @@ internal sealed class ReceiptChecker(World world, HeldChecker held)
             world.Check(
                 Monitor.DocumentReceipt,
                 basis[actor] == 0 || held.Holders(new Dot(actor, basis[actor])) >= copies,
-                $"replica {replica.Number} confirmed {copies} copies, but fewer hold event {actor}:{basis[actor]}");
+                $"replica {replica.Id} confirmed {copies} copies, but fewer hold event {actor}:{basis[actor]}");
         }
     }
 

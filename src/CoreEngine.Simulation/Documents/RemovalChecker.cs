@@ -17,24 +17,24 @@ internal sealed class RemovalChecker(World world)
     internal long Gone { get; private set; }
 
     /// <summary>A replica has recovered the document: it is looked at now.</summary>
-    internal void Opened(SimulatedReplica replica) => _looks[replica.Number].NextNs = 0;
+    internal void Opened(SimulatedReplica replica) => _looks[replica.Id].NextNs = 0;
 
     /// <summary>A replica has taken something in: now and then all that it shows is compared.</summary>
     internal void Observe(SimulatedReplica replica, DocumentPart part)
     {
         DocumentState state = part.State;
-        Look look = _looks[replica.Number];
+        Look look = _looks[replica.Id];
         if (world.Now < look.NextNs)
         {
             return;
         }
 
         if (look.Actor != state.Actor || HasGivenUp(look.Vector, state)
-            || RetiredNumbers.EndBefore(world, state.Vector, part.Log.Number))
+            || RetiredActors.EndBefore(world, state.Vector, part.Log.Id))
         {
             // Removals that nobody had taken under a number that was retired are made again under another one: until
             // then they count for nothing. Nor does what was closed beside events that will never count.
-            _looks[replica.Number] = look = new Look { Actor = state.Actor };
+            _looks[replica.Id] = look = new Look { Actor = state.Actor };
         }
 
         look.NextNs = world.Now + PeriodNs;
@@ -49,7 +49,7 @@ internal sealed class RemovalChecker(World world)
             world.Check(
                 Monitor.NoResurrection,
                 wasLive || isHarmed || !look.Vector.Covers(dot),
-                $"replica {replica.Number} knew that {new Dot(dot)} is gone, and shows it again");
+                $"replica {replica.Id} knew that {new Dot(dot)} is gone, and shows it again");
         }
 
         Gone += look.Live.Count - kept;
@@ -59,7 +59,7 @@ internal sealed class RemovalChecker(World world)
     }
 
     /// <summary>Its directory was formatted anew.</summary>
-    internal void Wiped(SimulatedReplica replica) => _looks[replica.Number] = new Look();
+    internal void Wiped(SimulatedReplica replica) => _looks[replica.Id] = new Look();
 
     /// <summary>Events behind a retired number's end had been taken in, and do not count any more.</summary>
     private static bool HasGivenUp(VersionVector before, DocumentState state)

@@ -22,8 +22,8 @@ internal sealed class RightsChecker(World world)
             world.Check(
                 Monitor.RightsExclusive,
                 !mayTake || part.Replication!.Rights.Locked.Contains(other.Document!.State.Actor),
-                $"replica {other.Number} may take from bounded counters under a retired actor ID, whose rights replica "
-                + $"{replica.Number} may reassign");
+                $"replica {other.Id} may take from bounded counters under a retired actor ID, whose rights replica "
+                + $"{replica.Id} may reassign");
         }
     }
 }

@@ -82,7 +82,7 @@ internal sealed class SequenceChecker(World world)
         }
 
         string text = TextOf(state);
-        Expect(new string([.. text.Distinct()]), text, $"the text of replica {replica.Number}");
+        Expect(new string([.. text.Distinct()]), text, $"the text of replica {replica.Id}");
         if (state.Ends.Count == 0)
         {
             CheckedWithHistory++;
@@ -129,7 +129,7 @@ internal sealed class SequenceChecker(World world)
             world.Check(
                 Monitor.SequencesMatchModel,
                 shown.SequenceEqual(children[parent]),
-                $"replica {replica.Number} shows [{string.Join(' ', shown)}] under {parent}, but a replay of {source} "
+                $"replica {replica.Id} shows [{string.Join(' ', shown)}] under {parent}, but a replay of {source} "
                 + $"gives [{string.Join(' ', children[parent])}]");
         }
     }
@@ -153,7 +153,7 @@ internal sealed class SequenceChecker(World world)
                 world.Check(
                     Monitor.SequencesMatchModel,
                     isShown == isInsert,
-                    $"replica {replica.Number} has {new Dot(written.Dot)}, but does not show its {edit.Code} of "
+                    $"replica {replica.Id} has {new Dot(written.Dot)}, but does not show its {edit.Code} of "
                     + $"{edit.Item} in the {ObjectPath.KindOf(edit.Path)}");
             }
         }
@@ -170,7 +170,7 @@ internal sealed class SequenceChecker(World world)
                 world.Check(
                     Monitor.SequencesMatchModel,
                     !_neighbours.Contains((text[i], text[j])),
-                    $"replica {replica.Number} shows {(int)text[j]} before {(int)text[i]}, which came first earlier");
+                    $"replica {replica.Id} shows {(int)text[j]} before {(int)text[i]}, which came first earlier");
             }
         }
     }

@@ -92,9 +92,9 @@ internal sealed class SequenceLoad(World world)
     /// <summary>An editor outlives its replica's restarts, and often types before it has pulled.</summary>
     private void Type(SimulatedReplica replica, DocumentState state)
     {
-        if (!_editors.TryGetValue(replica.Number, out Editor? editor) || _random.Chance(1, 50))
+        if (!_editors.TryGetValue(replica.Id, out Editor? editor) || _random.Chance(1, 50))
         {
-            _editors[replica.Number] = editor = new Editor(new TextSession(++_lastEditor));
+            _editors[replica.Id] = editor = new Editor(new TextSession(++_lastEditor));
             Pull(editor.Session, state);
         }
 

@@ -17,7 +17,7 @@ internal static class LocalEncoding
 {
     internal static void Write(CanonicalWriter writer, LocalReplica replica, bool preVotes)
     {
-        writer.AddReplica(replica.Number);
+        writer.AddReplica(replica.Id);
         WriteMedium(writer, replica);
         WriteCore(writer, replica, preVotes);
         if (replica.State.Role == Role.Leader)
@@ -26,8 +26,8 @@ internal static class LocalEncoding
             for (uint name = 1; name <= writer.Permutations.Replicas; name++)
             {
                 uint peer = writer.Permutations.OriginOf(writer.Permutation, name);
-                int place = replica.State.Quorum.PlaceOf(peer);
-                if (peer != replica.Number && place >= 0)
+                int place = replica.State.Quorum.IndexOf(peer);
+                if (peer != replica.Id && place >= 0)
                 {
                     writer.Add(name);
                     WritePeer(writer, replica.State.Peers[place]);

@@ -35,7 +35,7 @@ internal sealed partial class LocalReplica
     /// <summary>A leader sends its newest snapshot to a member that needs what its log has given up.</summary>
     private void SendSnapshot(uint replica)
     {
-        int place = Core.PlaceOf(replica);
+        int place = Core.IndexOf(replica);
         if (place < 0 || ((Core.SnapshotPeers >> place) & 1) == 0 || Medium.Snapshot is not { } image)
         {
             return;

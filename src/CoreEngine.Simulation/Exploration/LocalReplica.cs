@@ -66,7 +66,7 @@ internal sealed partial class LocalReplica
         Begin();
     }
 
-    internal uint Number => _options.Replica;
+    internal uint Id => _options.Replica;
 
     internal RaftCore Core { get; private set; }
 
@@ -121,7 +121,7 @@ internal sealed partial class LocalReplica
 
             if (Core.Frontiers.Committed < committed && input.Kind != InputKind.Crash)
             {
-                Violation = $"replica {Number} knew {committed} committed, and now {Core.Frontiers.Committed}";
+                Violation = $"replica {Id} knew {committed} committed, and now {Core.Frontiers.Committed}";
             }
 
             if (input.LosesWrites)
@@ -235,11 +235,11 @@ internal sealed partial class LocalReplica
         Span<byte> body = stackalloc byte[VoteReplyBody.Bytes];
         for (int i = 0; i < State.Quorum.Count && State.Role == Role.PreCandidate; i++)
         {
-            uint peer = State.Quorum.VoterAt(i);
-            if (peer != Number && State.Quorum.IsVoter(i))
+            uint peer = State.Quorum.ReplicaAt(i);
+            if (peer != Id && State.Quorum.IsVoter(i))
             {
                 var header = new MessageHeader(
-                    MessageType.PreVoteReply, Group, peer, Number, State.Term + 1, State.Campaign, 0);
+                    MessageType.PreVoteReply, Group, peer, Id, State.Term + 1, State.Campaign, 0);
                 new VoteReplyBody(IncarnationOf(peer), true).Write(body);
                 Core.Receive(new Message(header, body), _outputs);
             }
@@ -253,7 +253,7 @@ internal sealed partial class LocalReplica
             || (result == ReceiveResult.Stranger && _bounds.Members.Changes.Length > 0);
         if (!isFine)
         {
-            Violation = $"replica {Number} finds a genuine message {result}: {letter.Text}";
+            Violation = $"replica {Id} finds a genuine message {result}: {letter.Text}";
         }
 
         if (result == ReceiveResult.Accepted && letter.Header.Type == MessageType.InstallSnapshot)
@@ -332,7 +332,7 @@ internal sealed partial class LocalReplica
     {
         if (IsClaimedTooEarly(header, body))
         {
-            Violation = $"replica {Number} says what its disk does not hold: {header.Type} in term {header.Term}";
+            Violation = $"replica {Id} says what its disk does not hold: {header.Type} in term {header.Term}";
         }
 
         Sent.Add(_messages.Find(header, body));

@@ -227,12 +227,12 @@ internal sealed class LocalTable
     {
         int log = _logs.Find(LocalEncoding.Memory(replica));
         int expected = _logs.ConfigurationIn(log).Code;
-        bool knowsFirst = _bounds.Members.IsInitialMember(replica.Number) || replica.Core.Log.BaseIndex > 0;
+        bool knowsFirst = _bounds.Members.IsInitialMember(replica.Id) || replica.Core.Log.BaseIndex > 0;
         expected = expected == 0 && knowsFirst ? _bounds.Members.Start : expected;
         int found = ConfigurationCode.Of(replica.State.Configuration);
         return found == expected
             ? null
-            : $"configuration: replica {replica.Number} goes by {ConfigurationCode.Describe(found)} with "
+            : $"configuration: replica {replica.Id} goes by {ConfigurationCode.Describe(found)} with "
                 + _logs.Describe(log);
     }
 
@@ -266,7 +266,7 @@ internal sealed class LocalTable
         _numbers.Add(key, number);
         _states.Add(new LocalState
         {
-            Replica = replica.Number,
+            Replica = replica.Id,
             Parent = parent,
             Input = input,
             Root = isStarted ? replica.Medium.AfterCrash() : null,

@@ -63,12 +63,12 @@ internal sealed class FaultDrawing(World world, Swarm swarm, Prng chance)
         return fault with { Site = site };
     }
 
-    private uint LeaderOr(uint replica) => world.Leader?.Number ?? replica;
+    private uint LeaderOr(uint replica) => world.Leader?.Id ?? replica;
 
     private uint AnyReplica()
     {
         uint any = (uint)chance.Between(1, world.Options.Replicas + 1);
-        return chance.Chance(1, 2) ? world.Leader?.Number ?? any : any;
+        return chance.Chance(1, 2) ? world.Leader?.Id ?? any : any;
     }
 
     private FaultKind DrawKind()

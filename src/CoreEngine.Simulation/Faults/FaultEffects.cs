@@ -150,10 +150,10 @@ internal sealed class FaultEffects
         bool isMinority = true;
         foreach (Configuration configuration in _world.Monitors.Configurations.InPlay())
         {
-            isMember |= configuration.Find(replica.Number) is not null;
+            isMember |= configuration.Find(replica.Id) is not null;
             isMinority &= IsMinority(configuration, replica)
                 && (!QuorumWishes.IsWeighed(configuration)
-                    || HealedCore.GoesOn(_world, configuration, replica.Number));
+                    || HealedCore.GoesOn(_world, configuration, replica.Id));
         }
 
         return isMember && (isMinority || (isSeen && _world.Options.IsBeyondContract));
@@ -168,7 +168,7 @@ internal sealed class FaultEffects
         {
             voters += row.IsVoter ? 1 : 0;
             outgoing += row.IsOutgoingVoter ? 1 : 0;
-            lost += row.Replica == next.Number || HealedCore.IsLost(_world[row.Replica], row) ? 1 : 0;
+            lost += row.Replica == next.Id || HealedCore.IsLost(_world[row.Replica], row) ? 1 : 0;
         }
 
         return lost <= (voters - 1) / 2 && (!configuration.IsJoint || lost <= (outgoing - 1) / 2);
@@ -287,9 +287,9 @@ internal sealed class FaultEffects
         {
             foreach (SimulatedReplica to in _world.Replicas)
             {
-                if (from != to && IsClosed(fault, from.Number, to.Number))
+                if (from != to && IsClosed(fault, from.Id, to.Id))
                 {
-                    links.Add((from.Number, to.Number));
+                    links.Add((from.Id, to.Id));
                 }
             }
         }

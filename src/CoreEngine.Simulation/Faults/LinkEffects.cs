@@ -51,10 +51,10 @@ internal sealed class LinkEffects(World world, Action<Action, long> later)
         var links = new List<(uint From, uint To)>();
         foreach (SimulatedReplica other in world.Replicas)
         {
-            if (other.Number != replica)
+            if (other.Id != replica)
             {
-                links.Add((replica, other.Number));
-                links.Add((other.Number, replica));
+                links.Add((replica, other.Id));
+                links.Add((other.Id, replica));
             }
         }
 

@@ -16,7 +16,7 @@ internal sealed class MemberDrawing(World world, Swarm swarm, Prng chance)
     {
         Next = world.Now + chance.Between(1, 2 * swarm.ChangePeriodNs);
         uint any = (uint)chance.Between(1, world.Options.Replicas + 1);
-        uint at = chance.Chance(1, 2) ? world.Leader?.Number ?? any : any;
+        uint at = chance.Chance(1, 2) ? world.Leader?.Id ?? any : any;
         return new Fault(now, FaultKind.ChangeMembers, at, 0)
         {
             Other = (uint)chance.Between(1, world.Options.Replicas + 1),

@@ -109,7 +109,7 @@ internal sealed class MemberOperator(World world)
         MemberWish.Learn => Add(seen, first, bits, isPromoted: false),
         MemberWish.Promote => Promote(seen, first, bits),
         MemberWish.Remove => Remove(seen, Find(seen, first, static row => row is not null), bits),
-        MemberWish.RemoveLeader => Remove(seen, world.Leader?.Number ?? 0, bits),
+        MemberWish.RemoveLeader => Remove(seen, world.Leader?.Id ?? 0, bits),
         MemberWish.Replace => Replace(seen, first, bits),
         MemberWish.Witness => Appoint(seen, Find(seen, first, static row => row is { Kind: MemberKind.Voter })),
         MemberWish.Data => Set(Find(seen, first, static row => row is { Kind: MemberKind.Witness }), MemberKind.Voter),
@@ -228,8 +228,8 @@ internal sealed class MemberOperator(World world)
         }
 
         bool isNamed = world.Monitors.Configurations.InPlay()
-            .Exists(configuration => configuration.Find(newcomer.Number) is not null);
-        if (isNamed || world.Documents.Operator.IsNamed(newcomer.Number))
+            .Exists(configuration => configuration.Find(newcomer.Id) is not null);
+        if (isNamed || world.Documents.Operator.IsNamed(newcomer.Id))
         {
             return false;
         }

@@ -24,20 +24,20 @@ internal sealed class AuthorityChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
-        _standing[replica.Number] = new Standing(
+        _standing[replica.Id] = new Standing(
             replica.BootId,
             core.Term,
             core.Role == Role.Follower ? core.Leader : 0,
             core.LeaderHeardNs,
             core.HardStateTicket <= core.DurableTicket,
             core.IsQuiescent || core.TrustsLeaderNode);
-        if (core.Role == Role.Candidate && _campaigns[replica.Number].Term != core.Term)
+        if (core.Role == Role.Candidate && _campaigns[replica.Id].Term != core.Term)
         {
             // Its requests leave when its vote is durable: by then it may count by other members.
-            _campaigns[replica.Number] = (core.Term, core.Configuration);
+            _campaigns[replica.Id] = (core.Term, core.Configuration);
         }
 
-        ref (Configuration? Counted, long SinceNs) adopted = ref _adopted[replica.Number];
+        ref (Configuration? Counted, long SinceNs) adopted = ref _adopted[replica.Id];
         adopted = ReferenceEquals(adopted.Counted, core.Configuration) ? adopted : (core.Configuration, core.NowNs);
 
         // One at rest is judged by its node's beats, one that has just changed its members from its next tick on.
@@ -46,7 +46,7 @@ internal sealed class AuthorityChecker(World world)
             world.Check(
                 Monitor.CheckQuorum,
                 Majorities.Commit(core.Configuration, HeardOf(core)),
-                $"replica {replica.Number} leads term {core.Term}, and no quorum has answered for an election timeout");
+                $"replica {replica.Id} leads term {core.Term}, and no quorum has answered for an election timeout");
         }
     }
 
@@ -60,8 +60,8 @@ internal sealed class AuthorityChecker(World world)
             _preVotes.Add((candidate, term), voters);
         }
 
-        _ = voters.Add((voter.Number, voter.Core.Incarnation));
-        Standing before = _standing[voter.Number];
+        _ = voters.Add((voter.Id, voter.Core.Incarnation));
+        Standing before = _standing[voter.Id];
 
         // A grant that waited for the disk was given earlier than now: only what is said at once is judged. A leader
         // that asks for votes says itself that it leads no more: it has started again.
@@ -74,7 +74,7 @@ internal sealed class AuthorityChecker(World world)
             Monitor.Stickiness,
             !isFresh || hasNoLeader || before.Leader == candidate
                 || heard >= voter.Core.Options.ElectionMinNs,
-            $"replica {voter.Number} would depose leader {before.Leader}, heard {heard} ns ago, for {candidate}");
+            $"replica {voter.Id} would depose leader {before.Leader}, heard {heard} ns ago, for {candidate}");
     }
 
     /// <summary>A candidate asks for votes.</summary>
@@ -85,7 +85,7 @@ internal sealed class AuthorityChecker(World world)
         HashSet<(uint, ulong)>? voters = _preVotes.GetValueOrDefault((candidate, term));
         ulong granted = world.Monitors.Configurations.PlacesOf(
             counted,
-            (replica, member) => replica.Number == candidate
+            (replica, member) => replica.Id == candidate
                 || (voters is not null && voters.Contains((member.Replica, member.Incarnation))));
         world.Check(
             Monitor.PreVote,

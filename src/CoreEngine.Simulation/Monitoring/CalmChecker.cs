@@ -15,25 +15,25 @@ internal static class CalmChecker
     {
         GroupRuntime group = replica.Runtime;
         RaftState core = replica.Core;
-        Check(world, group.Slots.InUse == 0, $"replica {replica.Number} keeps {group.Slots.InUse} proposals");
+        Check(world, group.Slots.InUse == 0, $"replica {replica.Id} keeps {group.Slots.InUse} proposals");
         Check(
             world,
             group.Pending.Count <= group.Slots.Capacity,
-            $"replica {replica.Number} waits for {group.Pending.Count} entries");
+            $"replica {replica.Id} waits for {group.Pending.Count} entries");
         int forwarded = group.Proposals.Forwarded;
-        Check(world, forwarded == 0, $"replica {replica.Number} keeps {forwarded} forwarded proposals");
+        Check(world, forwarded == 0, $"replica {replica.Id} keeps {forwarded} forwarded proposals");
         Check(
             world,
             group.Pending.Undecided == 0 && group.Proposals.NotedInLog == 0,
-            $"replica {replica.Number} counts {group.Pending.Undecided} and {group.Proposals.NotedInLog} "
+            $"replica {replica.Id} counts {group.Pending.Undecided} and {group.Proposals.NotedInLog} "
             + $"undecided proposals");
-        Check(world, group.Queue.Bytes == 0, $"replica {replica.Number} keeps {group.Queue.Bytes} bytes queued");
-        Check(world, group.Backlog.IsEmpty, $"replica {replica.Number} has entries that are not staged");
-        Check(world, !group.Reads.Inbox.HasQueued, $"replica {replica.Number} has reads in its queue");
+        Check(world, group.Queue.Bytes == 0, $"replica {replica.Id} keeps {group.Queue.Bytes} bytes queued");
+        Check(world, group.Backlog.IsEmpty, $"replica {replica.Id} has entries that are not staged");
+        Check(world, !group.Reads.Inbox.HasQueued, $"replica {replica.Id} has reads in its queue");
         Check(
             world,
             core.Reads.Count + core.Asked.Count == 0,
-            $"replica {replica.Number} keeps {core.Reads.Count} and {core.Asked.Count} reads");
+            $"replica {replica.Id} keeps {core.Reads.Count} and {core.Asked.Count} reads");
         world.Monitors.Sessions.CheckBytes(replica);
         world.ThrowIfBroken();
     }

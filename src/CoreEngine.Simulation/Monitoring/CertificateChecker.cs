@@ -41,9 +41,9 @@ internal sealed class CertificateChecker(World world)
         NoteOwn(replica);
 
         CommitCertificate proof = core.CommitProof;
-        if (proof != _seen[replica.Number])
+        if (proof != _seen[replica.Id])
         {
-            _seen[replica.Number] = proof;
+            _seen[replica.Id] = proof;
             if (proof.IsValid)
             {
                 _commits.Add(proof);
@@ -58,31 +58,31 @@ internal sealed class CertificateChecker(World world)
     internal void Won(SimulatedReplica leader)
     {
         RaftState core = leader.Core;
-        Evidence.Voted(leader.Number, core.Incarnation, core.Term, leader.Number);
+        Evidence.Voted(leader.Id, core.Incarnation, core.Term, leader.Id);
         string? refuted = core.Authority.IsValid ? Evidence.Refute(core.Authority) : "no certificate";
         world.Check(
             Monitor.AuthorityCertificate,
             refuted is null,
-            $"replica {leader.Number} leads term {core.Term}: {refuted}");
+            $"replica {leader.Id} leads term {core.Term}: {refuted}");
     }
 
     /// <summary>A replica starts again: it leads nothing.</summary>
-    internal void Restarted(SimulatedReplica replica) => _led[replica.Number] = 0;
+    internal void Restarted(SimulatedReplica replica) => _led[replica.Id] = 0;
 
     /// <summary>A leader says nothing to itself: its own flushes and rounds are its evidence.</summary>
     private void NoteOwn(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
         bool leads = core.Role == Role.Leader;
-        ulong term = leads ? core.Term : _led[replica.Number];
-        _led[replica.Number] = leads ? term : 0;
+        ulong term = leads ? core.Term : _led[replica.Id];
+        _led[replica.Id] = leads ? term : 0;
         if (term != 0)
         {
             // It may have stepped down in the turn of its last commit: what it committed it still holds.
             ulong durable = replica.Runtime.Frontiers.Durable;
             ulong held = leads ? durable : ulong.Min(durable, core.CommitIndex);
-            Evidence.HeldDurably(replica.Number, core.Incarnation, term, held);
-            Evidence.Confirmed(replica.Number, core.Incarnation, term, core.Round);
+            Evidence.HeldDurably(replica.Id, core.Incarnation, term, held);
+            Evidence.Confirmed(replica.Id, core.Incarnation, term, core.Round);
         }
     }
 
@@ -95,7 +95,7 @@ internal sealed class CertificateChecker(World world)
         world.Check(
             Monitor.CommitCertificate,
             counted == proof.Term,
-            $"leader {replica.Number} of term {proof.Term} counted holders of index {proof.Index} of term {counted}");
+            $"leader {replica.Id} of term {proof.Term} counted holders of index {proof.Index} of term {counted}");
     }
 
     private void Judge()

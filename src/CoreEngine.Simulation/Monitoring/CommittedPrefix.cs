@@ -22,7 +22,7 @@ internal sealed class CommittedPrefix(World world)
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
-        ulong first = ulong.Max(_seen[replica.Number] + 1, core.Log.BaseIndex);
+        ulong first = ulong.Max(_seen[replica.Id] + 1, core.Log.BaseIndex);
         for (ulong index = ulong.Max(first, 1); index <= core.CommitIndex; index++)
         {
             ulong term = core.Log.TermAt(index);
@@ -36,10 +36,10 @@ internal sealed class CommittedPrefix(World world)
             world.Check(
                 Monitor.LogMatching,
                 known == term,
-                $"index {index} was committed with term {known}, replica {replica.Number} has {term}");
+                $"index {index} was committed with term {known}, replica {replica.Id} has {term}");
         }
 
-        _seen[replica.Number] = core.CommitIndex;
+        _seen[replica.Id] = core.CommitIndex;
     }
 
     /// <summary>Another history begins with a log: of what was committed before, it holds the beginning.</summary>
@@ -56,7 +56,7 @@ internal sealed class CommittedPrefix(World world)
         index < log.BaseIndex || (index <= log.LastIndex && log.TermAt(index) == TermAt(index));
 
     /// <summary>A replica starts again: everything it holds is looked at again.</summary>
-    internal void Restarted(SimulatedReplica replica) => _seen[replica.Number] = default;
+    internal void Restarted(SimulatedReplica replica) => _seen[replica.Id] = default;
 
     /// <summary>A replica has won an election.</summary>
     internal void CheckLeader(SimulatedReplica leader)
@@ -72,7 +72,7 @@ internal sealed class CommittedPrefix(World world)
                 world.Check(
                     Monitor.LeaderCompleteness,
                     index <= core.LastIndex && core.Log.IsAt(index, _committed[i].Term),
-                    $"leader {leader.Number} of term {core.Term} lacks committed index {index}");
+                    $"leader {leader.Id} of term {core.Term} lacks committed index {index}");
             }
         }
     }

@@ -80,13 +80,13 @@ internal sealed class ConfigurationHistory(World world)
         ulong leads = core.Role == Role.Leader ? core.Term : 0;
         bool isCommitted = log.Latest.Epoch <= core.CommitIndex;
         var now = new Seen(replica.BootId, log.Base, log.Latest, leads, isCommitted);
-        if (now == _seen[replica.Number])
+        if (now == _seen[replica.Id])
         {
             return;
         }
 
-        bool isNew = !ReferenceEquals(_seen[replica.Number].Latest, log.Latest);
-        _seen[replica.Number] = now;
+        bool isNew = !ReferenceEquals(_seen[replica.Id].Latest, log.Latest);
+        _seen[replica.Id] = now;
         foreach (Configuration configuration in log.All)
         {
             if (configuration.Epoch != 0)
@@ -98,7 +98,7 @@ internal sealed class ConfigurationHistory(World world)
         if (isNew)
         {
             // Who was refused before may be admitted now: the transports try again.
-            world.Network.Redial(replica.Number);
+            world.Network.Redial(replica.Id);
             world.Monitors.Members.Adopted(replica, log.Latest);
         }
     }
@@ -208,7 +208,7 @@ internal sealed class ConfigurationHistory(World world)
         world.Check(
             Monitor.OneConfiguration,
             isSame,
-            $"replica {replica.Number} holds another configuration at epoch {one.Epoch} than was seen there");
+            $"replica {replica.Id} holds another configuration at epoch {one.Epoch} than was seen there");
     }
 
     /// <summary>Two that follow each other are safe side by side; a joint one is followed by its own end.</summary>

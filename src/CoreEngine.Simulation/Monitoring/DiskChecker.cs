@@ -20,7 +20,7 @@ internal sealed class DiskChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         SegmentedLog log = replica.Loop!.Shard.Log;
-        ref (int Life, ulong Segment, int TimesOver) seen = ref _seen[replica.Number];
+        ref (int Life, ulong Segment, int TimesOver) seen = ref _seen[replica.Id];
         if (seen.Segment == log.Segments.Newest.Sequence)
         {
             return;
@@ -41,6 +41,6 @@ internal sealed class DiskChecker(World world)
         world.Check(
             Monitor.BoundedDisk,
             seen.TimesOver <= GraceSegments,
-            $"replica {replica.Number} uses {used} bytes of disk for {live} bytes of live state; the bound is {bound}");
+            $"replica {replica.Id} uses {used} bytes of disk for {live} bytes of live state; the bound is {bound}");
     }
 }

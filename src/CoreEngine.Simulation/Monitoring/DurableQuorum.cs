@@ -28,7 +28,7 @@ internal sealed class DurableQuorum(World world)
     /// </summary>
     internal void Observe(SimulatedReplica replica, bool isTruncated)
     {
-        ref Standing before = ref _standing[replica.Number];
+        ref Standing before = ref _standing[replica.Id];
         ulong durable = replica.Runtime.Frontiers.Durable;
         bool isSameBoot = before.BootId == replica.BootId;
         if (isSameBoot && before.HasFailed)
@@ -36,7 +36,7 @@ internal sealed class DurableQuorum(World world)
             world.Check(
                 Monitor.FailClosed,
                 durable <= before.Durable,
-                $"replica {replica.Number} raised D from {before.Durable} to {durable} after its disk had failed");
+                $"replica {replica.Id} raised D from {before.Durable} to {durable} after its disk had failed");
         }
 
         int looks = isTruncated ? LooksAfterTruncation : isSameBoot ? before.Looks : 0;
@@ -68,7 +68,7 @@ internal sealed class DurableQuorum(World world)
         {
             // A disk that was harmed or replaced since then has kept its word: the contract excludes what became of it.
             bool isPast = replica.Disk.Mishaps.IsHarmed || replica.Incarnation != member.Incarnation;
-            bool hasHeld = isPast && ((proof.Voters >> counted.PlaceOf(member.Replica)) & 1) != 0;
+            bool hasHeld = isPast && ((proof.Voters >> counted.IndexOf(member.Replica)) & 1) != 0;
             return !replica.IsRunning || hasHeld || Holds(replica, index, term);
         });
         world.Check(
@@ -86,7 +86,7 @@ internal sealed class DurableQuorum(World world)
             world.Check(
                 Monitor.AnswerDurable,
                 durable <= held,
-                $"replica {replica.Number} claims {durable} and holds {held}");
+                $"replica {replica.Id} claims {durable} and holds {held}");
         }
     }
 
@@ -108,9 +108,9 @@ internal sealed class DurableQuorum(World world)
             world.Check(
                 Monitor.Recovery,
                 medium.Complaint is null,
-                $"the disk of replica {replica.Number} says: {medium.Complaint}");
-            elections.CheckMedium(replica.Number, medium.Term, medium.Vote);
-            int place = newest.PlaceOf(replica.Number);
+                $"the disk of replica {replica.Id} says: {medium.Complaint}");
+            elections.CheckMedium(replica.Id, medium.Term, medium.Vote);
+            int place = newest.IndexOf(replica.Id);
             for (int i = 0; i < lacking.Length && place >= 0; i++)
             {
                 (ulong index, ulong term) = _acknowledged[i];
@@ -143,7 +143,7 @@ internal sealed class DurableQuorum(World world)
             Monitor.DurableOnMedium,
             medium.Suffix.LastIndex >= durable
             && medium.Suffix.IsAt(durable, replica.Core.Log.TermAt(durable)),
-            $"replica {replica.Number} says that it holds {durable} durably, its disk ends at "
+            $"replica {replica.Id} says that it holds {durable} durably, its disk ends at "
             + $"{medium.Suffix.LastIndex} of term {medium.Suffix.LastTerm}");
     }
 

@@ -23,17 +23,17 @@ internal sealed class ElectionSafety(World world)
             return false;
         }
 
-        if (!_leaders.TryAdd(core.Term, replica.Number))
+        if (!_leaders.TryAdd(core.Term, replica.Id))
         {
             uint known = _leaders[core.Term];
             world.Check(
                 Monitor.ElectionSafety,
-                known == replica.Number,
-                $"term {core.Term} has two leaders, {known} and {replica.Number}");
+                known == replica.Id,
+                $"term {core.Term} has two leaders, {known} and {replica.Id}");
             return false;
         }
 
-        Granted(replica.Number, replica.Incarnation, core.Term, replica.Number);
+        Granted(replica.Id, replica.Incarnation, core.Term, replica.Id);
         return true;
     }
 

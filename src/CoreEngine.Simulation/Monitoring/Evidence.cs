@@ -55,7 +55,7 @@ internal sealed class Evidence(Func<ulong, ulong, Configuration?> configurationO
 
         foreach (ConfigurationMember member in counted.Members)
         {
-            bool isCounted = ((proof.Voters >> counted.PlaceOf(member.Replica)) & 1) != 0;
+            bool isCounted = ((proof.Voters >> counted.IndexOf(member.Replica)) & 1) != 0;
             if (isCounted && !_votes.Contains((term, leader, member.Replica, member.Incarnation)))
             {
                 return string.Create(

@@ -48,14 +48,14 @@ internal sealed class LevelChecker(World world)
         world.Check(
             Monitor.ReadGuarantee,
             read.HasKey || read.Level == ReadLevel.Stale || point.Guarantee.IsAtLeast(read.Promise),
-            $"replica {replica.Number} gave {point.Guarantee} to a read of {read}, which promises {read.Promise}");
+            $"replica {replica.Id} gave {point.Guarantee} to a read of {read}, which promises {read.Promise}");
         CheckPlace(replica, point, result.Value);
         if (read.Level == ReadLevel.AtLeast)
         {
             world.Check(
                 Monitor.SessionRead,
                 point.Index >= read.Amount,
-                $"replica {replica.Number} read index {point.Index} for a token of {read.Amount}");
+                $"replica {replica.Id} read index {point.Index} for a token of {read.Amount}");
         }
 
         if (read.Level == ReadLevel.Stale)
@@ -73,7 +73,7 @@ internal sealed class LevelChecker(World world)
         world.Check(
             Monitor.SessionRead,
             isWhole && isNoMore,
-            $"replica {replica.Number} counted {count} at index {point.Index}, which is another number");
+            $"replica {replica.Id} counted {count} at index {point.Index}, which is another number");
     }
 
     /// <summary>What was applied anywhere before the moment that the label names is in the state.</summary>
@@ -84,11 +84,11 @@ internal sealed class LevelChecker(World world)
             Monitor.Staleness,
             (ulong)ageNs <= read.Amount && point.Certificate.Proof == ReadProof.ClosedTimestamp
                 && point.Guarantee == Guarantee.StaleRead(Recency.AnyVersions, (ulong)ageNs),
-            $"replica {replica.Number} answered a read of {read} with the age {ageNs} ns");
+            $"replica {replica.Id} answered a read of {read} with the age {ageNs} ns");
         world.Check(
             Monitor.Staleness,
             count >= _trunk.Count || _trunk[count].AppliedNs >= world.Now - ageNs,
-            $"replica {replica.Number} says {ageNs} ns, but lacks what was applied before that");
+            $"replica {replica.Id} says {ageNs} ns, but lacks what was applied before that");
     }
 
     /// <summary>The holder has stopped before the successor starts.</summary>
@@ -101,8 +101,8 @@ internal sealed class LevelChecker(World world)
             world.Check(
                 Monitor.LeaseExclusive,
                 !isEarlier || !other.Runtime.Context.HoldsLease(other.Clock.Local(world.Now)),
-                $"replica {other.Number} holds a lease of term {(isEarlier ? other.Core.Term : 0)}, replica "
-                    + $"{leader.Number} has committed in term {leader.Core.Term}");
+                $"replica {other.Id} holds a lease of term {(isEarlier ? other.Core.Term : 0)}, replica "
+                    + $"{leader.Id} has committed in term {leader.Core.Term}");
         }
     }
 }

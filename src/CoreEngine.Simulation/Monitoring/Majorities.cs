@@ -76,7 +76,7 @@ internal static class Majorities
         ulong places = 0;
         for (int i = 0; i < voters.Length; i++)
         {
-            int place = configuration.PlaceOf(voters[i]);
+            int place = configuration.IndexOf(voters[i]);
             places |= place >= 0 && ((set >> i) & 1) != 0 ? 1UL << place : 0;
         }
 

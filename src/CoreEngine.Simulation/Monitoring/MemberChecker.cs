@@ -20,11 +20,11 @@ internal sealed class MemberChecker(World world)
     {
         RaftState core = leader.Core;
         Configuration? counted = world.Monitors.Configurations.Of(core.Term, core.Authority.ConfigEpoch);
-        ConfigurationMember? row = counted?.Find(leader.Number);
+        ConfigurationMember? row = counted?.Find(leader.Id);
         if (counted is not null && row is null && counted.Epoch > core.CommitIndex)
         {
             // It may be the only one with data that has the change by which it goes (Raft thesis, 4.2.2).
-            row = core.Log.Configurations.At(counted.Epoch - 1).Find(leader.Number);
+            row = core.Log.Configurations.At(counted.Epoch - 1).Find(leader.Id);
         }
 
         bool holdsData = row is not null
@@ -33,12 +33,12 @@ internal sealed class MemberChecker(World world)
         world.Check(
             Monitor.LeaderIsVoter,
             !core.Authority.IsValid || holdsData,
-            $"replica {leader.Number} leads term {core.Term}, in configuration {core.Authority.ConfigEpoch} it is "
+            $"replica {leader.Id} leads term {core.Term}, in configuration {core.Authority.ConfigEpoch} it is "
             + $"{row?.Kind.ToString() ?? "nobody"}");
         world.Check(
             Monitor.LeaderIsVoter,
             row is null || row.Incarnation == 0 || row.Incarnation == core.Incarnation,
-            $"replica {leader.Number} leads term {core.Term} in another incarnation than its configuration names");
+            $"replica {leader.Id} leads term {core.Term} in another incarnation than its configuration names");
         world.Monitors.Rare.Sometimes(RareState.ElectedInJoint, counted is { IsJoint: true });
     }
 
@@ -50,10 +50,10 @@ internal sealed class MemberChecker(World world)
         rare.Sometimes(RareState.JointEntered, leads && configuration.IsJoint);
         if (leads && configuration.IsJoint)
         {
-            world.Monitors.Buggify?.Visit(BuggifySite.InJoint, replica.Number);
+            world.Monitors.Buggify?.Visit(BuggifySite.InJoint, replica.Id);
         }
 
-        rare.Sometimes(RareState.LeaderRemoved, leads && configuration.Find(replica.Number) is null);
+        rare.Sometimes(RareState.LeaderRemoved, leads && configuration.Find(replica.Id) is null);
     }
 
     /// <summary>The group has agreed on another configuration.</summary>

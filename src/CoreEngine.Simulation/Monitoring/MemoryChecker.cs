@@ -33,5 +33,5 @@ internal static class MemoryChecker
         world.Check(
             Monitor.BoundedMemory,
             held <= bound,
-            $"replica {replica.Number} holds {held} {what}, the bound is {bound}");
+            $"replica {replica.Id} holds {held} {what}, the bound is {bound}");
 }

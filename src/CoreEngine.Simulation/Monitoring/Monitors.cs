@@ -94,16 +94,16 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Sessions.Observe(replica);
         Repairs.Observe(replica);
         string? complaint = replica.Machine.Hosted?.Complaint;
-        world.Check(Monitor.HostInvariant, complaint is null, $"replica {replica.Number}: {complaint}");
+        world.Check(Monitor.HostInvariant, complaint is null, $"replica {replica.Id}: {complaint}");
         if (Elections.Observe(replica))
         {
             Prefix.CheckLeader(replica);
             Certificates.Won(replica);
             Members.Won(replica);
             Transfers.Won(replica);
-            Buggify?.Visit(BuggifySite.ElectionWon, replica.Number);
-            Buggify?.Visit(BuggifySite.Winning, replica.Number);
-            Buggify?.Visit(BuggifySite.Leading, replica.Number);
+            Buggify?.Visit(BuggifySite.ElectionWon, replica.Id);
+            Buggify?.Visit(BuggifySite.Winning, replica.Id);
+            Buggify?.Visit(BuggifySite.Leading, replica.Id);
         }
 
         Rounds.Observe(replica);
@@ -111,10 +111,10 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Certificates.Observe(replica);
         MemoryChecker.Check(world, replica);
         bool leads = replica.IsLeader;
-        if (leads != _led[replica.Number])
+        if (leads != _led[replica.Id])
         {
             Rare.Sometimes(RareState.LeaderSteppedDown, !leads);
-            _led[replica.Number] = leads;
+            _led[replica.Id] = leads;
             Rare.Sometimes(RareState.TwoLeadersAlive, leads && LeadersAlive() > 1);
         }
     }
@@ -122,21 +122,21 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     /// <summary>Passes the rare places of a turn.</summary>
     private void Visit(SimulatedReplica replica, bool truncated)
     {
-        ref (ulong Commit, int Files) seen = ref _passed[replica.Number];
+        ref (ulong Commit, int Files) seen = ref _passed[replica.Id];
         (ulong commit, int files) = (replica.Core.CommitIndex, replica.Disk.Names.Count);
         if (truncated)
         {
-            Buggify?.Visit(BuggifySite.Truncated, replica.Number);
+            Buggify?.Visit(BuggifySite.Truncated, replica.Id);
         }
 
         if (files > seen.Files && seen.Files > 0)
         {
-            Buggify?.Visit(BuggifySite.NewSegment, replica.Number);
+            Buggify?.Visit(BuggifySite.NewSegment, replica.Id);
         }
 
         if (commit > seen.Commit && replica.IsLeader)
         {
-            Buggify?.Visit(BuggifySite.Committed, replica.Number);
+            Buggify?.Visit(BuggifySite.Committed, replica.Id);
         }
 
         seen = (commit, files);
@@ -146,7 +146,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
     internal void Wiped(SimulatedReplica replica)
     {
         Frontiers.Wiped(replica);
-        Elections.Wiped(replica.Number);
+        Elections.Wiped(replica.Id);
         Documents.Wiped(replica);
     }
 
@@ -159,9 +159,9 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         }
 
         ulong recovered = found.Suffix.LastIndex;
-        _passed[replica.Number] = (0, replica.Disk.Names.Count);
+        _passed[replica.Id] = (0, replica.Disk.Names.Count);
         Rare.Sometimes(RareState.CommittedTailTorn, replica.Report!.IsTailCut && recovered < Prefix.Length);
-        _led[replica.Number] = false;
+        _led[replica.Id] = false;
         Frontiers.Restarted(replica, recovered, (found.Doubt & StateLoss.Log) != 0, found.IsBehindSnapshot);
         Repairs.Restarted(replica, found);
         Prefix.Restarted(replica);
@@ -181,7 +181,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
             Durability.Acknowledged(receipt);
             Certificates.Shown(receipt.Certificate);
             Rare.Sometimes(RareState.ForwardedAnswered, !replica.IsLeader);
-            Buggify?.Visit(BuggifySite.Answered, replica.Number);
+            Buggify?.Visit(BuggifySite.Answered, replica.Id);
         }
 
         if (receipt.Outcome == Outcome.Acknowledged)
@@ -203,7 +203,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
             bool isFresh = !read.HasKey && (read.Level is ReadLevel.Linearizable or ReadLevel.Lease);
             if (isFresh)
             {
-                Reads.Ended(replica.Number, floor, result);
+                Reads.Ended(replica.Id, floor, result);
                 Rare.Sometimes(RareState.ReadAtFollower, replica.IsRunning && !replica.IsLeader);
                 Rare.Sometimes(
                     RareState.ReadByLease, result.Point.Certificate.Proof == Model.Certificates.ReadProof.Lease);
@@ -211,7 +211,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
 
             if (result.Point.Certificate.Proof == Model.Certificates.ReadProof.QuorumBarrier)
             {
-                Rounds.Granted(replica.Number, askedNs, result.Point.Certificate);
+                Rounds.Granted(replica.Id, askedNs, result.Point.Certificate);
             }
 
             if (result.Point.Certificate.IsValid)
@@ -347,7 +347,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         world.Check(
             Monitor.ReceiptEvidence,
             index <= committed,
-            $"replica {replica.Number} answered index {index}, it knows {committed} committed");
+            $"replica {replica.Id} answered index {index}, it knows {committed} committed");
     }
 
     /// <summary>Entries went out: a follower may soon hear old ones again.</summary>

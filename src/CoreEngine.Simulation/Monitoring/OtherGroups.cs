@@ -24,11 +24,11 @@ internal sealed class OtherGroups(World world)
     internal static IEnumerable<(GroupRuntime Group, JournalMachine Machine)> Open(
         World world, EngineLoop loop, GroupRecovery recovery, GroupOptions options, GroupMembership membership)
     {
-        for (uint number = 2; number <= world.Options.Groups; number++)
+        for (uint id = 2; id <= world.Options.Groups; id++)
         {
-            if (number != Neglected || !world.Options.NeglectsGroup || world[loop.Shard.Replica].BootId % 2 == 1)
+            if (id != Neglected || !world.Options.NeglectsGroup || world[loop.Shard.Replica].BootId % 2 == 1)
             {
-                yield return OpenOne(world, loop, recovery, options with { Group = number }, membership);
+                yield return OpenOne(world, loop, recovery, options with { Group = id }, membership);
             }
         }
 
@@ -87,7 +87,7 @@ internal sealed class OtherGroups(World world)
             world.Check(
                 Monitor.AcknowledgedStays,
                 stands,
-                $"group {group.Number}: value {value} was acknowledged at {receipt.Coordinate.Index} and is at "
+                $"group {group.Id}: value {value} was acknowledged at {receipt.Coordinate.Index} and is at "
                 + $"{index}");
         }
     }
@@ -104,13 +104,13 @@ internal sealed class OtherGroups(World world)
                 world.Check(
                     Monitor.Once,
                     trunk.Places.TryAdd(value, index),
-                    $"group {group.Number}: value {value} is applied twice");
+                    $"group {group.Id}: value {value} is applied twice");
             }
 
             world.Check(
                 Monitor.StateMachineSafety,
                 trunk.Entries[seen] == (index, value),
-                $"group {group.Number}: replica {replica.Number} has {value} at {index}, others differ");
+                $"group {group.Id}: replica {replica.Id} has {value} at {index}, others differ");
         }
 
         machine.Compared = machine.Count;
@@ -119,7 +119,7 @@ internal sealed class OtherGroups(World world)
     /// <summary>What a replica has for itself, nobody else has.</summary>
     private Trunk TrunkOf(SimulatedReplica replica, GroupRuntime group)
     {
-        (uint Group, uint Replica) key = (group.Number, group.Options.IsLocal ? replica.Number : 0);
+        (uint Group, uint Replica) key = (group.Id, group.Options.IsLocal ? replica.Id : 0);
         if (!_trunks.TryGetValue(key, out Trunk? trunk))
         {
             trunk = new Trunk();

@@ -29,30 +29,30 @@ internal sealed class RepairChecker(World world)
     {
         RaftState core = replica.Core;
         bool isDamaged = Claims.IsDamaged(core);
-        ref bool was = ref _damaged[replica.Number];
-        if (_bootIds[replica.Number] != replica.BootId)
+        ref bool was = ref _damaged[replica.Id];
+        if (_bootIds[replica.Id] != replica.BootId)
         {
-            _bootIds[replica.Number] = replica.BootId;
-            _repaired[replica.Number] = 0;
-            _scrubbed[replica.Number] = 0;
-            _found[replica.Number] = 0;
-            _applied[replica.Number] = 0;
+            _bootIds[replica.Id] = replica.BootId;
+            _repaired[replica.Id] = 0;
+            _scrubbed[replica.Id] = 0;
+            _found[replica.Id] = 0;
+            _applied[replica.Id] = 0;
             was = false;
         }
 
-        Repaired += core.Repair.Repaired - _repaired[replica.Number];
-        _repaired[replica.Number] = core.Repair.Repaired;
+        Repaired += core.Repair.Repaired - _repaired[replica.Id];
+        _repaired[replica.Id] = core.Repair.Repaired;
         world.Check(
             Monitor.LeadsWhole,
             !isDamaged || core.Role != Role.Leader,
-            $"replica {replica.Number} leads term {core.Term}: {replica.Core.Log.Holes.Count} holes");
-        ref ulong applied = ref _applied[replica.Number];
+            $"replica {replica.Id} leads term {core.Term}: {replica.Core.Log.Holes.Count} holes");
+        ref ulong applied = ref _applied[replica.Id];
         ulong before = applied;
         applied = core.Frontiers.Applied;
         world.Check(
             Monitor.ReadableApplied,
             core.Frontiers.Applied <= before || !core.Log.Holes.Touches(before + 1, core.Frontiers.Applied),
-            $"replica {replica.Number} applied {core.Frontiers.Applied}, it can read {core.Log.Holes.ReadableLast}");
+            $"replica {replica.Id} applied {core.Frontiers.Applied}, it can read {core.Log.Holes.ReadableLast}");
         if (was && !isDamaged)
         {
             MadeWhole++;
@@ -63,9 +63,9 @@ internal sealed class RepairChecker(World world)
         was = isDamaged;
         CheckFound(replica);
         long scrubbed = replica.Loop!.Shard.Counters.DamageRepaired;
-        if (scrubbed != _scrubbed[replica.Number])
+        if (scrubbed != _scrubbed[replica.Id])
         {
-            _scrubbed[replica.Number] = scrubbed;
+            _scrubbed[replica.Id] = scrubbed;
             world.Monitors.Rare.Sometimes(RareState.RotScrubbed);
             ForgiveRot(replica);
         }
@@ -75,14 +75,14 @@ internal sealed class RepairChecker(World world)
     private void CheckFound(SimulatedReplica replica)
     {
         long found = replica.Loop!.Shard.Counters.DamageFound;
-        if (found != _found[replica.Number])
+        if (found != _found[replica.Id])
         {
-            _found[replica.Number] = found;
+            _found[replica.Id] = found;
             DiskMishaps mishaps = replica.Disk.Mishaps;
             world.Check(
                 Monitor.Recovery,
                 mishaps.WasHarmed || mishaps.HasFailedReads || replica.Disk.IsRotten,
-                $"replica {replica.Number} reported corruption on an intact disk");
+                $"replica {replica.Id} reported corruption on an intact disk");
         }
     }
 

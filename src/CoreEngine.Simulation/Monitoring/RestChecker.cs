@@ -26,7 +26,7 @@ internal sealed class RestChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
-        uint number = replica.Number;
+        uint number = replica.Id;
         bool rests = core.IsQuiescent && replica.IsSound;
         bool restsAndLeads = rests && core.Role == Role.Leader;
         world.Check(
@@ -59,9 +59,9 @@ internal sealed class RestChecker(World world)
     /// <summary>A replica has recovered.</summary>
     internal void Restarted(SimulatedReplica replica)
     {
-        _leads[replica.Number] = false;
-        _trusts[replica.Number] = 0;
-        _count[replica.Number] = 0;
+        _leads[replica.Id] = false;
+        _trusts[replica.Id] = 0;
+        _count[replica.Id] = 0;
     }
 
     /// <summary>A frame has left its replica.</summary>
@@ -89,7 +89,7 @@ internal sealed class RestChecker(World world)
 
     /// <summary>A replica that was paused could not listen, and has half the bound left when it resumes.</summary>
     private long SilenceOf(SimulatedReplica replica, uint peer) => world.Now - long.Max(
-        long.Max(BeatOf(replica.Number, peer), _since[replica.Number]), replica.PausedUntil - (BoundNs / 2));
+        long.Max(BeatOf(replica.Id, peer), _since[replica.Id]), replica.PausedUntil - (BoundNs / 2));
 
     private void CheckTrust(SimulatedReplica replica)
     {
@@ -98,7 +98,7 @@ internal sealed class RestChecker(World world)
         world.Check(
             Monitor.RestTrust,
             silence < BoundNs,
-            $"replica {replica.Number} is quiescent and trusts {leader}, unreachable for {silence} ns");
+            $"replica {replica.Id} is quiescent and trusts {leader}, unreachable for {silence} ns");
     }
 
     private void CheckLeader(SimulatedReplica replica)
@@ -113,7 +113,7 @@ internal sealed class RestChecker(World world)
                 continue;
             }
 
-            uint peer = core.Quorum.VoterAt(i);
+            uint peer = core.Quorum.ReplicaAt(i);
             bool isAlive = SilenceOf(replica, peer) < BoundNs;
             alive |= isAlive ? 1UL << i : 0;
             lagging += !core.Peers[i].IsNodeSilent && core.Peers[i].Match < core.LastIndex ? 1 : 0;
@@ -122,12 +122,12 @@ internal sealed class RestChecker(World world)
         world.Check(
             Monitor.RestTrust,
             Majorities.GoOn(core.Configuration, alive),
-            $"replica {replica.Number} leads term {core.Term}, quiescent, with {BitOperations.PopCount(alive) - 1} "
+            $"replica {replica.Id} leads term {core.Term}, quiescent, with {BitOperations.PopCount(alive) - 1} "
             + $"other nodes");
         world.Check(
             Monitor.RestComplete,
             lagging == 0 && core.CommitIndex == core.LastIndex,
-            $"replica {replica.Number} leads term {core.Term} while quiescent, and {lagging} followers lag");
+            $"replica {replica.Id} leads term {core.Term} while quiescent, and {lagging} followers lag");
     }
 
     private ulong BootIdOf(uint replica) => (1UL << 32) | world[replica].Loop!.Shard.BootId;

@@ -22,21 +22,21 @@ internal sealed class SessionChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         ulong applied = replica.Runtime.Frontiers.Applied;
-        if (applied == 0 || !replica.Runtime.Applier.IsIdle || _seen[replica.Number] == (replica.BootId, applied))
+        if (applied == 0 || !replica.Runtime.Applier.IsIdle || _seen[replica.Id] == (replica.BootId, applied))
         {
             return;
         }
 
-        _seen[replica.Number] = (replica.BootId, applied);
+        _seen[replica.Id] = (replica.BootId, applied);
         Apply.SessionStage stage = replica.Runtime.Sessions;
         ulong digest = stage.IsStrict ? stage.DigestWithoutReplies : stage.Digest;
-        (ulong Digest, uint Replica) first = (digest, replica.Number);
+        (ulong Digest, uint Replica) first = (digest, replica.Id);
         bool isNew = _tables.TryAdd(applied, first);
         first = isNew ? first : _tables[applied];
         world.Check(
             Monitor.SessionTable,
             first.Digest == digest,
-            $"replicas {first.Replica} and {replica.Number} hold different sessions at index {applied}");
+            $"replicas {first.Replica} and {replica.Id} hold different sessions at index {applied}");
     }
 
     /// <summary>All is calm: the table as bytes is the table.</summary>
@@ -49,7 +49,7 @@ internal sealed class SessionChecker(World world)
         world.Check(
             Monitor.SessionTable,
             isRead && read.Digest == table.Digest,
-            $"replica {replica.Number} cannot read its own sessions again: {reason}");
+            $"replica {replica.Id} cannot read its own sessions again: {reason}");
     }
 
     /// <summary>A client was answered.</summary>

@@ -28,7 +28,7 @@ internal static class ShardChecker
             Monitor monitor = cause is InvariantException broken
                 ? Monitor.OfInvariant(broken)
                 : Monitor.OfFault(cause);
-            world.Check(monitor, false, $"replica {replica.Number} stopped on {cause}");
+            world.Check(monitor, false, $"replica {replica.Id} stopped on {cause}");
         }
     }
 
@@ -43,6 +43,6 @@ internal static class ShardChecker
         world.Check(
             Monitor.Contradiction,
             contradiction is null || isRotten,
-            $"replica {replica.Number}: {contradiction}");
+            $"replica {replica.Id}: {contradiction}");
     }
 }

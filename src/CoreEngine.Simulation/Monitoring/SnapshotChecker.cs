@@ -21,12 +21,12 @@ internal sealed class SnapshotChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         GroupRuntime group = replica.Runtime;
-        (int bootId, ulong trimmed, long taken, long restored, long installed, ulong dropped) = _seen[replica.Number];
+        (int bootId, ulong trimmed, long taken, long restored, long installed, ulong dropped) = _seen[replica.Id];
         bool isNew = bootId != replica.BootId;
         (taken, restored, installed, dropped) = isNew ? (0, 0, 0, 0) : (taken, restored, installed, dropped);
         var now = (replica.BootId, group.Frontiers.Trimmed, group.Snapshots.Taken, group.Snapshots.Restored,
             group.Snapshots.Installed, replica.Loop!.Shard.Log.SegmentsDropped);
-        _seen[replica.Number] = now;
+        _seen[replica.Id] = now;
         if (now.Trimmed != 0 && (isNew || now.Trimmed != trimmed))
         {
             CheckTrim(replica, now.Trimmed);
@@ -41,8 +41,8 @@ internal sealed class SnapshotChecker(World world)
         rare.Sometimes(RareState.SnapshotTaken, now.Taken > taken);
         rare.Sometimes(RareState.SegmentGivenUp, now.SegmentsDropped > dropped);
         SegmentedLog log = replica.Loop!.Shard.Log;
-        bool isCompressed = !isNew && log.Compression.Segments > _compressed[replica.Number];
-        _compressed[replica.Number] = log.Compression.Segments;
+        bool isCompressed = !isNew && log.Compression.Segments > _compressed[replica.Id];
+        _compressed[replica.Id] = log.Compression.Segments;
         rare.Sometimes(RareState.SegmentCompressed, isCompressed);
         rare.Sometimes(RareState.OpenedWithCompressedSegment, isNew && !log.Segments.Oldest.IsPlain);
         bool isInstalled = now.Installed > installed;
@@ -72,7 +72,7 @@ internal sealed class SnapshotChecker(World world)
         world.Check(
             Monitor.TrimProof,
             held >= trimmed,
-            $"replica {replica.Number} has trimmed its log to {trimmed}, its disk holds a snapshot of {held}");
+            $"replica {replica.Id} has trimmed its log to {trimmed}, its disk holds a snapshot of {held}");
     }
 
     private void CheckTaken(SimulatedReplica replica)
@@ -86,14 +86,14 @@ internal sealed class SnapshotChecker(World world)
         world.Check(
             Monitor.TrimProof,
             replica.Machine.LastSnapshotMistake is null,
-            $"replica {replica.Number} published a snapshot of {manifest.Index} although its writer failed");
+            $"replica {replica.Id} published a snapshot of {manifest.Index} although its writer failed");
         world.Check(
             Monitor.SnapshotDurable,
             manifest.Index <= replica.Runtime.Frontiers.Durable && manifest.Index <= replica.Core.CommitIndex,
-            $"replica {replica.Number} took a snapshot of {manifest.Index} at {replica.Runtime.Frontiers.Values}");
+            $"replica {replica.Id} took a snapshot of {manifest.Index} at {replica.Runtime.Frontiers.Values}");
         world.Check(
             Monitor.LogMatching,
             world.Monitors.Prefix.TermAt(manifest.Index) == manifest.Term,
-            $"replica {replica.Number}'s snapshot says that index {manifest.Index} has term {manifest.Term}");
+            $"replica {replica.Id}'s snapshot says that index {manifest.Index} has term {manifest.Term}");
     }
 }

@@ -68,7 +68,7 @@ internal sealed class TransferChecker(World world)
 
     /// <summary>A term has got its leader.</summary>
     internal void Won(SimulatedReplica leader) => world.Monitors.Rare.Sometimes(
-        RareState.LeadershipTransferred, IsTold(leader.Number, leader.Core.Term));
+        RareState.LeadershipTransferred, IsTold(leader.Id, leader.Core.Term));
 
     /// <summary>A replica has turned.</summary>
     internal void Observe(SimulatedReplica replica)
@@ -78,15 +78,15 @@ internal sealed class TransferChecker(World world)
         world.Check(
             Monitor.TransferBounded,
             !transfer.IsOpen || core.NowNs < transfer.DeadlineNs,
-            $"replica {replica.Number} still hands over {core.NowNs - transfer.DeadlineNs} ns after the deadline");
+            $"replica {replica.Id} still hands over {core.NowNs - transfer.DeadlineNs} ns after the deadline");
         world.Check(
             Monitor.TransferBounded,
             transfer.IsOpen || !LeaderTransfer.IsHolding(core),
-            $"replica {replica.Number} takes no proposals, and no transfer is in flight");
-        bool isGivenUp = _open[replica.Number] && !transfer.IsOpen && replica.IsLeader && transfer.Term == core.Term;
+            $"replica {replica.Id} takes no proposals, and no transfer is in flight");
+        bool isGivenUp = _open[replica.Id] && !transfer.IsOpen && replica.IsLeader && transfer.Term == core.Term;
         world.Monitors.Rare.Sometimes(RareState.TransferGivenUp, isGivenUp);
         bool isOwnWish = transfer.IsOpen && transfer.Id == 0 && transfer.Asker == 0;
-        world.Monitors.Rare.Sometimes(RareState.SlowLeaderYields, isOwnWish && !_open[replica.Number]);
-        _open[replica.Number] = transfer.IsOpen;
+        world.Monitors.Rare.Sometimes(RareState.SlowLeaderYields, isOwnWish && !_open[replica.Id]);
+        _open[replica.Id] = transfer.IsOpen;
     }
 }

@@ -23,7 +23,7 @@ internal sealed class TrunkChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         IReadOnlyList<(ulong Index, ulong Value)> entries = replica.Machine.Entries;
-        ref (int Life, int Count) seen = ref _seen[replica.Number];
+        ref (int Life, int Count) seen = ref _seen[replica.Id];
         if (seen.Life == replica.BootId && seen.Count == entries.Count)
         {
             return;
@@ -44,7 +44,7 @@ internal sealed class TrunkChecker(World world)
             world.Check(
                 Monitor.StateDigest,
                 _digests.TryAdd(last, digest) || _digests[last] == digest,
-                $"replica {replica.Number} has a different state after index {last}");
+                $"replica {replica.Id} has a different state after index {last}");
         }
     }
 
@@ -78,7 +78,7 @@ internal sealed class TrunkChecker(World world)
             world.Check(
                 Monitor.Once,
                 held.TryAdd(value, index),
-                $"replica {replica.Number} applied {value} twice, at {index} again");
+                $"replica {replica.Id} applied {value} twice, at {index} again");
         }
 
         foreach ((ulong value, ulong index) in Acknowledged)
@@ -86,7 +86,7 @@ internal sealed class TrunkChecker(World world)
             world.Check(
                 Monitor.AcknowledgedStays,
                 held.TryGetValue(value, out ulong at) && at == index,
-                $"value {value}, acknowledged at index {index}, is missing at replica {replica.Number}");
+                $"value {value}, acknowledged at index {index}, is missing at replica {replica.Id}");
         }
 
         world.ThrowIfBroken();
@@ -97,7 +97,7 @@ internal sealed class TrunkChecker(World world)
         world.Check(
             Monitor.Once,
             index > before,
-            $"replica {replica.Number} applied index {index} again, after {before}");
+            $"replica {replica.Id} applied index {index} again, after {before}");
         if (_trunk.TryAdd(index, (value, before)))
         {
             world.Check(
@@ -111,10 +111,10 @@ internal sealed class TrunkChecker(World world)
         world.Check(
             Monitor.StateMachineSafety,
             known == value,
-            $"replica {replica.Number} applied {value} at index {index}, another applied {known}");
+            $"replica {replica.Id} applied {value} at index {index}, another applied {known}");
         world.Check(
             Monitor.StateMachineSafety,
             knownBefore == before,
-            $"replica {replica.Number} applied {index} right after {before}, another after {knownBefore}");
+            $"replica {replica.Id} applied {index} right after {before}, another after {knownBefore}");
     }
 }

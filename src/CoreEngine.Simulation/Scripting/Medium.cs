@@ -14,7 +14,7 @@ internal static class Medium
     /// <summary>The first segment, which a short script does not leave.</summary>
     internal static SimulatedFile FirstSegment(SimulatedReplica replica) =>
         replica.Disk.Find(LogFormat.SegmentName(LogFormat.FirstSegment))
-        ?? throw new ScenarioException($"replica {replica.Number} has no first segment");
+        ?? throw new ScenarioException($"replica {replica.Id} has no first segment");
 
     /// <summary>The segment that is written to.</summary>
     internal static SimulatedFile NewestSegment(SimulatedReplica replica) => SegmentsWithData(replica)[^1];

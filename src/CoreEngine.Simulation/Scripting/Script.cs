@@ -231,7 +231,7 @@ internal sealed class Script : IDisposable
     {
         foreach (SimulatedReplica replica in World.Replicas)
         {
-            Until(() => replica.HasFounded, $"replica {replica.Number} knows the founders");
+            Until(() => replica.HasFounded, $"replica {replica.Id} knows the founders");
         }
     }
 
@@ -244,7 +244,7 @@ internal sealed class Script : IDisposable
         Until(AllEqual, "all replicas equal");
         foreach (SimulatedReplica replica in World.Replicas)
         {
-            if (replica.IsRunning && World.Leader!.Core.Configuration.Find(replica.Number) is not null)
+            if (replica.IsRunning && World.Leader!.Core.Configuration.Find(replica.Id) is not null)
             {
                 World.Trunk.CheckHolds(replica);
             }
@@ -287,7 +287,7 @@ internal sealed class Script : IDisposable
     {
         foreach (SimulatedReplica replica in World.Replicas)
         {
-            bool isReached = replica.Number == leader || (replica.IsRunning && _reach[replica.Number] >= last);
+            bool isReached = replica.Id == leader || (replica.IsRunning && _reach[replica.Id] >= last);
             if (isReached && replica.Runtime.Frontiers.Durable < last)
             {
                 return false;
@@ -303,7 +303,7 @@ internal sealed class Script : IDisposable
         Configuration members = World.Leader?.Core.Configuration ?? Configuration.None;
         foreach (SimulatedReplica replica in World.Replicas)
         {
-            if (!replica.IsRunning || members.Find(replica.Number) is null)
+            if (!replica.IsRunning || members.Find(replica.Id) is null)
             {
                 continue;
             }

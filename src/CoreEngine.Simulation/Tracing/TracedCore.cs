@@ -54,7 +54,7 @@ internal sealed class TracedCore : IRaftCore
     {
         if (state.Quorum.Count > 0 || state.Options.InitialMembers is null)
         {
-            return [.. Enumerable.Range(0, state.Quorum.Count).Select(state.Quorum.VoterAt)];
+            return [.. Enumerable.Range(0, state.Quorum.Count).Select(state.Quorum.ReplicaAt)];
         }
 
         var initialMembers = new List<uint>();
@@ -186,9 +186,9 @@ internal sealed class TracedCore : IRaftCore
 
     public void RequestLevel(int level) => _core.RequestLevel(level);
 
-    public int PlaceOf(uint replica) => _core.PlaceOf(replica);
+    public int IndexOf(uint replica) => _core.IndexOf(replica);
 
-    public uint ReplicaAt(int place) => _core.ReplicaAt(place);
+    public uint ReplicaAt(int member) => _core.ReplicaAt(member);
 
     public ulong SlowestNeed() => _core.SlowestNeed();
 

@@ -24,7 +24,7 @@ internal sealed class PersistentStore(GroupContext group, IPersistentStateMachin
     private const int PageRecords = 64;
 
     private readonly (ClusterId Cluster, ulong Group) _owner =
-        (group.Shard.Log.Identity.Cluster, Digest.Of(Encoding.UTF8.GetBytes(group.Name)).First ^ group.Number);
+        (group.Shard.Log.Identity.Cluster, Digest.Of(Encoding.UTF8.GetBytes(group.Name)).First ^ group.Id);
 
     private readonly CancellationTokenSource _stopped = new();
     private readonly Queue<ProgressRecord> _page = new();

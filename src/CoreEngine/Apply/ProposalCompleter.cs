@@ -125,7 +125,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         }
         else
         {
-            proposals.Slots.PlaceOf(entry.Correlation).KeepReply(reply);
+            proposals.Slots.SourceOf(entry.Correlation).KeepReply(reply);
         }
 
         return FastPathReceipts.Give(proposals, ref cell, entry.Correlation);
@@ -212,13 +212,13 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         Receipt receipt = isOfSession
             ? Receipts.Of(group, answer, sessions.Table.Keys.Scale)
             : Receipts.Committed(group, index, term);
-        ulong place = receipt.Coordinate.Index;
+        ulong originalIndex = receipt.Coordinate.Index;
         bool isTooLarge = _replies!.IsTooLarge(index);
         proposals.Decide(
             source,
             receipt with
             {
-                Stamp = place == index ? stamp : ReadProofs.StampAt(group, place),
+                Stamp = originalIndex == index ? stamp : ReadProofs.StampAt(group, originalIndex),
                 ReplyLength = reply.Length,
                 IsReplyTooLarge = isTooLarge,
                 IsReplyEvicted = receipt.IsReplyEvicted || isTooLarge,

@@ -131,8 +131,8 @@ internal sealed class SessionStage
     {
         EntryFlags kind = flags & EntryFlags.Key;
         return kind == EntryFlags.SessionControl
-            || (kind != EntryFlags.None && Find(index) is int place and >= 0
-                && _answers[place].Decision.Verdict != SessionVerdict.Fresh);
+            || (kind != EntryFlags.None && Find(index) is int position and >= 0
+                && _answers[position].Decision.Verdict != SessionVerdict.Fresh);
     }
 
     /// <summary>The shard's thread, after a batch: remembers which of its commands were hidden.</summary>
@@ -154,9 +154,9 @@ internal sealed class SessionStage
     /// <summary>The decision on an entry of the last batch. False if it has no session or key.</summary>
     internal bool TryFind(ulong index, out SessionResult answer)
     {
-        int place = Find(index);
-        answer = place < 0 ? default : _answers[place];
-        return place >= 0;
+        int position = Find(index);
+        answer = position < 0 ? default : _answers[position];
+        return position >= 0;
     }
 
     /// <summary>The reply that the table gave for an entry of the last batch.</summary>

@@ -22,7 +22,7 @@ internal sealed class DocumentBackup(BackupWriter writer)
     /// <summary>Waits until the document has every ordered change that was committed before the call.</summary>
     internal static async ValueTask CatchUpAsync(DocumentReplication document, CancellationToken stop)
     {
-        QueryResult<ulong> last = await ControlGroup.LastOrderAsync(new Group(document.Control), document.Number, stop)
+        QueryResult<ulong> last = await ControlGroup.LastOrderAsync(new Group(document.Control), document.Id, stop)
             .ConfigureAwait(false);
         EngineBackup.ThrowIfRefused(document.Log, last.Point.Refusal);
         DocumentToken token = document.TokenOf(last.Value == 0 ? default : new Dot(0, last.Value));
@@ -52,7 +52,7 @@ internal sealed class DocumentBackup(BackupWriter writer)
         var bytes = new ByteBuffer();
         control.Write(bytes);
         ulong contract = documents[0].Control.Contract.Fingerprint();
-        await writer.AddItemAsync(new ItemHeader(ItemKind.Raft, ControlGroup.Number, 0, ControlGroup.Name, contract)
+        await writer.AddItemAsync(new ItemHeader(ItemKind.Raft, ControlGroup.Id, 0, ControlGroup.Name, contract)
         {
             Index = control.Index,
             Digest = control.Digest,
@@ -74,10 +74,10 @@ internal sealed class DocumentBackup(BackupWriter writer)
         ulong[] vector = state.Vector.Sequences.TrimEnd(0UL).ToArray();
         int assigned = ((ControlMachine)document.Control.Machine).State.Actors.Count;
         _actors = int.Max(_actors, int.Max(assigned, vector.Length - 1));
-        _captured.Add(ControlDocument.Restored(document.Number, document.Name, vector));
+        _captured.Add(ControlDocument.Restored(document.Id, document.Name, vector));
         ulong contract = document.Log.Contract.Fingerprint();
         int shard = document.Log.Options.Shard ?? 0;
-        var item = new ItemHeader(ItemKind.Document, document.Number, shard, document.Name, contract)
+        var item = new ItemHeader(ItemKind.Document, document.Id, shard, document.Name, contract)
         {
             Digest = document.Machine.StateDigest,
         };

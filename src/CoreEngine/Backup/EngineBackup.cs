@@ -180,9 +180,9 @@ internal static class EngineBackup
         {
             if (group.Options.IsLocal)
             {
-                _ = unopened.Add(group.Number);
+                _ = unopened.Add(group.Id);
             }
-            else if (group.Number != ControlGroup.Number)
+            else if (group.Id != ControlGroup.Id)
             {
                 groups.Add(new GroupBackup(shard, group));
             }
@@ -190,7 +190,7 @@ internal static class EngineBackup
 
         IReadOnlyList<DocumentReplication> open = shard.Loop.Service<DocumentTurns>().All;
         documents.AddRange(open);
-        unopened.ExceptWith([ControlGroup.Number, .. open.Select(static document => document.Number)]);
+        unopened.ExceptWith([ControlGroup.Id, .. open.Select(static document => document.Id)]);
         return [.. unopened.Select(id => (id, catalog.NameOf(id) ?? "?"))];
     }
 }

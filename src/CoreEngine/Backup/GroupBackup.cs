@@ -18,7 +18,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group)
 
     internal string Name => group.Name;
 
-    internal uint Id => group.Number;
+    internal uint Id => group.Id;
 
     internal ItemKind Kind => group.Options.Byzantine is not null ? ItemKind.HotStuff
         : group.Options.Keys is not null ? ItemKind.SignedRaft
@@ -68,7 +68,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group)
         // A snapshot that HotStuff has downloaded since has no digest to check a restore against.
         Require(manifest.Index >= _taken.Index
             && (Kind != ItemKind.HotStuff || manifest.StateDigest != 0 || _taken.StateDigest == 0));
-        await writer.AddItemAsync(new ItemHeader(Kind, group.Number, shard.Number, Name, manifest.Commit.Contract)
+        await writer.AddItemAsync(new ItemHeader(Kind, group.Id, shard.Number, Name, manifest.Commit.Contract)
         {
             Index = manifest.Index,
             Term = manifest.Term,
@@ -99,7 +99,7 @@ internal sealed class GroupBackup(IEngineShard shard, GroupRuntime group)
         for (int attempt = 0; file < 0; attempt++)
         {
             SnapshotFile? newest = await EngineBackup.OnShardAsync(
-                loop, () => loop.Shard.Snapshots.Newest(group.Number))
+                loop, () => loop.Shard.Snapshots.Newest(group.Id))
                 .WaitAsync(cancellationToken).ConfigureAwait(false);
             Require(newest is not null && attempt < OpenAttemptsMax);
             file = io.Run(new IoOp(IoKind.Open, IoFlags.ReadOnly, 0, 0, 0, 0, newest!.Name));

@@ -67,7 +67,7 @@ internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue)
     internal bool TrySend(uint replica, MessageType type, ReadOnlySpan<byte> body, ReadOnlySpan<byte> tail = default)
     {
         Lane lane = type is MessageType.SnapshotOffer or MessageType.SnapshotChunk ? Lane.Bulk : Lane.Control;
-        var frame = new FrameHeader((byte)type, 0, group.Number, _shard.Replica, replica, 0, 0, 0);
+        var frame = new FrameHeader((byte)type, 0, group.Id, _shard.Replica, replica, 0, 0, 0);
         _shard.TurnAgain = true;
         return _shard.TrySend(lane, frame, body, tail);
     }

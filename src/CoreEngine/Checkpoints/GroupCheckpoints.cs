@@ -34,7 +34,7 @@ internal sealed class GroupCheckpoints
         _group = group;
         _snapshots = snapshots;
         _lastAtOpen = group.Suffix.LastIndex;
-        var scope = new SigningScope(group.Shard.Log.Identity.Cluster, group.Number, 0);
+        var scope = new SigningScope(group.Shard.Log.Identity.Cluster, group.Id, 0);
         _ledger = new CheckpointLedger(group.Options.Keys!.Trusted.CreateRing(scope), byzantine is not null);
         _outbox = new CheckpointOutbox(group, queue);
         SnapshotAgreement? agreement = byzantine is null ? null : new SnapshotAgreement(group.Shard, group, _ledger);
@@ -120,7 +120,7 @@ internal sealed class GroupCheckpoints
         if (_isStarting && _group.Frontiers.Applied > _lastAtOpen)
         {
             _isStarting = false;
-            if (_ledger.IsByzantine && _group.Shard.Snapshots.Newest(_group.Number) is { Certificate.IsEmpty: true })
+            if (_ledger.IsByzantine && _group.Shard.Snapshots.Newest(_group.Id) is { Certificate.IsEmpty: true })
             {
                 _snapshots.Ask(null);
             }

@@ -45,7 +45,7 @@ internal sealed class LeafLoader(GroupContext group, HistoryLeaf leaf, ulong las
         if (_cursor is null or { State: CursorState.Idle })
         {
             _cursor ??= group.Shard.Log.TryOpenCursor();
-            _ = _cursor?.Seek(group.Number, leaf.Next);
+            _ = _cursor?.Seek(group.Id, leaf.Next);
         }
 
         return _cursor is not null && _cursor.TryNext(out _, out record);

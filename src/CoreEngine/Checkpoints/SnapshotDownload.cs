@@ -13,7 +13,7 @@ namespace CoreEngine.Checkpoints;
 /// <remarks>Chunks are encoded again and the manifest is built here, so nothing unsigned reaches the file.</remarks>
 internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate certificate)
 {
-    private readonly SnapshotSink _sink = new(group.Shard.Snapshots, SnapshotFormat.IncomingOf(group.Number));
+    private readonly SnapshotSink _sink = new(group.Shard.Snapshots, SnapshotFormat.IncomingOf(group.Id));
     private readonly ChunkEncoder _encoder = ChunkEncoder.For(group.Options.Snapshots, null, isHashed: true);
     private readonly SnapshotSummary _expected = certificate.Checkpoint.Snapshot;
     private ulong _bytes;
@@ -107,7 +107,7 @@ internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate
         (_, ulong index, ulong term, ulong stamp, _, _) = certificate.Checkpoint;
         ulong epoch = group.Configuration.Epoch;
         var commit = new CommitCertificate(
-            group.Contract.Fingerprint(), group.Number, epoch, term, index, certificate.Votes.Signers, stamp);
+            group.Contract.Fingerprint(), group.Id, epoch, term, index, certificate.Votes.Signers, stamp);
         _sink.Finish(_encoder.Manifest(index, term, stamp, commit, digest: 0, _sink.Offset));
     }
 

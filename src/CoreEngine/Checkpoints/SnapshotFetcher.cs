@@ -47,7 +47,7 @@ internal sealed class SnapshotFetcher(
 
     public long Deadline { get; private set; } = long.MaxValue;
 
-    private ulong NewestIndex => _shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
+    private ulong NewestIndex => _shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0;
 
     /// <summary>This replica's own copy of the newest certified snapshot differed and was discarded.</summary>
     private bool NeedsCopy =>

@@ -80,7 +80,7 @@ internal sealed class SnapshotUpload(GroupContext group, CheckpointOutbox outbox
         _isQueried = false;
         Close();
         ReadOnlyMemory<byte> certificate = default;
-        if (_shard.Snapshots.Newest(group.Number) is { Certificate.IsEmpty: false } file)
+        if (_shard.Snapshots.Newest(group.Id) is { Certificate.IsEmpty: false } file)
         {
             // The open file stays readable after a newer snapshot replaces it.
             _source = new SnapshotSource(_shard.Snapshots, file);

@@ -27,7 +27,7 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     internal string Name { get; } = setup.Name;
 
     /// <summary>The group's ID: unique in the engine and equal on all replicas. 0 is the control group.</summary>
-    internal uint Number { get; } = setup.Options.Group;
+    internal uint Id { get; } = setup.Options.Group;
 
     /// <summary>Differs for each opening of the group, because its request counters start again.</summary>
     internal uint BootId { get; } = unchecked(shard.BootId + shard.GroupsClosed);
@@ -95,7 +95,7 @@ internal sealed class GroupContext(ShardContext shard, GroupSetup setup, IGroupC
     internal bool IsRebuilding => Pause is { } pause && (pause.IsRequested || Options.Rebuild);
 
     /// <summary>Any thread. Null for the control group, whose calls are the engine's own.</summary>
-    internal CallMonitor? Monitor => Number == 0 ? null : shard.Monitor;
+    internal CallMonitor? Monitor => Id == 0 ? null : shard.Monitor;
 
     /// <summary>Any thread. Why the group stopped; null while it runs. Never reset.</summary>
     internal EngineFault? Fault => Volatile.Read(ref _fault);

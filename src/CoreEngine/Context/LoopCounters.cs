@@ -14,7 +14,7 @@ internal sealed class LoopCounters
     internal long BeatsSent;
     internal long FramesForUnknownGroup;
     internal long MessagesStale;
-    internal long MessagesFromStrangers;
+    internal long MessagesFromNonMembers;
     internal long MessagesMalformed;
     internal long Contradictions;
     internal long ViewChanges;
@@ -48,7 +48,7 @@ internal sealed class LoopCounters
                 MessagesStale++;
                 break;
             case ReceiveResult.Stranger:
-                MessagesFromStrangers++;
+                MessagesFromNonMembers++;
                 break;
             case ReceiveResult.Malformed:
                 MessagesMalformed++;

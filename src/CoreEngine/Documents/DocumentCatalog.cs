@@ -24,7 +24,7 @@ public sealed class DocumentCatalog
     internal DocumentCatalog(IEngineHost host, DocumentOpenings openings)
     {
         (_host, _openings) = (host, openings);
-        DocumentOptions options = host.Options.NamedDocuments.ToOptions(DocumentPartitions.NumberOf(0));
+        DocumentOptions options = host.Options.NamedDocuments.ToOptions(DocumentPartitions.IdOf(0));
         _options = options with { Types = [.. options.Types], Snapshots = DurationLimits.Apply(options.Snapshots) };
     }
 
@@ -132,7 +132,7 @@ public sealed class DocumentCatalog
                 _host,
                 control,
                 DocumentPartitions.NameOf(shard),
-                _options with { Number = DocumentPartitions.NumberOf(shard) },
+                _options with { Number = DocumentPartitions.IdOf(shard) },
                 shard)),
         ];
         Array.ForEach(partitions, static partition => _ = partition.StartAsync());

@@ -94,7 +94,7 @@ internal sealed class DocumentOpening(
                 loop.Shard, new Group(control), (DocumentMachine)log.Machine, options.RightsLease, clock),
         };
         document.Keeper = new DocumentKeeper(new KeeperPort(loop, control, document), new KeeperOptions(
-            document.Number,
+            document.Id,
             document.Name,
             loop.Shard.Replica,
             incarnation,

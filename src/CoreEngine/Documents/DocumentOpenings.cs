@@ -138,15 +138,15 @@ internal sealed class DocumentOpenings
 
     private DocumentOpening Claim(DocumentOpening wanted)
     {
-        uint number = wanted.Identity.Number;
+        uint id = wanted.Identity.Id;
         lock (_gate)
         {
-            DocumentOpening opening = _abandoned.GetValueOrDefault(number) is { OwnsLog: true } earlier
+            DocumentOpening opening = _abandoned.GetValueOrDefault(id) is { OwnsLog: true } earlier
                 ? earlier.ResumeFor(wanted)
                 : wanted;
-            _ = _abandoned.Remove(number);
-            return _claimed.Add(number) ? opening : throw new ArgumentException(
-                $"Document {number} is open already, or is being opened. Open it once and share the Document, which "
+            _ = _abandoned.Remove(id);
+            return _claimed.Add(id) ? opening : throw new ArgumentException(
+                $"Document {id} is open already, or is being opened. Open it once and share the Document, which "
                 + "is thread-safe.");
         }
     }
@@ -155,10 +155,10 @@ internal sealed class DocumentOpenings
     {
         lock (_gate)
         {
-            _ = _claimed.Remove(opening.Identity.Number);
+            _ = _claimed.Remove(opening.Identity.Id);
             if (opening.OwnsLog)
             {
-                _abandoned[opening.Identity.Number] = opening;
+                _abandoned[opening.Identity.Id] = opening;
             }
         }
     }

@@ -11,9 +11,9 @@ namespace CoreEngine.Documents;
 /// <remarks>All of this is part of the stored format, and must be the same on every replica.</remarks>
 internal static class DocumentPartitions
 {
-    private const uint FirstNumber = 0xFFD0_C000;
+    private const uint FirstId = 0xFFD0_C000;
 
-    internal static uint NumberOf(int shard) => FirstNumber + (uint)shard;
+    internal static uint IdOf(int shard) => FirstId + (uint)shard;
 
     internal static string NameOf(int shard) =>
         string.Create(CultureInfo.InvariantCulture, $"coreengine.documents.{shard}");
@@ -21,9 +21,9 @@ internal static class DocumentPartitions
     /// <summary>The shard of a named document.</summary>
     internal static int ShardOf(ReadOnlySpan<byte> name, int shards) => ShardPlacement.Of(Crc32C.Compute(name), shards);
 
-    internal static bool IsPartition(uint number, string name) =>
-        number is >= FirstNumber and < FirstNumber + ShardPlacement.ShardsMax
-        && name == NameOf((int)(number - FirstNumber));
+    internal static bool IsPartition(uint id, string name) =>
+        id is >= FirstId and < FirstId + ShardPlacement.ShardsMax
+        && name == NameOf((int)(id - FirstId));
 
     /// <summary>Whether a partition is registered.</summary>
     internal static bool AnyIn(ControlState control, int shards)
@@ -31,7 +31,7 @@ internal static class DocumentPartitions
         bool any = false;
         for (int shard = 0; shard < shards && !any; shard++)
         {
-            any = control.Find(NumberOf(shard)) is { } known && IsPartition(known.Number, known.Name);
+            any = control.Find(IdOf(shard)) is { } known && IsPartition(known.Id, known.Name);
         }
 
         return any;

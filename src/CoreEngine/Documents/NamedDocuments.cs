@@ -77,11 +77,11 @@ internal static class NamedDocuments
         var control = (ControlMachine)partition.Control.Runtime.Machine;
         lock (control.Gate)
         {
-            if (control.State.NumberOf(name) is not 0 and var number)
+            if (control.State.IdOf(name) is not 0 and var id)
             {
                 throw CannotOpen(
                     name,
-                    $"numbered document {number} has this name. Open it with Engine.OpenDocumentAsync, or choose "
+                    $"numbered document {id} has this name. Open it with Engine.OpenDocumentAsync, or choose "
                     + "another name.");
             }
         }

@@ -46,7 +46,7 @@ internal sealed class FeedLoad(
         // Relocation can delete the segment under the cursor.
         if (_cursor!.State == CursorState.Idle)
         {
-            _ = _cursor.Seek(group.Number, _read + 1);
+            _ = _cursor.Seek(group.Id, _read + 1);
         }
 
         bool isComplete = ReadAvailable();

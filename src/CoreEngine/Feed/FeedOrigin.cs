@@ -15,7 +15,7 @@ internal readonly record struct FeedOrigin(uint Group, uint Owner, ulong ConfigE
     {
         byte[] identity = [.. new byte[ClusterId.Bytes], .. Encoding.UTF8.GetBytes(group.Name)];
         group.Shard.Log.Identity.Cluster.Write(identity);
-        return new FeedOrigin(group.Number, (uint)(Digest.Of(identity.AsSpan()).First >> 32) | 1, 0);
+        return new FeedOrigin(group.Id, (uint)(Digest.Of(identity.AsSpan()).First >> 32) | 1, 0);
     }
 
     internal static bool NamesEntry(in FeedPosition position) => (position.History & uint.MaxValue) != 0;

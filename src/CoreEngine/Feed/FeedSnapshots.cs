@@ -49,7 +49,7 @@ internal sealed class FeedSnapshots(GroupContext group, FeedBudget budget)
         }
     }
 
-    internal SnapshotFile? Newest => group.Shard.Snapshots.Newest(group.Number);
+    internal SnapshotFile? Newest => group.Shard.Snapshots.Newest(group.Id);
 
     /// <summary>Asks for the next chunk. The result is null if the file is gone or unreadable.</summary>
     internal void Request(SnapshotRead read, FeedCompletion<byte[]> waiter)

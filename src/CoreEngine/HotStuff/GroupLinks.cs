@@ -28,7 +28,7 @@ internal sealed class GroupLinks(
 
     internal void Send(uint to, MessageType type, ulong index, ReadOnlySpan<byte> body, ulong epoch = 0)
     {
-        var header = new FrameHeader((byte)type, 0, group.Number, shard.Replica, to, epoch, index, settings);
+        var header = new FrameHeader((byte)type, 0, group.Id, shard.Replica, to, epoch, index, settings);
 
         // Each type keeps to one lane, so that proposals and batches arrive in order.
         bool isBulk = body.Length > ControlBytesMax || type is MessageType.HotStuffProposal

@@ -28,7 +28,7 @@ internal sealed class IdleSessions(ShardContext shard, GroupRuntime group)
         for (int i = 0, proposed = 0; i < group.Sessions.Open && proposed < ExpiriesMax; i++)
         {
             ClientSession session = group.Sessions.Table[i];
-            var expiry = EntryIdentity.OfControl(SessionControl.Expire, session.Number, 0);
+            var expiry = EntryIdentity.OfControl(SessionControl.Expire, session.Id, 0);
             proposed += SessionTable.IdleAt(session) <= nowMs && group.Queue.TryEnqueue(0, expiry, default) ? 1 : 0;
         }
     }

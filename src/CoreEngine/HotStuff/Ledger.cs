@@ -48,7 +48,7 @@ internal sealed class Ledger(GroupContext group, LogWrites writes, LedgerState s
         }
 
         ulong last = log.LastIndex + 1;
-        var proof = new CommitCertificate(_contract, group.Number, State.EpochIndex, term, last, block.Signers, stamp);
+        var proof = new CommitCertificate(_contract, group.Id, State.EpochIndex, term, last, block.Signers, stamp);
         State.Advance(block.State, stamp);
         if (next is not null)
         {

@@ -31,7 +31,7 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
     {
         Span<byte> record = Enqueue(RecordHeader.SizeOf(body.Length));
         body.CopyTo(record[RecordHeader.Bytes..]);
-        RecordHeader.Seal(record, body.Length, type, 0, group.Number, index, term);
+        RecordHeader.Seal(record, body.Length, type, 0, group.Id, index, term);
         return Issue(PersistKind.Record, 0, 0, 0);
     }
 
@@ -40,7 +40,7 @@ internal sealed class LogWrites(ShardContext shard, GroupContext group)
     {
         Span<byte> records = Enqueue(RecordHeader.Bytes + entries.Length);
         RecordHeader.Seal(
-            records[..RecordHeader.Bytes], 0, RecordType.Repair, RepairFlags.Copies, group.Number, first, last);
+            records[..RecordHeader.Bytes], 0, RecordType.Repair, RepairFlags.Copies, group.Id, first, last);
         entries.CopyTo(records[RecordHeader.Bytes..]);
         return Issue(PersistKind.Record, 0, 0, 0);
     }

@@ -71,7 +71,7 @@ internal sealed class GroupCatalog(EngineLoop loop, GroupRecovery recovery, Acti
 
     internal StoredGroup[] List() =>
     [
-        .. loop.Shard.Groups.Select(static group => group.Number)
+        .. loop.Shard.Groups.Select(static group => group.Id)
             .Concat(recovery.Closed.Names.Keys).Concat(recovery.Groups).Select(Describe).OfType<StoredGroup>(),
     ];
 

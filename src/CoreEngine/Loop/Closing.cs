@@ -72,7 +72,7 @@ internal static class Closing
         }
 
         Configuration configuration = group.Configuration;
-        int self = configuration.PlaceOf(loop.Shard.Replica);
+        int self = configuration.IndexOf(loop.Shard.Replica);
         foreach (ConfigurationMember member in configuration.Members)
         {
             if (loop.Peers.IsLinked(member.Replica))

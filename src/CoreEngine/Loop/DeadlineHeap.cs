@@ -37,16 +37,16 @@ internal sealed class DeadlineHeap
     /// <summary>Moves a group's deadline; <see cref="long.MaxValue"/> takes it out.</summary>
     internal void Set(GroupRuntime group, long deadline)
     {
-        int place = group.Schedule.HeapPlace - 1;
+        int position = group.Schedule.HeapPosition - 1;
         group.Schedule.Deadline = deadline;
         if (deadline == long.MaxValue)
         {
-            if (place >= 0)
+            if (position >= 0)
             {
-                Remove(group, place);
+                Remove(group, position);
             }
         }
-        else if (place < 0)
+        else if (position < 0)
         {
             if (_count == _heap.Length)
             {
@@ -57,35 +57,35 @@ internal sealed class DeadlineHeap
         }
         else if (deadline < group.Schedule.HeapKey || (deadline > group.Schedule.HeapKey && _count <= ExactMax))
         {
-            Sift(group, place);
+            Sift(group, position);
         }
     }
 
-    private void Remove(GroupRuntime group, int place)
+    private void Remove(GroupRuntime group, int position)
     {
-        Invariant.Holds(_heap[place].Group == group);
-        group.Schedule.HeapPlace = 0;
+        Invariant.Holds(_heap[position].Group == group);
+        group.Schedule.HeapPosition = 0;
         GroupRuntime last = _heap[--_count].Group;
         _heap[_count] = default;
         if (last != group)
         {
-            Sift(last, place);
+            Sift(last, position);
         }
     }
 
     /// <summary>Puts a group where its deadline belongs, starting from a free position.</summary>
-    private void Sift(GroupRuntime group, int place)
+    private void Sift(GroupRuntime group, int position)
     {
         long key = group.Schedule.HeapKey = group.Schedule.Deadline;
-        while (place > 0 && _heap[(place - 1) / 2].Key > key)
+        while (position > 0 && _heap[(position - 1) / 2].Key > key)
         {
-            Put(_heap[(place - 1) / 2], place);
-            place = (place - 1) / 2;
+            Put(_heap[(position - 1) / 2], position);
+            position = (position - 1) / 2;
         }
 
         while (true)
         {
-            int child = (2 * place) + 1;
+            int child = (2 * position) + 1;
             if (child + 1 < _count && _heap[child + 1].Key < _heap[child].Key)
             {
                 child++;
@@ -96,16 +96,16 @@ internal sealed class DeadlineHeap
                 break;
             }
 
-            Put(_heap[child], place);
-            place = child;
+            Put(_heap[child], position);
+            position = child;
         }
 
-        Put((key, group), place);
+        Put((key, group), position);
     }
 
-    private void Put((long Key, GroupRuntime Group) entry, int place)
+    private void Put((long Key, GroupRuntime Group) entry, int position)
     {
-        _heap[place] = entry;
-        entry.Group.Schedule.HeapPlace = place + 1;
+        _heap[position] = entry;
+        entry.Group.Schedule.HeapPosition = position + 1;
     }
 }

@@ -62,11 +62,11 @@ internal static class Egress
                 Invariant.Holds(range.Count == message.EntryCount);
                 return group.Suffix.Bytes(range);
             case EntrySource.Window:
-                LogWindow? window = group.Log.PeerWindows[group.Log.PlaceOf(message.Header.To)];
+                LogWindow? window = group.Log.PeerWindows[group.Log.SlotOf(message.Header.To)];
                 Invariant.Holds(window is not null);
                 return window.Bytes(message.FirstEntry, message.EntryCount);
             case EntrySource.OwnWindow:
-                LogWindow? own = group.Log.PeerWindows[group.Log.PlaceOf(message.Header.From)];
+                LogWindow? own = group.Log.PeerWindows[group.Log.SlotOf(message.Header.From)];
                 Invariant.Holds(own is not null);
                 return own.Bytes(message.FirstEntry, message.EntryCount);
             default:

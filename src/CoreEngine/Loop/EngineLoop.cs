@@ -180,7 +180,7 @@ internal sealed class EngineLoop
     /// <summary>The shard's thread: adds a group, which runs from the next turn on.</summary>
     internal void Add(GroupRuntime group)
     {
-        Invariant.Holds(Find(group.Number) is null);
+        Invariant.Holds(Find(group.Id) is null);
         Schedule.Add(group);
         Shard.Groups.Add(group.Context);
         Identities.Add(group.Context);
@@ -202,7 +202,7 @@ internal sealed class EngineLoop
         Shard.GroupsClosed++;
         Shard.Roster?.Update(group.Options, group.Context.Configuration, Protocol.Membership.Configuration.None);
         Identities.Remove(group.Context);
-        Proposals.Places.GroupClosed();
+        Proposals.SlotPool.GroupClosed();
         Latencies?.GroupClosed(group);
         group.Snapshots.Mute();
         group.Queue.Rest();
@@ -211,7 +211,7 @@ internal sealed class EngineLoop
 
     internal ReadOnlySpan<GroupRuntime> Groups => Schedule.All;
 
-    internal GroupRuntime? Find(uint number) => Schedule.Find(number);
+    internal GroupRuntime? Find(uint id) => Schedule.Find(id);
 
     /// <summary>Includes a group in this turn. Must precede any call to its core and any use of its outputs.</summary>
     internal void Activate(GroupRuntime group)

@@ -96,7 +96,7 @@ internal sealed class GroupRuntime : IGroupControl
 
     internal string Name => Context.Name;
 
-    internal uint Number => Context.Number;
+    internal uint Id => Context.Id;
 
     internal IStateMachine Machine => Context.Machine;
 
@@ -185,7 +185,7 @@ internal sealed class GroupRuntime : IGroupControl
         LazyInitializer.EnsureInitialized(ref _feed, () => new(Context, Applier, _loop.Requests, _loop.FeedBudget));
 
     /// <summary>Any thread: adds identity conflicts to the reason for a stall.</summary>
-    internal ProgressReport WithConflicts(ProgressReport report) => _loop.Identities.Explain(Number, report);
+    internal ProgressReport WithConflicts(ProgressReport report) => _loop.Identities.Explain(Id, report);
 
     public void Fail(EngineFault fault) => _loop.Fail(this, fault);
 

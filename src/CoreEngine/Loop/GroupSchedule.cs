@@ -40,7 +40,7 @@ internal struct ScheduleEntry
     internal int LastFrame;
 
     /// <summary>The position in the deadline heap, from 1; 0 if the group is not in it.</summary>
-    internal int HeapPlace;
+    internal int HeapPosition;
 
     /// <summary>When the group needs a turn. Monotonic nanoseconds.</summary>
     internal long Deadline;
@@ -63,7 +63,7 @@ internal sealed class GroupSchedule
     /// or the replies queue up, look like silence and cause yet more heartbeats.</summary>
     private const int DuePerTurnMax = 512;
 
-    private readonly Dictionary<uint, GroupRuntime> _byNumber = [];
+    private readonly Dictionary<uint, GroupRuntime> _byId = [];
     private readonly DeadlineHeap _deadlines = new();
     private readonly List<GroupRuntime> _active = [];
     private readonly List<GroupRuntime> _waiting = [];
@@ -94,11 +94,11 @@ internal sealed class GroupSchedule
     /// <summary>The earliest deadline of any group. Monotonic nanoseconds.</summary>
     internal long NextDeadline => _deadlines.Earliest;
 
-    internal GroupRuntime? Find(uint number) => _byNumber.GetValueOrDefault(number);
+    internal GroupRuntime? Find(uint id) => _byId.GetValueOrDefault(id);
 
     internal void Add(GroupRuntime group)
     {
-        _byNumber.Add(group.Number, group);
+        _byId.Add(group.Id, group);
         if (_count == _all.Length)
         {
             Array.Resize(ref _all, 2 * _count);
@@ -114,7 +114,7 @@ internal sealed class GroupSchedule
         int position = Array.IndexOf(_all, group);
         Array.Copy(_all, position + 1, _all, position, --_count - position);
         _all[_count] = null!;
-        _ = _byNumber.Remove(group.Number);
+        _ = _byId.Remove(group.Id);
         _ = _waiting.Remove(group);
         _deadlines.Set(group, long.MaxValue);
         NoteLed(group);

@@ -138,7 +138,7 @@ internal static class Persister
     private static bool StageMark(EngineLoop loop, GroupRuntime group, in PersistItem item, RecordType type)
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes];
-        RecordHeader.Seal(record, 0, type, 0, group.Number, item.Last, item.Term);
+        RecordHeader.Seal(record, 0, type, 0, group.Id, item.Last, item.Term);
         return loop.Shard.Log.TryAppend(record);
     }
 }

@@ -157,7 +157,7 @@ internal sealed class TurnStages(EngineLoop loop)
             if (group.Schedule.FirstFrame != 0 || group.IsLeader)
             {
                 group.Pending.Expect();
-                read ^= (uint)group.Suffix.Touch() ^ loop.Shard.Log.Index.NewestPointOf(group.Number);
+                read ^= (uint)group.Suffix.Touch() ^ loop.Shard.Log.Index.NewestPointOf(group.Id);
             }
         }
 

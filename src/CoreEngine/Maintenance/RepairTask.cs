@@ -32,7 +32,7 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
             return true;
         }
 
-        SnapshotFile? snapshot = loop.Shard.Snapshots.Newest(group.Number);
+        SnapshotFile? snapshot = loop.Shard.Snapshots.Newest(group.Id);
         if (damage is null)
         {
             return snapshot is not null;
@@ -73,7 +73,7 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
         {
             Forget();
         }
-        else if (!loop.Shard.Log.Index.MayStandWithin(group.Number, _next, damaged, out ulong until))
+        else if (!loop.Shard.Log.Index.MayStandWithin(group.Id, _next, damaged, out ulong until))
         {
             _next = ulong.Min(until, last) + 1;
         }

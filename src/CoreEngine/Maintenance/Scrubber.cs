@@ -231,9 +231,9 @@ internal sealed class Scrubber : IShardService
     }
 
     /// <param name="term">The term of the corrupt entries; 0 matches any.</param>
-    private void Add(uint number, LogDamage damage, ulong first, ulong last, ulong term)
+    private void Add(uint id, LogDamage damage, ulong first, ulong last, ulong term)
     {
-        GroupRuntime? group = _loop.Find(number);
+        GroupRuntime? group = _loop.Find(id);
         if (group is null)
         {
             // The group detects the corruption and its lost entries when it opens.

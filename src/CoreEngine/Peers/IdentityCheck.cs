@@ -33,7 +33,7 @@ internal sealed class IdentityCheck(ShardContext shard)
         {
             shard.Options.Report(
                 LogEvent.DuplicateGroupName,
-                $"{group.Identity} is open under the IDs {_byHash[group.IdentityHash].Number} and {group.Number}. "
+                $"{group.Identity} is open under the IDs {_byHash[group.IdentityHash].Id} and {group.Id}. "
                 + "These are separate groups; give each its own name so that swapped IDs can be detected");
         }
     }
@@ -43,7 +43,7 @@ internal sealed class IdentityCheck(ShardContext shard)
         _ = _byHash.GetValueOrDefault(group.IdentityHash) == group && _byHash.Remove(group.IdentityHash);
         foreach ((uint Group, uint) key in _conflicts.Keys)
         {
-            _ = key.Group == group.Number && _conflicts.TryRemove(key, out _);
+            _ = key.Group == group.Id && _conflicts.TryRemove(key, out _);
         }
     }
 
@@ -66,7 +66,7 @@ internal sealed class IdentityCheck(ShardContext shard)
 
         if (!GroupIdentity.IsCarriedBy(type) || header.Correlation == 0 || header.Correlation == group.IdentityHash)
         {
-            if (_hadConflict && _conflicts.TryGetValue((group.Number, header.From), out Conflict? resolved))
+            if (_hadConflict && _conflicts.TryGetValue((group.Id, header.From), out Conflict? resolved))
             {
                 resolved.Message = null;
             }
@@ -110,7 +110,7 @@ internal sealed class IdentityCheck(ShardContext shard)
             Report(
                 group,
                 header.From,
-                $"the name of {group.Identity} has ID {group.Number} here but ID {header.Group} on replica "
+                $"the name of {group.Identity} has ID {group.Id} here but ID {header.Group} on replica "
                 + $"{header.From}. Use the same GroupOptions.Group on every replica");
         }
     }
@@ -131,7 +131,7 @@ internal sealed class IdentityCheck(ShardContext shard)
         string message = other.Name == own.Name && other.IsDocument == own.IsDocument
             ? $"{own} has a different contract on replica {header.From}, so they exchange nothing. Use the same "
                 + "GroupOptions.Lease on every replica"
-            : $"ID {group.Number} is {own} here but {other} on replica {header.From}, so they exchange nothing. "
+            : $"ID {group.Id} is {own} here but {other} on replica {header.From}, so they exchange nothing. "
                 + "Give each name the same ID (GroupOptions.Group, DocumentOptions.Number) on every replica";
         Report(group, header.From, message);
     }
@@ -151,13 +151,13 @@ internal sealed class IdentityCheck(ShardContext shard)
     private Conflict ConflictOf(GroupContext group, uint peer)
     {
         _hadConflict = true;
-        return _conflicts.GetOrAdd((group.Number, peer), static _ => new Conflict());
+        return _conflicts.GetOrAdd((group.Id, peer), static _ => new Conflict());
     }
 
     private void SendNotice(GroupContext group, uint peer, ushort flags)
     {
         var header =
-            new FrameHeader((byte)MessageType.GroupMismatch, flags, group.Number, shard.Replica, peer, 0, 0, 0);
+            new FrameHeader((byte)MessageType.GroupMismatch, flags, group.Id, shard.Replica, peer, 0, 0, 0);
         shard.FlushNeeded |= shard.Transport.TrySend(peer, Lane.Control, header, group.Identity.ToBytes(), default);
     }
 

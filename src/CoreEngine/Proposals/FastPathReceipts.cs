@@ -18,11 +18,11 @@ internal static class FastPathReceipts
     /// <summary>
     /// Prefetches the cell that is <see cref="CellsAhead"/> ahead; at the start of a run, all up to it.
     /// </summary>
-    internal static void Expect(GroupProposals group, ReadOnlySpan<PendingEntry> run, int place)
+    internal static void Expect(GroupProposals group, ReadOnlySpan<PendingEntry> run, int position)
     {
-        for (int i = place == 0 ? 0 : place + CellsAhead; i < int.Min(place + CellsAhead + 1, run.Length); i++)
+        for (int i = position == 0 ? 0 : position + CellsAhead; i < int.Min(position + CellsAhead + 1, run.Length); i++)
         {
-            Prefetch.Place(ref group.Slots.CellOf(run[i].Correlation));
+            Prefetch.Value(ref group.Slots.CellOf(run[i].Correlation));
         }
     }
 
@@ -31,9 +31,9 @@ internal static class FastPathReceipts
     {
         if (run.Length > CellsAhead)
         {
-            Prefetch.Place(ref group.Slots.CellOf(run[CellsAhead].Correlation));
-            Prefetch.Object(group.Slots.PlaceOf(run[CellsAhead].Correlation), ProposalSource.Bytes);
-            group.Slots.PlaceOf(run[CellsAhead / 2].Correlation).ExpectNote();
+            Prefetch.Value(ref group.Slots.CellOf(run[CellsAhead].Correlation));
+            Prefetch.Object(group.Slots.SourceOf(run[CellsAhead].Correlation), ProposalSource.Bytes);
+            group.Slots.SourceOf(run[CellsAhead / 2].Correlation).ExpectNote();
         }
     }
 
@@ -63,7 +63,7 @@ internal static class FastPathReceipts
             return true;
         }
 
-        ProposalSource source = group.Slots.PlaceOf(correlation);
+        ProposalSource source = group.Slots.SourceOf(correlation);
 
         // Prefetch for the thread that resumes the caller: another core's cache is nearer than main memory. Without
         // this, throughput with 16,384 callers was a tenth lower.
@@ -89,7 +89,7 @@ internal static class FastPathReceipts
 
             uint generation = (uint)(entry.Correlation >> 32);
             if (Volatile.Read(ref group.Slots.CellOf(entry.Correlation).Awaits) == generation
-                && group.Slots.PlaceOf(entry.Correlation) is { } source
+                && group.Slots.SourceOf(entry.Correlation) is { } source
                 && source.IsAwaited(generation))
             {
                 group.Shard.Completions.Add(source);

@@ -16,7 +16,7 @@ internal sealed class GroupProposals
         Shard = context.Shard;
         Tracker = tracker;
         Queue = new ProposalQueue(context.Options.QueueBytes, tracker.RingMemory);
-        Slots = new ProposalSlots(this, tracker.Places, context.Options.ProposalsMax);
+        Slots = new ProposalSlots(this, tracker.SlotPool, context.Options.ProposalsMax);
         Pending = new PendingEntries(Slots, tracker.Undecided);
     }
 

@@ -74,7 +74,7 @@ internal sealed class PendingEntries
     {
         if (_ring.Length > 0)
         {
-            Prefetch.Place(ref _ring[(int)(_head & (_ring.Length - 1))]);
+            Prefetch.Value(ref _ring[(int)(_head & (_ring.Length - 1))]);
         }
     }
 

@@ -27,12 +27,12 @@ internal sealed unsafe class ProposalCells
         _count = count;
     }
 
-    internal ref ProposalCell this[int place]
+    internal ref ProposalCell this[int index]
     {
         get
         {
-            Invariant.Holds((uint)place < (uint)_count);
-            return ref *(ProposalCell*)(_first + (place * Alignment));
+            Invariant.Holds((uint)index < (uint)_count);
+            return ref *(ProposalCell*)(_first + (index * Alignment));
         }
     }
 }

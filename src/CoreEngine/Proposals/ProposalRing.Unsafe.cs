@@ -124,19 +124,19 @@ internal sealed class ProposalRing
         }
         while (true);
 
-        int place = (int)(tail & _mask);
+        int offset = (int)(tail & _mask);
         if (wraps)
         {
-            Volatile.Write(ref WordAt(place), Padding);
-            place = 0;
+            Volatile.Write(ref WordAt(offset), Padding);
+            offset = 0;
         }
 
         var origin = new EntryOrigin(0, 0, correlation);
-        ProposalReader.WriteAllButState(_ring.AsSpan(place, size), origin, identity, command);
+        ProposalReader.WriteAllButState(_ring.AsSpan(offset, size), origin, identity, command);
         uint state = ProposalReader.StateOf(identity, level, (marks & QueueMarks.Packed) != 0);
         uint note = (marks & QueueMarks.Noted) != 0 ? ProposalReader.NotedBit : 0U;
         Volatile.Write(
-            ref WordAt(place + ProposalReader.StateOffset), (int)(state | note | ProposalReader.PublishedBit));
+            ref WordAt(offset + ProposalReader.StateOffset), (int)(state | note | ProposalReader.PublishedBit));
         return RingResult.Queued;
     }
 
@@ -197,8 +197,8 @@ internal sealed class ProposalRing
         return length;
     }
 
-    private bool IsPublished(int place) =>
-        (Volatile.Read(ref WordAt(place + ProposalReader.StateOffset)) & ProposalReader.PublishedBit) != 0;
+    private bool IsPublished(int offset) =>
+        (Volatile.Read(ref WordAt(offset + ProposalReader.StateOffset)) & ProposalReader.PublishedBit) != 0;
 
     // In bounds: callers pass an offset below the ring's length, aligned to 4, and the length is a multiple of 8.
     private ref int WordAt(int offset) =>

@@ -17,9 +17,9 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
 
     /// <summary>Covers the time in which a closed group's last receipts are collected or reclaimed.</summary>
     private const int SweepsAfterClose = 8;
-    private const int WordPlaces = 64;
+    private const int SlotsPerWord = 64;
     private const int ChunkLength = 1024;
-    private const int ChunkWords = ChunkLength / WordPlaces;
+    private const int ChunkWords = ChunkLength / SlotsPerWord;
 
     /// <summary>A shard has enough slots for 32 groups at their limit.</summary>
     private const int ChunksMax = 32 * Limits.ProposalsMax / ChunkLength;
@@ -56,7 +56,7 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
     internal ref ProposalCell CellOf(int slot) => ref _cells[slot / ChunkLength]![slot % ChunkLength];
 
     /// <summary>Whether the slot exists.</summary>
-    internal bool Has(int slot) => unchecked((uint)slot) < (uint)(Volatile.Read(ref _words) * WordPlaces);
+    internal bool Has(int slot) => unchecked((uint)slot) < (uint)(Volatile.Read(ref _words) * SlotsPerWord);
 
     /// <summary>Returns a new owner ID, which is never 0.</summary>
     internal int NewOwner() => Interlocked.Increment(ref _owners);
@@ -84,8 +84,8 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
 
     internal void Return(int slot)
     {
-        int word = slot / WordPlaces;
-        Interlocked.Or(ref Free(word), 1UL << (slot % WordPlaces));
+        int word = slot / SlotsPerWord;
+        Interlocked.Or(ref Free(word), 1UL << (slot % SlotsPerWord));
         if (word < Volatile.Read(ref _lowest.Value))
         {
             Volatile.Write(ref _lowest.Value, word);
@@ -140,9 +140,9 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
         for (int slot = 0; Has(slot); slot++)
         {
             // The slot is rented meanwhile, so that no caller loses the owner that it has just set.
-            ulong bit = 1UL << (slot % WordPlaces);
+            ulong bit = 1UL << (slot % SlotsPerWord);
             if (At(slot)!.Owner?.Group.Context.Fault is not null
-                && (Interlocked.And(ref Free(slot / WordPlaces), ~bit) & bit) != 0)
+                && (Interlocked.And(ref Free(slot / SlotsPerWord), ~bit) & bit) != 0)
             {
                 CellOf(slot).Owner = 0;
                 At(slot)!.Owner = null;
@@ -157,7 +157,7 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
         {
             for (ulong used = ~Volatile.Read(ref Free(word)); used != 0; used &= used - 1)
             {
-                At((word * WordPlaces) + BitOperations.TrailingZeroCount(used))!.Reclaim(isUrgent);
+                At((word * SlotsPerWord) + BitOperations.TrailingZeroCount(used))!.Reclaim(isUrgent);
             }
         }
     }
@@ -181,7 +181,7 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
                         Volatile.Write(ref _lowest.Value, word);
                     }
 
-                    return (word * WordPlaces) + BitOperations.TrailingZeroCount(seen);
+                    return (word * SlotsPerWord) + BitOperations.TrailingZeroCount(seen);
                 }
 
                 seen = before;
@@ -203,18 +203,18 @@ internal sealed class ProposalSlotPool(uint firstGeneration = 0)
             }
 
             int chunk = word / ChunkWords;
-            ProposalSource?[] places = _chunks[chunk] ?? new ProposalSource?[ChunkLength];
+            ProposalSource?[] sources = _chunks[chunk] ?? new ProposalSource?[ChunkLength];
             ProposalCells cells = _cells[chunk] ??= new ProposalCells(ChunkLength);
-            int first = word * WordPlaces;
-            for (int slot = first; slot < first + WordPlaces; slot++)
+            int first = word * SlotsPerWord;
+            for (int slot = first; slot < first + SlotsPerWord; slot++)
             {
-                places[slot % ChunkLength] = new ProposalSource(slot, cells, slot % ChunkLength);
+                sources[slot % ChunkLength] = new ProposalSource(slot, cells, slot % ChunkLength);
                 cells[slot % ChunkLength].Generation = firstGeneration;
             }
 
             ulong[] free = _free[chunk] ?? new ulong[ChunkWords];
             free[word % ChunkWords] = ulong.MaxValue - 1;
-            Volatile.Write(ref _chunks[chunk], places);
+            Volatile.Write(ref _chunks[chunk], sources);
             Volatile.Write(ref _free[chunk], free);
             Volatile.Write(ref _words, word + 1);
             return first;

@@ -8,7 +8,7 @@ namespace CoreEngine.Proposals;
 
 /// <summary>One group's bounded share of its shard's proposal slots.</summary>
 /// <remarks>Thread-safe, except that members that take a correlation are for the shard's thread.</remarks>
-internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool places, int capacity) : ISlotOwner
+internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool pool, int capacity) : ISlotOwner
 {
     private PaddedLong _inUse;
 
@@ -21,7 +21,7 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     internal GroupProposals Group => group;
 
     /// <summary>Identifies this group in <see cref="ProposalCell.Owner"/>.</summary>
-    internal int Id { get; } = places.NewOwner();
+    internal int Id { get; } = pool.NewOwner();
 
     internal int Capacity => capacity;
 
@@ -34,20 +34,20 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     private ref long Awaited => ref LazyInitializer.EnsureInitialized(ref _awaited, static () => new()).Value.Value;
 
     /// <summary>A slot's source, if this group owns the slot.</summary>
-    internal ProposalSource? At(int slot) => Has(slot) ? places.At(slot) : null;
+    internal ProposalSource? At(int slot) => Has(slot) ? pool.At(slot) : null;
 
     /// <summary>The pending proposal with this correlation; null once it is decided.</summary>
     internal ProposalSource? Find(ulong correlation)
     {
         int slot = unchecked((int)correlation);
-        return Has(slot) && places.CellOf(slot).IsOpen((uint)(correlation >> 32)) ? places.At(slot) : null;
+        return Has(slot) && pool.CellOf(slot).IsOpen((uint)(correlation >> 32)) ? pool.At(slot) : null;
     }
 
     /// <summary>The cell of a proposal from this replica's own queue. The slot may have been reused since.</summary>
-    internal ref ProposalCell CellOf(ulong correlation) => ref places.CellOf(unchecked((int)correlation));
+    internal ref ProposalCell CellOf(ulong correlation) => ref pool.CellOf(unchecked((int)correlation));
 
     /// <summary>The source of such a proposal.</summary>
-    internal ProposalSource PlaceOf(ulong correlation) => places.At(unchecked((int)correlation))!;
+    internal ProposalSource SourceOf(ulong correlation) => pool.At(unchecked((int)correlation))!;
 
     /// <summary>A caller starts to await a ticket. A full barrier.</summary>
     internal void AwaitBegins() => Interlocked.Increment(ref Awaited);
@@ -56,13 +56,13 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     internal void AwaitEnded() => Interlocked.Decrement(ref Awaited);
 
     /// <summary>Rents a slot for an awaited proposal; null if all are in use.</summary>
-    internal ProposalSource? Rent() => RentSlot() is var slot and >= 0 ? places.At(slot) : null;
+    internal ProposalSource? Rent() => RentSlot() is var slot and >= 0 ? pool.At(slot) : null;
 
     /// <summary>Rents a slot for a ticket. Its generation is 0 if all slots are in use.</summary>
     internal ProposalTicket RentTicket()
     {
         int slot = RentSlot();
-        return slot < 0 ? default : new ProposalTicket(slot, places.CellOf(slot).Open(isTicket: true));
+        return slot < 0 ? default : new ProposalTicket(slot, pool.CellOf(slot).Open(isTicket: true));
     }
 
     /// <summary>The caller's side: takes a ticket's receipt, at most once.</summary>
@@ -75,7 +75,7 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
             return false;
         }
 
-        ref ProposalCell cell = ref places.CellOf(ticket.Slot);
+        ref ProposalCell cell = ref pool.CellOf(ticket.Slot);
         bool isMade = Volatile.Read(ref cell.Ticket) == (ProposalCell.ReadyMark | ticket.Generation);
         if (!isMade || Volatile.Read(ref cell.Awaits) == ticket.Generation
             || !cell.TryClaim(ticket.Generation, ProposalCell.TakenMark))
@@ -85,7 +85,7 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
 
         if (!cell.TryRead(reply, out receipt))
         {
-            places.At(ticket.Slot)!.Take(reply, out receipt);
+            pool.At(ticket.Slot)!.Take(reply, out receipt);
         }
 
         cell.Stage = ProposalStage.Free;
@@ -96,7 +96,7 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     /// <summary>Frees a slot, into this thread's cache if possible.</summary>
     internal void Return(int slot)
     {
-        Invariant.Holds(places.CellOf(slot).Owner == Id);
+        Invariant.Holds(pool.CellOf(slot).Owner == Id);
         if (!ThreadSlotCache.TryKeep(this, slot))
         {
             Release(slot);
@@ -106,7 +106,7 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     /// <summary>Returns a slot to the shared pool.</summary>
     public void Release(int slot)
     {
-        places.Return(slot);
+        pool.Return(slot);
         Interlocked.Decrement(ref _inUse.Value);
         Waiters?.Pulse();
     }
@@ -114,22 +114,22 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
     /// <summary>Whether a slot could be rented now.</summary>
     internal bool HasFree()
     {
-        return IsFree() || (places.ReclaimNow() && IsFree());
+        return IsFree() || (pool.ReclaimNow() && IsFree());
 
-        bool IsFree() => InUse < capacity && places.HasFree();
+        bool IsFree() => InUse < capacity && pool.HasFree();
     }
 
     /// <summary>Frees a slot and gives it a new source.</summary>
     internal void Replace(ProposalSource successor)
     {
-        places.Replace(successor);
+        pool.Replace(successor);
         Release(successor.Slot);
     }
 
     /// <inheritdoc cref="ProposalSlotPool.MarkUncollected"/>
-    internal void MarkUncollected() => places.MarkUncollected();
+    internal void MarkUncollected() => pool.MarkUncollected();
 
-    private bool Has(int slot) => places.Has(slot) && places.CellOf(slot).Owner == Id;
+    private bool Has(int slot) => pool.Has(slot) && pool.CellOf(slot).Owner == Id;
 
     private int RentSlot()
     {
@@ -140,20 +140,20 @@ internal sealed class ProposalSlots(GroupProposals group, ProposalSlotPool place
         }
 
         int slot = RentFree();
-        return slot < 0 && places.ReclaimNow() ? RentFree() : slot;
+        return slot < 0 && pool.ReclaimNow() ? RentFree() : slot;
     }
 
     private int RentFree()
     {
-        int slot = Interlocked.Increment(ref _inUse.Value) <= capacity ? places.Rent() : -1;
+        int slot = Interlocked.Increment(ref _inUse.Value) <= capacity ? pool.Rent() : -1;
         if (slot < 0)
         {
             Interlocked.Decrement(ref _inUse.Value);
             return -1;
         }
 
-        places.CellOf(slot).Owner = Id;
-        places.At(slot)!.Owner = this;
+        pool.CellOf(slot).Owner = Id;
+        pool.At(slot)!.Owner = this;
         return slot;
     }
 }

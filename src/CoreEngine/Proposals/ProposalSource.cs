@@ -16,8 +16,8 @@ namespace CoreEngine.Proposals;
 /// await, and a new one takes over the slot. <c>_settled</c> arbitrates between the shard and cancellation,
 /// <c>_claim</c> between the caller and a sweep, and the cell's ticket between those who take a ticket.
 /// </remarks>
-/// <param name="cellPlace">The index of the slot's cell in <paramref name="cells"/>.</param>
-internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlace)
+/// <param name="cellIndex">The index of the slot's cell in <paramref name="cells"/>.</param>
+internal sealed class ProposalSource(int slot, ProposalCells cells, int cellIndex)
     : IValueTaskSource<Receipt>, IResumable
 {
     /// <summary>The size of an instance, all of which is touched when its caller resumes.</summary>
@@ -54,7 +54,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
     /// <summary>The slot's index in the shard's pool.</summary>
     internal int Slot { get; } = slot;
 
-    internal ref ProposalCell Cell => ref cells[cellPlace];
+    internal ref ProposalCell Cell => ref cells[cellIndex];
 
     /// <summary>The group that uses the slot, or used it last. Never null while the slot is rented.</summary>
     internal ProposalSlots? Owner { get; set; }
@@ -192,7 +192,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
 
     public void Expect()
     {
-        Prefetch.Place(ref Cell);
+        Prefetch.Value(ref Cell);
         Prefetch.Object(_waiter, Prefetch.MethodBytes);
         Prefetch.Target(_callerReply);
     }
@@ -374,7 +374,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellPlac
         Owner!.Replace(successor);
     }
 
-    private ProposalSource NewSuccessor() => new(Slot, cells, cellPlace) { Owner = Owner };
+    private ProposalSource NewSuccessor() => new(Slot, cells, cellIndex) { Owner = Owner };
 
     private void Free()
     {

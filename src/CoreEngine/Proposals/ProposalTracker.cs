@@ -27,7 +27,7 @@ internal sealed class ProposalTracker(ShardContext shard)
     internal UndecidedProposals Retrying { get; } = new();
 
     /// <summary>Any thread: the proposal slots of all groups.</summary>
-    internal ProposalSlotPool Places { get; } = new(shard.Options.CounterStart);
+    internal ProposalSlotPool SlotPool { get; } = new(shard.Options.CounterStart);
 
     /// <summary>Any thread: the memory of the groups' queues.</summary>
     internal RingMemory RingMemory { get; } = new();
@@ -66,7 +66,7 @@ internal sealed class ProposalTracker(ShardContext shard)
             SessionRetry.TryAgain(source);
         }
 
-        Places.ReclaimAged(shard.Now);
+        SlotPool.ReclaimAged(shard.Now);
     }
 
     /// <summary>Completes all of a group's dequeued, undecided proposals as Unknown.</summary>

@@ -16,17 +16,17 @@ internal static class Receipts
     /// <summary>The receipt for an entry that perhaps only the leader holds.</summary>
     internal static Receipt Acknowledged(GroupContext group, Durability level, ulong index, ulong term)
     {
-        var place = new LineCoordinate(group.Number, group.CommitProof.ConfigEpoch, term, index);
-        return Acknowledged(level, MediumOf(group, level), place);
+        var coordinate = new LineCoordinate(group.Id, group.CommitProof.ConfigEpoch, term, index);
+        return Acknowledged(level, MediumOf(group, level), coordinate);
     }
 
-    internal static Receipt Acknowledged(Durability level, MediumClass medium, in LineCoordinate place)
+    internal static Receipt Acknowledged(Durability level, MediumClass medium, in LineCoordinate coordinate)
     {
         Invariant.Holds(level < Durability.QuorumDurable);
         return new Receipt
         {
             Outcome = Outcome.Acknowledged,
-            Coordinate = place,
+            Coordinate = coordinate,
             Durability = level,
             Medium = medium,
         };
@@ -80,7 +80,7 @@ internal static class Receipts
         return new Receipt
         {
             Outcome = Outcome.Committed,
-            Coordinate = new LineCoordinate(group.Number, group.CommitProof.ConfigEpoch, term, index),
+            Coordinate = new LineCoordinate(group.Id, group.CommitProof.ConfigEpoch, term, index),
             Stamp = stamp,
             ReplyLength = replyLength,
             Certificate = group.CommitProof,

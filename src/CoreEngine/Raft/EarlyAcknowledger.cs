@@ -157,7 +157,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
         cell.Index = entry.Index;
         cell.Term = entry.Term;
         cell.ReplyLength = 0;
-        cell.Proof = new CommitCertificate(0, group.Number, group.CommitProof.ConfigEpoch, 0, 0, 0, 0);
+        cell.Proof = new CommitCertificate(0, group.Id, group.CommitProof.ConfigEpoch, 0, 0, 0, 0);
         return FastPathReceipts.Give(group.Proposals, ref cell, entry.Correlation);
     }
 
@@ -180,7 +180,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
         var header = new FrameHeader(
             (byte)MessageType.ForwardAnswer,
             0,
-            group.Number,
+            group.Id,
             shard.Replica,
             origin.Replica,
             waiting.Term,

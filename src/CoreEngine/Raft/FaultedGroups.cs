@@ -29,11 +29,11 @@ internal sealed class FaultedGroups(EngineLoop loop)
     {
         if (loop.Shard.GroupsClosed > 0)
         {
-            _ = _groups.RemoveAll(old => old.Number == group.Number);
+            _ = _groups.RemoveAll(old => old.GroupId == group.Id);
         }
 
         _groups.Add(new Notice(
-            group.Number, group.Context.BootId, group.Core.Status.Term, group.IdentityHash, group.Configuration));
+            group.Id, group.Context.BootId, group.Core.Status.Term, group.IdentityHash, group.Configuration));
     }
 
     /// <summary>Sends the notices that accompany one node heartbeat.</summary>
@@ -43,7 +43,7 @@ internal sealed class FaultedGroups(EngineLoop loop)
         {
             _next = _next + 1 < _groups.Count ? _next + 1 : 0;
             Notice notice = _groups[_next];
-            GroupRuntime? open = loop.Find(notice.Number);
+            GroupRuntime? open = loop.Find(notice.GroupId);
             if (open is null ? ++notice.SentAfterClose > NoticesAfterClose : open.Context.BootId != notice.BootId)
             {
                 _groups.RemoveAt(_next);
@@ -67,13 +67,13 @@ internal sealed class FaultedGroups(EngineLoop loop)
             }
 
             var header = new FrameHeader(
-                (byte)MessageType.Quiesce, 0, group.Number, loop.Shard.Replica, member.Replica, term, 0,
+                (byte)MessageType.Quiesce, 0, group.GroupId, loop.Shard.Replica, member.Replica, term, 0,
                 group.IdentityHash);
             loop.Shard.FlushNeeded |= loop.Shard.Transport.TrySend(member.Replica, Lane.Control, header, body, default);
         }
     }
 
-    private sealed record Notice(uint Number, uint BootId, ulong Term, ulong IdentityHash, Configuration Configuration)
+    private sealed record Notice(uint GroupId, uint BootId, ulong Term, ulong IdentityHash, Configuration Configuration)
     {
         internal int SentAfterClose { get; set; }
     }

@@ -15,15 +15,15 @@ internal sealed class ForwardDeduplicator
     private (ulong Life, ulong Sequence)[] _seen = [];
 
     /// <summary>Records a frame. Returns false if it is a duplicate or was overtaken.</summary>
-    /// <param name="place">The sender's slot, from 0.</param>
-    internal bool IsNew(int place, ulong bootId, ulong sequence)
+    /// <param name="slot">The sender's slot, from 0.</param>
+    internal bool IsNew(int slot, ulong bootId, ulong sequence)
     {
-        if ((place + 1) * BootsKept > _seen.Length)
+        if ((slot + 1) * BootsKept > _seen.Length)
         {
-            Array.Resize(ref _seen, (place + 1) * BootsKept);
+            Array.Resize(ref _seen, (slot + 1) * BootsKept);
         }
 
-        Span<(ulong Life, ulong Sequence)> seen = _seen.AsSpan(place * BootsKept, BootsKept);
+        Span<(ulong Life, ulong Sequence)> seen = _seen.AsSpan(slot * BootsKept, BootsKept);
         int known = 0;
         while (known < BootsKept - 1 && seen[known].Life != bootId)
         {
@@ -42,11 +42,11 @@ internal sealed class ForwardDeduplicator
     }
 
     /// <summary>Clears a slot that now belongs to another replica.</summary>
-    internal void Forget(int place)
+    internal void Forget(int slot)
     {
-        if (place * BootsKept < _seen.Length)
+        if (slot * BootsKept < _seen.Length)
         {
-            _seen.AsSpan(place * BootsKept, BootsKept).Clear();
+            _seen.AsSpan(slot * BootsKept, BootsKept).Clear();
         }
     }
 }

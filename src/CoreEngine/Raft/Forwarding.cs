@@ -43,7 +43,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         _framesSent++;
         ulong term = core.Status.Term;
         var header = new FrameHeader(
-            (byte)MessageType.Forward, 0, group.Number, loop.Shard.Replica, leader, term, _framesSent,
+            (byte)MessageType.Forward, 0, group.Id, loop.Shard.Replica, leader, term, _framesSent,
             group.Context.BootId);
         if (!loop.Shard.Transport.TrySend(leader, Lane.Bulk, header, batch, default))
         {
@@ -106,12 +106,12 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     /// <returns>False for a duplicate, an overtaken frame, or a frame from a non-member.</returns>
     private bool IsNew(in FrameHeader header)
     {
-        if (group.Suffix.Configurations.Latest.PlaceOf(header.From) < 0)
+        if (group.Suffix.Configurations.Latest.IndexOf(header.From) < 0)
         {
             return false;
         }
 
-        int slot = _senders.PlaceOf(header.From, group.Configuration, out bool isReused);
+        int slot = _senders.SlotOf(header.From, group.Configuration, out bool isReused);
         if (isReused)
         {
             _seen.Forget(slot);
@@ -171,11 +171,11 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         Span<byte> reply = loop.Shard.Scratch;
         RefusalCodec.Write(reply, result.Refusal);
         int length = ReplyHeaderBytes;
-        int place = 0;
+        int position = 0;
         var reader = new ProposalReader(body);
         while (reader.TryRead(out Proposal proposal))
         {
-            if (place++ >= result.Accepted)
+            if (position++ >= result.Accepted)
             {
                 BinaryPrimitives.WriteUInt64LittleEndian(reply[length..], proposal.Origin.Correlation);
                 length += sizeof(ulong);

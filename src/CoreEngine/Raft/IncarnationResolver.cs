@@ -113,7 +113,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
                 && group.Configuration.Find(replica) is not null
                 && !MemberIncarnations.HasIncarnation(group.Configuration, replica, incarnation))
             {
-                return group.Number;
+                return group.Id;
             }
         }
 
@@ -171,7 +171,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             {
                 bool namesAsker = agreed.Find(asker) is { } own && own.Incarnation == loop.Peers.LinkedIncarnation(asker);
                 ushort flags = namesAsker ? NamesAsker : (ushort)0;
-                Send(MessageType.LifeReply, flags, group.Number, asker, agreed.Epoch, body);
+                Send(MessageType.LifeReply, flags, group.Id, asker, agreed.Epoch, body);
                 return ReceiveResult.Accepted;
             }
         }

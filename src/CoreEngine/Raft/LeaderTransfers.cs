@@ -82,10 +82,10 @@ internal sealed class LeaderTransfers
             lock (_lock)
             {
                 ulong id = outcome.TransferId;
-                int place = _waiting.FindIndex(waiting => waiting.Id == id);
-                Invariant.Holds(place >= 0);
-                _waiting[place].Source.SetResult(new TransferResult(outcome.Leader, outcome.Term, outcome.Refusal));
-                _waiting.RemoveAt(place);
+                int position = _waiting.FindIndex(waiting => waiting.Id == id);
+                Invariant.Holds(position >= 0);
+                _waiting[position].Source.SetResult(new TransferResult(outcome.Leader, outcome.Term, outcome.Refusal));
+                _waiting.RemoveAt(position);
             }
         }
     }

@@ -192,7 +192,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
             var frame = new FrameHeader(
                 (byte)MessageType.MemberRequest,
                 0,
-                group.Number,
+                group.Id,
                 shard.Replica,
                 (uint)result.Refusal.First,
                 1,

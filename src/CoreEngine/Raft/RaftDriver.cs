@@ -251,7 +251,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     /// this replica to commit them: until then nothing is applied, so no snapshot could be taken.</remarks>
     private bool LacksSpaceFor(in FrameHeader header, ReadOnlySpan<byte> body) =>
         loop.Shard.Log.IsOnReserve
-        && AppendEntriesBody.TryRead(body, group.Number, out AppendEntriesBody append, out _)
+        && AppendEntriesBody.TryRead(body, group.Id, out AppendEntriesBody append, out _)
         && append.EntryCount > 0
         && (group.Suffix.LastTerm == header.Term || append.Proof.Term == header.Term);
 

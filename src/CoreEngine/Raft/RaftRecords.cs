@@ -41,7 +41,7 @@ internal sealed class RaftRecords : IProtocolRecovery
     {
         PersistKind.HardState => StageHardState(loop, group, item),
         PersistKind.Copies => loop.Shard.Log.TryAppend(group.Suffix.Copies),
-        PersistKind.Settled => LostState.TryStageSettled(loop.Shard.Log, group.Number, loop.Unknown),
+        PersistKind.Settled => LostState.TryStageSettled(loop.Shard.Log, group.Id, loop.Unknown),
         PersistKind.Founding => StageBootstrap(loop, group),
         _ => throw new InvariantException($"no such persist item: {item.Kind}"),
     };
@@ -77,7 +77,7 @@ internal sealed class RaftRecords : IProtocolRecovery
     private static bool StageHardState(EngineLoop loop, GroupContext group, in PersistItem item)
     {
         Span<byte> record = stackalloc byte[64];
-        int length = WriteHardState(record, group.Number, item.Term, item.Vote, item.Commit);
+        int length = WriteHardState(record, group.Id, item.Term, item.Vote, item.Commit);
         return loop.Shard.Log.TryAppend(record[..length]);
     }
 
@@ -86,7 +86,7 @@ internal sealed class RaftRecords : IProtocolRecovery
         byte[] body = ConfigurationBody.ToBytes(group.Suffix.Configurations.Base);
         byte[] record = new byte[RecordHeader.SizeOf(body.Length)];
         body.CopyTo(record, RecordHeader.Bytes);
-        RecordHeader.Seal(record, body.Length, RecordType.Founding, 0, group.Number, 0, 0);
+        RecordHeader.Seal(record, body.Length, RecordType.Founding, 0, group.Id, 0, 0);
         return loop.Shard.Log.TryAppend(record);
     }
 

@@ -64,7 +64,7 @@ internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaf
         {
             ulong idleMs = SessionTable.IdleAt(table[i]);
             earliestMs = ulong.Min(earliestMs, idleMs);
-            proposed += idleMs <= nowMs && sinceJumpMs >= table[i].TimeoutMs && Propose(table[i].Number) ? 1 : 0;
+            proposed += idleMs <= nowMs && sinceJumpMs >= table[i].TimeoutMs && Propose(table[i].Id) ? 1 : 0;
         }
 
         // No existing session can expire sooner, and a new one cannot within the longest scan period.

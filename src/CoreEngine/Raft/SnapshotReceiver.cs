@@ -41,7 +41,7 @@ internal sealed class SnapshotReceiver
         _group = group;
         Identity = identity;
         _manifest = manifest;
-        _sink = new SnapshotSink(shard.Snapshots, SnapshotFormat.IncomingOf(group.Number));
+        _sink = new SnapshotSink(shard.Snapshots, SnapshotFormat.IncomingOf(group.Id));
     }
 
     internal SnapshotIdentity Identity { get; }
@@ -93,11 +93,11 @@ internal sealed class SnapshotReceiver
     internal bool Step()
     {
         bool any = false;
-        while (_queue.Count > 0 && _sink.TryTake(out int place) is { } slab)
+        while (_queue.Count > 0 && _sink.TryTake(out int slot) is { } slab)
         {
             byte[] chunk = _queue.Dequeue();
             chunk.CopyTo(slab.GetSpan());
-            _sink.Write(place, chunk.Length);
+            _sink.Write(slot, chunk.Length);
             _isReplyOwed = true;
             any = true;
         }
@@ -144,7 +144,7 @@ internal sealed class SnapshotReceiver
         Span<byte> bytes = shard.Scratch.AsSpan(0, InstallReplyBody.Bytes);
         body.Write(bytes);
         var frame = new FrameHeader(
-            (byte)MessageType.InstallReply, 0, group.Number, shard.Replica, leader, term, 0, 0);
+            (byte)MessageType.InstallReply, 0, group.Id, shard.Replica, leader, term, 0, 0);
         _ = shard.TrySend(Lane.Control, frame, bytes);
     }
 }

@@ -175,7 +175,7 @@ internal sealed class SnapshotSender
         var frame = new FrameHeader(
             (byte)MessageType.InstallSnapshot,
             0,
-            _group.Number,
+            _group.Id,
             _shard.Replica,
             Replica,
             _group.Core.Status.Term,

@@ -118,8 +118,8 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         for (int i = _sending.Count - 1; i >= 0; i--)
         {
             SnapshotSender sending = _sending[i];
-            int place = core.PlaceOf(sending.Replica);
-            bool isWanted = place >= 0 && (wanted & (1UL << place)) != 0;
+            int member = core.IndexOf(sending.Replica);
+            bool isWanted = member >= 0 && (wanted & (1UL << member)) != 0;
 
             // A deposed leader must stop: chunks carry the current term, which another replica leads.
             any |= isWanted && sending.Step();
@@ -168,10 +168,10 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         }
 
         ulong members = 0;
-        ulong newest = shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
+        ulong newest = shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0;
         foreach ((uint replica, ulong index) in requests)
         {
-            members |= index <= newest && core.PlaceOf(replica) is >= 0 and int member ? 1UL << member : 0;
+            members |= index <= newest && core.IndexOf(replica) is >= 0 and int member ? 1UL << member : 0;
         }
 
         return members;
@@ -207,7 +207,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         }
 
         bool isSound = SnapshotManifest.TryRead(piece, out SnapshotManifest manifest)
-            && manifest.Group == group.Number
+            && manifest.Group == group.Id
             && manifest.Commit.Contract == group.Contract.Fingerprint()
             && body.Identity == new SnapshotIdentity(
                 manifest.Index, manifest.Term, manifest.Content, manifest.FileBytes);
@@ -223,7 +223,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
 
     private bool Begin(ulong wanted)
     {
-        SnapshotFile? file = shard.Snapshots.Newest(group.Number);
+        SnapshotFile? file = shard.Snapshots.Newest(group.Id);
         bool any = false;
         for (ulong left = file is null ? 0 : wanted; left != 0; left &= left - 1)
         {

@@ -81,7 +81,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         }
 
         Configuration members = group.Suffix.Configurations.Latest;
-        if (members.PlaceOf(header.From) < 0)
+        if (members.IndexOf(header.From) < 0)
         {
             return ReceiveResult.Stranger;
         }
@@ -164,7 +164,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         Span<byte> body = stackalloc byte[DigestBody.Bytes];
         told.Write(body);
         var frame = new FrameHeader(
-            (byte)MessageType.DigestNotice, 0, group.Number, shard.Replica, to, 1, told.Index, group.IdentityHash);
+            (byte)MessageType.DigestNotice, 0, group.Id, shard.Replica, to, 1, told.Index, group.IdentityHash);
         _ = shard.TrySend(Lane.Control, frame, body);
     }
 }

@@ -98,16 +98,16 @@ internal sealed class IndexedReads
     /// <summary>Builds the result once the index is applied. Refuses it if the entry has another term.</summary>
     private static ReadResult Judge(GroupContext group, in Read read, ulong applied)
     {
-        ulong place = read.Amount;
-        bool isKnown = place > group.Frontiers.Values.Trimmed;
+        ulong target = read.Amount;
+        bool isKnown = target > group.Frontiers.Values.Trimmed;
         if (IsLost(group, read))
         {
-            return ReadResult.Refused(new Refusal(RefusalCode.NoHistory, place));
+            return ReadResult.Refused(new Refusal(RefusalCode.NoHistory, target));
         }
 
         bool isAsOf = read.Level == ReadLevel.AsOf;
         ReadProof proof = isAsOf ? ReadProof.History : ReadProof.SessionToken;
-        ulong index = isAsOf ? place : applied;
+        ulong index = isAsOf ? target : applied;
         ulong term = isAsOf && !isKnown ? read.Term : group.Suffix.TermAt(index);
         return new ReadResult
         {

@@ -24,7 +24,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     private readonly List<ReadBatch> _batches = [];
     private readonly List<(IReadRequest Request, Refusal Refusal)> _now = [];
     private readonly long _heartbeatNs = ShardContext.Nanoseconds(shard.Options.Heartbeat);
-    private IndexedReads? _places;
+    private IndexedReads? _indexed;
     private ulong _nextId;
     private long _pumpUntil = long.MinValue;
     private long _pumpAt = long.MaxValue;
@@ -33,17 +33,17 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     internal ReadInbox Inbox { get; } = new();
 
     /// <summary>Nothing can become ready, so an idle group needs no memory for queries.</summary>
-    internal bool IsEmpty => _batches.Count == 0 && _places is null && _now.Count == 0;
+    internal bool IsEmpty => _batches.Count == 0 && _indexed is null && _now.Count == 0;
 
     /// <summary>Whether any read is waiting.</summary>
-    internal bool IsWaiting => _batches.Count - (_isPumping ? 1 : 0) > 0 || _places?.Count > 0 || _now.Count > 0;
+    internal bool IsWaiting => _batches.Count - (_isPumping ? 1 : 0) > 0 || _indexed?.Count > 0 || _now.Count > 0;
 
     /// <summary>False while reads must stay in the queue. The loop must not poll for them, or it would spin.</summary>
     internal bool HasRoom => _batches.Count < BatchesMax && _now.Count < ImmediateMax;
 
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline =>
-        long.Min(_places?.DeadlineNs ?? long.MaxValue, long.Min(GivenUpNs, _isPumping ? long.MaxValue : _pumpAt));
+        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, long.Min(GivenUpNs, _isPumping ? long.MaxValue : _pumpAt));
 
     /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld
@@ -168,7 +168,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
 
         _now.Clear();
-        _places?.TakeReady(group, shard.Now, ready);
+        _indexed?.TakeReady(group, shard.Now, ready);
         ulong applied = group.Frontiers.Applied;
         for (int i = _batches.Count - 1; i >= 0; i--)
         {
@@ -244,7 +244,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         _isPumping = false;
         _pumpAt = long.MaxValue;
         _pumpUntil = long.MinValue;
-        _places?.Refuse(group, point, completions);
+        _indexed?.Refuse(group, point, completions);
         while (Inbox.TryDequeue(out IReadRequest? request))
         {
             request!.Run(group.Machine, point);
@@ -296,9 +296,9 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 break;
             case ReadLevel.AtLeast or ReadLevel.AsOf:
                 long patience = read.PatienceNs != 0 ? read.PatienceNs : shard.LeaderlessPatienceNs;
-                if (!(_places ??= new()).TryAdd(request, shard.Now + patience))
+                if (!(_indexed ??= new()).TryAdd(request, shard.Now + patience))
                 {
-                    _now.Add((request, new Refusal(RefusalCode.QueueFull, (ulong)_places.Count)));
+                    _now.Add((request, new Refusal(RefusalCode.QueueFull, (ulong)_indexed.Count)));
                 }
 
                 break;

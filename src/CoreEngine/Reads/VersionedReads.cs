@@ -9,8 +9,8 @@ internal static class VersionedReads
 {
     internal static void Run(GroupContext group, in ReadyRead read)
     {
-        ulong place = read.Request.Level.Amount;
-        if (place == group.Frontiers.Applied)
+        ulong index = read.Request.Level.Amount;
+        if (index == group.Frontiers.Applied)
         {
             read.Request.Run(group.Machine, read.Point);
             return;
@@ -18,7 +18,7 @@ internal static class VersionedReads
 
         try
         {
-            RunOnView(group, read, place);
+            RunOnView(group, read, index);
         }
         catch (Exception error)
         {
@@ -27,15 +27,15 @@ internal static class VersionedReads
         }
     }
 
-    private static void RunOnView(GroupContext group, in ReadyRead read, ulong place)
+    private static void RunOnView(GroupContext group, in ReadyRead read, ulong index)
     {
         var versioned = group.Machine as IVersionedMachine;
         ulong oldest = versioned?.OldestVersion ?? 0;
-        IStateMachine? view = oldest != 0 && place >= oldest ? versioned!.ViewAsOf(place) : null;
+        IStateMachine? view = oldest != 0 && index >= oldest ? versioned!.ViewAsOf(index) : null;
         if (view is null)
         {
             read.Request.Run(
-                group.Machine, ReadResult.Refused(new Refusal(RefusalCode.NoHistory, place, oldest)));
+                group.Machine, ReadResult.Refused(new Refusal(RefusalCode.NoHistory, index, oldest)));
             return;
         }
 

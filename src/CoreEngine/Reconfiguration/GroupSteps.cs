@@ -31,13 +31,13 @@ internal sealed class GroupSteps(
     /// <summary>The running replicated groups, with the control group.</summary>
     internal static IEnumerable<Group> GroupsOf(IEngineHost host) => host.Shards.ToArray()
         .SelectMany(static shard => shard.ObservedGroups).Where(static it => !it.Options.IsLocal && it.Fault is null)
-        .OrderBy(static it => it.Number).Select(static it => new Group(it));
+        .OrderBy(static it => it.Id).Select(static it => new Group(it));
 
     internal async Task<ChangeReply> ServeAsync(uint caller)
     {
         if (request.Stage == ChangeStage.Survey)
         {
-            if (_plan.Groups.Contains(Documents.ControlGroup.Number) && _plan.Adds(_self))
+            if (_plan.Groups.Contains(Documents.ControlGroup.Id) && _plan.Adds(_self))
             {
                 _ = await documents.ControlAsync(cancellationToken).ConfigureAwait(false);
             }
@@ -227,7 +227,7 @@ internal sealed class GroupSteps(
 
     private static bool HasQuorum(Configuration members, Func<ConfigurationMember, bool> isRunning)
     {
-        ulong running = members.Members.ToArray().Select((row, place) => isRunning(row) ? 1UL << place : 0)
+        ulong running = members.Members.ToArray().Select((row, index) => isRunning(row) ? 1UL << index : 0)
             .Aggregate(0UL, static (all, bit) => all | bit);
         var quorums = new QuorumSystem(members);
         return quorums.IsQuorum(running) && quorums.IsElectionQuorum(running);

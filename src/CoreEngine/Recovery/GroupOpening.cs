@@ -317,16 +317,16 @@ internal static class GroupOpening
 
     private static string WhatIsLost(RecoveredGroup recovered)
     {
-        var places = new System.Text.StringBuilder();
+        var text = new System.Text.StringBuilder();
         foreach (Hole hole in recovered.Suffix.Holes.All)
         {
-            _ = places.Append(places.Length == 0 ? "" : ", ").Append(
+            _ = text.Append(text.Length == 0 ? "" : ", ").Append(
                 System.Globalization.CultureInfo.InvariantCulture, $"index {hole.First}..{hole.Last}");
         }
 
         return recovered.Doubt == StateLoss.None
-            ? places.ToString()
-            : places.Append(places.Length == 0 ? "" : ", ").Append(
+            ? text.ToString()
+            : text.Append(text.Length == 0 ? "" : ", ").Append(
                 System.Globalization.CultureInfo.InvariantCulture,
                 $"whatever followed index {recovered.Suffix.LastIndex}").ToString();
     }

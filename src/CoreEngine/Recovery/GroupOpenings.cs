@@ -56,7 +56,7 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
             {
                 Group handle = group.Options.Replaces ?? new Group(group);
                 handle.Runtime = group;
-                _ = group is { Number: not 0, Options.IsLocal: false } && Handles.TryAdd(group.Number, handle);
+                _ = group is { Id: not 0, Options.IsLocal: false } && Handles.TryAdd(group.Id, handle);
                 opening.Done.SetResult(handle);
             }
 
@@ -71,16 +71,16 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
 
     private GroupRuntime? TryOpen(Opening opening)
     {
-        uint number = opening.Request.Options.Group;
-        if (!IsLoaded(number))
+        uint id = opening.Request.Options.Group;
+        if (!IsLoaded(id))
         {
             return null;
         }
 
-        if (loop.Find(number) is { } open)
+        if (loop.Find(id) is { } open)
         {
             throw new ArgumentException(
-                $"group {number} is open already, as '{open.Name}'; reuse its handle, or give '{opening.Request.Name}' "
+                $"group {id} is open already, as '{open.Name}'; reuse its handle, or give '{opening.Request.Name}' "
                 + "an ID of its own with GroupOptions.Group (DocumentOptions.Number for a document)");
         }
 
@@ -89,7 +89,7 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
             loop.Shard.Log.RequireFeature(LogFormat.TimedDocuments);
         }
 
-        RecoveredGroup recovered = opening.Recovered ??= recovery.Find(number);
+        RecoveredGroup recovered = opening.Recovered ??= recovery.Find(id);
         ref OpeningStep step = ref opening.Step;
         if (!GroupOpening.TryStage(loop, recovered, opening.Request, opening.Membership, ref step))
         {
@@ -101,22 +101,22 @@ internal sealed class GroupOpenings(EngineLoop loop, GroupRecovery recovery, Act
         }
 
         GroupRuntime group = GroupOpening.Make(loop, recovered, opening.Request, opening.Membership);
-        recovery.Release(number);
+        recovery.Release(id);
         opened(group);
         return group;
     }
 
     /// <returns>False while a closed group is being read back from disk.</returns>
-    private bool IsLoaded(uint number)
+    private bool IsLoaded(uint id)
     {
-        string? error = recovery.Deleted.Contains(number)
+        string? error = recovery.Deleted.Contains(id)
             ? "it was deleted on this replica, which has forgotten its votes. Use a new group ID"
-            : loop.Find(number) is { IsClosing: true }
+            : loop.Find(id) is { IsClosing: true }
                 ? "it is still closing. Await CloseGroupAsync first"
-                : recovery.Closed.Errors.GetValueOrDefault(number);
+                : recovery.Closed.Errors.GetValueOrDefault(id);
         return error is null
-            ? !recovery.Closed.RequestReplay(number)
-            : throw new EngineOpenException($"Cannot open group {number}: {error}.");
+            ? !recovery.Closed.RequestReplay(id)
+            : throw new EngineOpenException($"Cannot open group {id}: {error}.");
     }
 
     /// <summary>One call to open a group.</summary>

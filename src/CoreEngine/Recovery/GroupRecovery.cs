@@ -75,10 +75,10 @@ internal sealed class GroupRecovery(
     /// <param name="index">The same log's index; null if no entries will be read back.</param>
     internal void Join(SnapshotStore snapshots, LogIndex? index = null)
     {
-        foreach (uint number in (uint[])[.. snapshots.Groups])
+        foreach (uint id in (uint[])[.. snapshots.Groups])
         {
-            RecoveredGroup group = Of(number);
-            SnapshotFile newest = snapshots.Newest(number)!;
+            RecoveredGroup group = Of(id);
+            SnapshotFile newest = snapshots.Newest(id)!;
             if (newest.Manifest.Term <= group.VoidTerm)
             {
                 snapshots.Discard(newest);
@@ -89,9 +89,9 @@ internal sealed class GroupRecovery(
             }
         }
 
-        foreach (uint number in Deleted)
+        foreach (uint id in Deleted)
         {
-            Release(number);
+            Release(id);
         }
 
         Join(_groups, snapshots, index);
@@ -101,11 +101,11 @@ internal sealed class GroupRecovery(
     internal GroupRecovery CreateEmpty() => new(protocols, chunkBytes, capacityBytes);
 
     /// <summary>Takes over a closed group from a replay, so that it can be opened like one found at startup.</summary>
-    internal void Adopt(uint number, RecoveredGroup group, SnapshotStore snapshots, LogIndex index)
+    internal void Adopt(uint id, RecoveredGroup group, SnapshotStore snapshots, LogIndex index)
     {
-        Closed.Remove(number);
-        _groups.Add(number, group);
-        Join(new() { [number] = group }, snapshots, index);
+        Closed.Remove(id);
+        _groups.Add(id, group);
+        Join(new() { [id] = group }, snapshots, index);
     }
 
     /// <summary>The group's tombstone is in the log.</summary>
@@ -118,19 +118,19 @@ internal sealed class GroupRecovery(
 
     private void Join(Dictionary<uint, RecoveredGroup> groups, SnapshotStore snapshots, LogIndex? index)
     {
-        foreach ((uint number, RecoveredGroup group) in groups)
+        foreach ((uint id, RecoveredGroup group) in groups)
         {
-            group.Remains = snapshots.Remains(number)?.Configuration ?? default;
+            group.Remains = snapshots.Remains(id)?.Configuration ?? default;
             group.Copies?.Prepend();
             group.Copies = null;
             SnapshotJoin.Join(group);
             if (group.LostBase == 0 && group.Trimmed.Index > (group.Snapshot?.Manifest.Index ?? 0))
             {
                 // The snapshot that allowed the trim is gone, so replay starts at an older one or at the beginning.
-                index?.Untrim(number, group.Suffix.BaseIndex);
+                index?.Untrim(id, group.Suffix.BaseIndex);
             }
 
-            Doubts.Add(number, group.Doubt);
+            Doubts.Add(id, group.Doubt);
         }
     }
 
@@ -323,26 +323,26 @@ internal sealed class GroupRecovery(
         return true;
     }
 
-    private RecoveredGroup Of(uint number)
+    private RecoveredGroup Of(uint id)
     {
-        if (_recent.Number == number && _recent.Group is { } same)
+        if (_recent.Number == id && _recent.Group is { } same)
         {
             return same;
         }
 
-        if (!_groups.TryGetValue(number, out RecoveredGroup? group))
+        if (!_groups.TryGetValue(id, out RecoveredGroup? group))
         {
-            group = Make(number);
-            _groups.Add(number, group);
+            group = Make(id);
+            _groups.Add(id, group);
         }
 
-        _recent = (number, group);
+        _recent = (id, group);
         return group;
     }
 
-    private RecoveredGroup Make(uint number)
+    private RecoveredGroup Make(uint id)
     {
-        var group = new RecoveredGroup(number, chunkBytes, capacityBytes);
+        var group = new RecoveredGroup(id, chunkBytes, capacityBytes);
         if (_isUnknown)
         {
             LostRecords.OnUnknown(group);

@@ -7,9 +7,9 @@ using CoreEngine.Protocol.Membership;
 namespace CoreEngine.Recovery;
 
 /// <summary>One group's state as recovered from disk.</summary>
-internal sealed class RecoveredGroup(uint number, int chunkBytes, int capacityBytes)
+internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
 {
-    internal LogSuffix Suffix { get; } = new(number, capacityBytes, chunkBytes);
+    internal LogSuffix Suffix { get; } = new(id, capacityBytes, chunkBytes);
 
     internal ulong Term { get; set; }
 

@@ -16,7 +16,7 @@ internal sealed class ShardPlacement(int shards)
     internal const int ShardsMax = 64;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<uint, int> _places = [];
+    private readonly Dictionary<uint, int> _assigned = [];
 
     /// <summary>
     /// The default shard, by Fibonacci hashing (Knuth, The Art of Computer Programming 3, 6.4), which spreads
@@ -27,14 +27,14 @@ internal sealed class ShardPlacement(int shards)
 
     /// <summary>Records that a shard's log holds a group.</summary>
     /// <exception cref="EngineOpenException">Another shard's log holds it too.</exception>
-    internal void Recall(uint group, int shard)
+    internal void Record(uint group, int shard)
     {
         lock (_gate)
         {
-            if (!_places.TryAdd(group, shard))
+            if (!_assigned.TryAdd(group, shard))
             {
                 throw new EngineOpenException(
-                    $"group {group} is in the logs of shards {_places[group]} and {shard}: one of the shards' "
+                    $"group {group} is in the logs of shards {_assigned[group]} and {shard}: one of the shards' "
                     + "directories was copied from elsewhere; restore the right one, or replace this replica");
             }
         }
@@ -45,14 +45,14 @@ internal sealed class ShardPlacement(int shards)
     {
         lock (_gate)
         {
-            return _places.ContainsKey(group);
+            return _assigned.ContainsKey(group);
         }
     }
 
     /// <summary>Returns a group's shard, and assigns one on first use.</summary>
     /// <param name="wanted">The shard that the application requests, or null.</param>
     /// <exception cref="EngineOpenException">That shard does not exist or is not the group's.</exception>
-    internal int Place(uint group, int? wanted)
+    internal int Assign(uint group, int? wanted)
     {
         if (wanted is < 0 || wanted >= shards)
         {
@@ -63,16 +63,16 @@ internal sealed class ShardPlacement(int shards)
 
         lock (_gate)
         {
-            if (!_places.TryGetValue(group, out int place))
+            if (!_assigned.TryGetValue(group, out int assigned))
             {
-                place = wanted ?? Of(group, shards);
-                _places.Add(group, place);
+                assigned = wanted ?? Of(group, shards);
+                _assigned.Add(group, assigned);
             }
 
-            return wanted is null || wanted == place
-                ? place
+            return wanted is null || wanted == assigned
+                ? assigned
                 : throw new EngineOpenException(
-                    $"group {group} is in shard {place}, but {wanted} was requested: a group cannot change "
+                    $"group {group} is in shard {assigned}, but {wanted} was requested: a group cannot change "
                     + "shards; correct GroupOptions.Shard or omit it");
         }
     }

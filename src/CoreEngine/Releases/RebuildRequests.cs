@@ -33,7 +33,7 @@ internal sealed class RebuildRequests(
     /// <summary>Starts a snapshot unless the newest one includes an index.</summary>
     internal void EnsureSnapshot(ulong index)
     {
-        if ((_shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0) < index)
+        if ((_shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0) < index)
         {
             snapshots.Ask(null);
         }

@@ -194,7 +194,7 @@ internal sealed class EngineHost : IEngineHost
         bool isCurrent = Roster.Spans(options) && Roster.HasGroups && !Roster.IsJoining;
         uint[] members = isCurrent ? Roster.InitialMembers : Roster.Configured;
         var membership = new GroupMembership(members, _seed, Incarnation) { IsCurrent = isCurrent };
-        EngineShard shard = _shards[_placement.Place(options.Group, options.Shard)];
+        EngineShard shard = _shards[_placement.Assign(options.Group, options.Shard)];
         RequireProtocol(options.Factory.Kind, name);
         return shard.OpenGroupAsync(new GroupRequest(name, machine, options), membership, cancellationToken);
     }
@@ -202,7 +202,7 @@ internal sealed class EngineHost : IEngineHost
     /// <summary>Any thread: closes or deletes a group.</summary>
     internal Task RemoveGroupAsync(uint id, bool deletes, CancellationToken cancellationToken) =>
         _placement.Contains(id)
-            ? _shards[_placement.Place(id, null)].RemoveGroupAsync(id, deletes, cancellationToken)
+            ? _shards[_placement.Assign(id, null)].RemoveGroupAsync(id, deletes, cancellationToken)
             : Task.FromException(GroupCatalog.NotFound(id));
 
     /// <summary>Any thread.</summary>
@@ -259,7 +259,7 @@ internal sealed class EngineHost : IEngineHost
         {
             storages[shard] = undo.Push(ShardStorage.Open(options, shard, ShardBuilder.Recoveries));
             VerifyIncarnation(options, storages[0], storages[shard]);
-            RecallGroups(placement, storages[shard]);
+            RecordGroups(placement, storages[shard]);
         }
 
         CredentialStore? credentials = OpenCredentials(options, storages[0], undo);
@@ -297,7 +297,7 @@ internal sealed class EngineHost : IEngineHost
         {
             ShardStorage storage = undo.Push(ShardStorage.Open(options, shard, ShardBuilder.Recoveries, node));
             storages[shard] = storage;
-            RecallGroups(placement, storage);
+            RecordGroups(placement, storage);
             ITransport transport = undo.Push(node.Network.Attach(storage.Log.Identity, shard, storage.Ring.Wake));
             shards[shard] = new EngineShard(options, storage, transport);
         }
@@ -305,26 +305,26 @@ internal sealed class EngineHost : IEngineHost
         return new EngineHost(options, log, null, null, null, storages, shards, placement).Start(storages, undo);
     }
 
-    private static void RecallGroups(ShardPlacement placement, ShardStorage storage)
+    private static void RecordGroups(ShardPlacement placement, ShardStorage storage)
     {
         foreach (uint group in storage.Recovery.Groups.Concat(storage.Recovery.Deleted))
         {
-            placement.Recall(group, storage.Number);
+            placement.Record(group, storage.Number);
         }
     }
 
     private EngineHost Start(ShardStorage[] storages, UndoStack undo)
     {
-        Array.ForEach(storages, RecallProtocol);
+        Array.ForEach(storages, RecordProtocol);
 
         // A release that added the first document may have been rolled back before the control group formed.
-        bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Number) is { IsUnused: true };
+        bool isControlUnused = storages[0].Recovery.Peek(ControlGroup.Id) is { IsUnused: true };
         Array.ForEach(_shards, static shard => shard.Start());
         undo.Keep();
         _log.Flush();
         Changes.Start();
-        bool hasPartitions = _placement.Contains(DocumentPartitions.NumberOf(0));
-        if (_placement.Contains(ControlGroup.Number) && (hasPartitions || !isControlUnused))
+        bool hasPartitions = _placement.Contains(DocumentPartitions.IdOf(0));
+        if (_placement.Contains(ControlGroup.Id) && (hasPartitions || !isControlUnused))
         {
             // Other replicas need this one's vote even if it opens no document. Opening one reports any failure.
             _ = hasPartitions ? Documents.Catalog.StartAsync() : (Task)Documents.ControlAsync(CancellationToken.None);
@@ -347,7 +347,7 @@ internal sealed class EngineHost : IEngineHost
         }
     }
 
-    private void RecallProtocol(ShardStorage storage)
+    private void RecordProtocol(ShardStorage storage)
     {
         foreach (uint group in storage.Recovery.Groups)
         {

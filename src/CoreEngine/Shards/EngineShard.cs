@@ -155,7 +155,7 @@ internal sealed class EngineShard : IEngineShard
 
     private void Remove(GroupRuntime group)
     {
-        _ = _openings.Handles.TryRemove(group.Number, out _);
+        _ = _openings.Handles.TryRemove(group.Id, out _);
         _meter.Remove(group);
         Loop.Remove(group);
     }

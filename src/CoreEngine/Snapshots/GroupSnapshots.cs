@@ -99,7 +99,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal void Reclaim(ulong index, bool maySnapshot)
     {
         ReclaimIndex = index;
-        _isAsked |= maySnapshot && index > (shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0);
+        _isAsked |= maySnapshot && index > (shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0);
     }
 
     /// <summary>Called after the state machine has applied these records.</summary>
@@ -207,7 +207,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return false;
         }
 
-        ulong newest = shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0;
+        ulong newest = shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0;
         if (group.Frontiers.Applied <= newest)
         {
             // The newest snapshot, perhaps a peer's, covers everything applied, so reset the triggers.
@@ -215,7 +215,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             _sinceNs = 0;
             if (_isAsked && newest > 0)
             {
-                Answer(shard.Snapshots.Newest(group.Number)!);
+                Answer(shard.Snapshots.Newest(group.Id)!);
             }
 
             return false;
@@ -245,7 +245,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         Invariant.Holds(agreement.Point == group.Frontiers.Applied);
-        if (agreement.Point > (shard.Snapshots.Newest(group.Number)?.Manifest.Index ?? 0) && TryBegin())
+        if (agreement.Point > (shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0) && TryBegin())
         {
             agreement.Begin();
         }
@@ -338,7 +338,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return;
         }
 
-        SnapshotFile? newest = shard.Snapshots.Newest(group.Number);
+        SnapshotFile? newest = shard.Snapshots.Newest(group.Id);
         if (newest is null || newest.Manifest.Index < last)
         {
             _isAsked = true;

@@ -134,7 +134,7 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
         suppressed.Reset(index);
         _buckets.Clear();
         Expired = group.Frontiers.Trimmed;
-        _bytes = shard.Log.Index.BytesBetween(group.Number, Expired, index);
+        _bytes = shard.Log.Index.BytesBetween(group.Id, Expired, index);
         _buckets.Add(new Bucket(index, _bytes, (long)HybridClock.MillisecondsOf(file.Manifest.Stamp)));
     }
 

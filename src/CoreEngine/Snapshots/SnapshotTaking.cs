@@ -194,10 +194,10 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         }
 
         bool any = false;
-        if (!_encoder.Chunk.IsEmpty && _sink.TryTake(out int place) is { } slab)
+        if (!_encoder.Chunk.IsEmpty && _sink.TryTake(out int buffer) is { } slab)
         {
             _encoder.Chunk.CopyTo(slab.GetSpan());
-            _sink.Write(place, _encoder.Chunk.Length);
+            _sink.Write(buffer, _encoder.Chunk.Length);
             _encoder.Taken();
 
             // The pipe may hold another chunk even if the application does not flush again.
@@ -287,7 +287,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private void Begin()
     {
         Invariant.Holds(_producer.HasView);
-        _sink = new SnapshotSink(_shard.Snapshots, SnapshotFormat.TemporaryOf(_group.Number));
+        _sink = new SnapshotSink(_shard.Snapshots, SnapshotFormat.TemporaryOf(_group.Id));
         _encoder.Add(SnapshotSection.Configuration, _configuration);
         _encoder.Add(_sessions);
         _encoder.Add(SnapshotSection.Checkpoints, _checkpoints);

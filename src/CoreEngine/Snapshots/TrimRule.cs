@@ -26,10 +26,10 @@ internal static class TrimRule
         long keptBytes = group.Options.Snapshots.KeptLogBytes;
         ulong kept = keptBytes == 0
             ? manifest.Index
-            : shard.Log.Index.IndexBefore(group.Number, manifest.Index, (ulong)keptBytes);
+            : shard.Log.Index.IndexBefore(group.Id, manifest.Index, (ulong)keptBytes);
         long room = long.Max(manifest.FileBytes, shard.Options.SegmentBytes);
         ulong sent = ulong.Max(
-            transfer.OldestSent, shard.Log.Index.IndexBefore(group.Number, manifest.Index, (ulong)room));
+            transfer.OldestSent, shard.Log.Index.IndexBefore(group.Id, manifest.Index, (ulong)room));
         ulong index = ulong.Min(ulong.Min(manifest.Index, sent), ulong.Max(needed, kept));
         index = ulong.Min(index, retention?.Expired ?? index);
         return index == 0 ? default : manifest.Certificate with { Index = index, Needed = needed };
@@ -39,7 +39,7 @@ internal static class TrimRule
     internal static void TrimExpired(
         ShardContext shard, GroupContext group, ISnapshotTransfer transfer, LogRetention? retention)
     {
-        if (retention?.TakeAdvance() == true && shard.Snapshots.Newest(group.Number) is { } newest)
+        if (retention?.TakeAdvance() == true && shard.Snapshots.Newest(group.Id) is { } newest)
         {
             TrimThrough(shard, group, Certify(shard, group, transfer, retention, newest.Manifest).Index);
         }
@@ -48,7 +48,7 @@ internal static class TrimRule
     /// <summary>Trims up to an index, or as far as the newest snapshot allows, whatever other members need.</summary>
     internal static void TrimThrough(ShardContext shard, GroupContext group, ulong index)
     {
-        SnapshotManifest manifest = shard.Snapshots.Newest(group.Number)?.Manifest ?? default;
+        SnapshotManifest manifest = shard.Snapshots.Newest(group.Id)?.Manifest ?? default;
         index = ulong.Min(index, manifest.Index);
         bool isApplied = manifest.Index <= ulong.Min(group.Frontiers.Applied, group.Frontiers.Durable);
         if (isApplied && index > group.Frontiers.Trimmed)

@@ -7,7 +7,7 @@ namespace CoreEngine.Storage;
 /// <summary>One group's pending writes to the shard's log, and its reads from it. Shard's thread only.</summary>
 internal sealed class GroupLog(ShardContext shard, GroupContext group)
 {
-    private readonly PeerSlots _places = new();
+    private readonly PeerSlots _slots = new();
     private LogWindow?[] _peerWindows = [];
 
     /// <summary>The records that wait to be staged or to become durable.</summary>
@@ -40,27 +40,27 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
     internal long SubmissionsSeen { get; set; }
 
     /// <summary>A replica's peer slot, which is stable across membership changes.</summary>
-    internal int PlaceOf(uint replica)
+    internal int SlotOf(uint replica)
     {
-        int place = _places.PlaceOf(replica, group.Configuration, out bool isReused);
-        if (isReused && place < _peerWindows.Length)
+        int slot = _slots.SlotOf(replica, group.Configuration, out bool isReused);
+        if (isReused && slot < _peerWindows.Length)
         {
-            _peerWindows[place] = null;
+            _peerWindows[slot] = null;
         }
 
-        return place;
+        return slot;
     }
 
     /// <summary>A lagging peer's window, created on first use.</summary>
     internal LogWindow WindowOf(uint peer)
     {
-        int place = PlaceOf(peer);
-        if (place >= _peerWindows.Length)
+        int slot = SlotOf(peer);
+        if (slot >= _peerWindows.Length)
         {
-            Array.Resize(ref _peerWindows, place + 1);
+            Array.Resize(ref _peerWindows, slot + 1);
         }
 
-        return _peerWindows[place] ??= new LogWindow(shard, group, peer);
+        return _peerWindows[slot] ??= new LogWindow(shard, group, peer);
     }
 
     /// <summary>Starts the log reads that the core requested in this turn.</summary>

@@ -55,7 +55,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
             && (_cursor.NextIndex != first || _cursor.State is CursorState.Faulted or CursorState.Idle);
         if (_cursor is not null && isElsewhere)
         {
-            _ = _cursor.Seek(group.Number, first);
+            _ = _cursor.Seek(group.Id, first);
         }
     }
 
@@ -138,7 +138,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
     private bool TryOpen()
     {
         _cursor = shard.Log.TryOpenCursor();
-        _ = _cursor?.Seek(group.Number, First);
+        _ = _cursor?.Seek(group.Id, First);
         return _cursor is not null;
     }
 

@@ -13,30 +13,30 @@ namespace CoreEngine.Storage;
 /// </remarks>
 internal sealed class LostRanges
 {
-    private const int PlaceBytes = 16;
+    private const int RangeBytes = 16;
 
     /// <summary>
     /// Beyond this many ranges none is listed, so the state loss recurs at each start until their segments are deleted.
     /// </summary>
-    private const int PlacesMax = 64;
+    private const int RangesMax = 64;
 
-    internal const int BodyBytesMax = PlacesMax * PlaceBytes;
+    internal const int BodyBytesMax = RangesMax * RangeBytes;
 
-    private readonly List<(ulong Lsn, ulong EndLsn)> _places = [];
+    private readonly List<(ulong Lsn, ulong EndLsn)> _ranges = [];
 
     /// <summary>Bytes that <see cref="Write"/> needs.</summary>
-    internal int BodyBytes => _places.Count > PlacesMax ? 0 : _places.Count * PlaceBytes;
+    internal int BodyBytes => _ranges.Count > RangesMax ? 0 : _ranges.Count * RangeBytes;
 
-    internal void Add(LogDamage damage) => _places.Add((damage.Lsn, damage.EndLsn));
+    internal void Add(LogDamage damage) => _ranges.Add((damage.Lsn, damage.EndLsn));
 
     /// <summary>Writes each range as <c>u64 lsn | u64 endLsn</c>, little endian.</summary>
     internal void Write(Span<byte> body)
     {
         Invariant.Holds(body.Length == BodyBytes);
-        for (int i = 0; i < body.Length / PlaceBytes; i++)
+        for (int i = 0; i < body.Length / RangeBytes; i++)
         {
-            BinaryPrimitives.WriteUInt64LittleEndian(body[(i * PlaceBytes)..], _places[i].Lsn);
-            BinaryPrimitives.WriteUInt64LittleEndian(body[((i * PlaceBytes) + 8)..], _places[i].EndLsn);
+            BinaryPrimitives.WriteUInt64LittleEndian(body[(i * RangeBytes)..], _ranges[i].Lsn);
+            BinaryPrimitives.WriteUInt64LittleEndian(body[((i * RangeBytes) + 8)..], _ranges[i].EndLsn);
         }
     }
 
@@ -44,7 +44,7 @@ internal sealed class LostRanges
     internal bool AreAllIn(ReadOnlySpan<byte> body)
     {
         bool all = true;
-        foreach ((ulong lsn, ulong endLsn) in _places)
+        foreach ((ulong lsn, ulong endLsn) in _ranges)
         {
             all &= Lists(body, lsn, endLsn);
         }
@@ -54,7 +54,7 @@ internal sealed class LostRanges
 
     private static bool Lists(ReadOnlySpan<byte> body, ulong lsn, ulong endLsn)
     {
-        for (int at = 0; at + PlaceBytes <= body.Length; at += PlaceBytes)
+        for (int at = 0; at + RangeBytes <= body.Length; at += RangeBytes)
         {
             if (BinaryPrimitives.ReadUInt64LittleEndian(body[at..]) == lsn
                 && BinaryPrimitives.ReadUInt64LittleEndian(body[(at + 8)..]) == endLsn)

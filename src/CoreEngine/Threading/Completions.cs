@@ -333,14 +333,14 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
             ThreadSlotCache.Open();
             while (true)
             {
-                int place = Interlocked.Increment(ref _cursor) - 1;
-                if (place >= _count)
+                int position = Interlocked.Increment(ref _cursor) - 1;
+                if (position >= _count)
                 {
                     break;
                 }
 
-                Expect(place);
-                _sources[place].Source.Resume();
+                Expect(position);
+                _sources[position].Source.Resume();
             }
 
             _resuming = null;
@@ -354,16 +354,16 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         }
 
         /// <summary>Prefetches for later callers in two stages: the source, then the method that awaits it.</summary>
-        private void Expect(int place)
+        private void Expect(int position)
         {
-            if (place + Prefetch.Ahead < _count)
+            if (position + Prefetch.Ahead < _count)
             {
-                Prefetch.Object(_sources[place + Prefetch.Ahead].Source, Prefetch.SourceBytes);
+                Prefetch.Object(_sources[position + Prefetch.Ahead].Source, Prefetch.SourceBytes);
             }
 
-            if (place + (Prefetch.Ahead / 2) < _count)
+            if (position + (Prefetch.Ahead / 2) < _count)
             {
-                _sources[place + (Prefetch.Ahead / 2)].Source.Expect();
+                _sources[position + (Prefetch.Ahead / 2)].Source.Expect();
             }
         }
     }

@@ -59,7 +59,7 @@ internal static unsafe class Prefetch
     internal static void Keep(ulong value) => _ = value;
 
     /// <summary>Prefetches a value.</summary>
-    internal static void Place<T>(ref T place)
+    internal static void Value<T>(ref T location)
         where T : unmanaged
     {
         if (!Sse.IsSupported)
@@ -67,7 +67,7 @@ internal static unsafe class Prefetch
             return;
         }
 
-        fixed (T* start = &place)
+        fixed (T* start = &location)
         {
             for (int i = 0; i < sizeof(T); i += LineBytes)
             {
@@ -85,9 +85,9 @@ internal static unsafe class Prefetch
         if (Sse.IsSupported && !buffer.IsEmpty)
         {
 #pragma warning disable CS8500 // As above.
-            fixed (Memory<byte>* place = &buffer)
+            fixed (Memory<byte>* location = &buffer)
             {
-                Sse.Prefetch0(*(byte**)place);
+                Sse.Prefetch0(*(byte**)location);
             }
 #pragma warning restore CS8500
         }

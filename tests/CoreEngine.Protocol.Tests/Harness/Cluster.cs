@@ -258,7 +258,7 @@ internal sealed class Cluster
             {
                 if ((proof.Voters & (1UL << i)) != 0)
                 {
-                    Disk held = this[node.State.Quorum.VoterAt(i)].Disk;
+                    Disk held = this[node.State.Quorum.ReplicaAt(i)].Disk;
                     Assert.Equal(node.Core.Log.TermAt(proof.Index), held.TermAt(proof.Index));
                 }
             }

@@ -77,8 +77,8 @@ public sealed class QuorumSystemTests
     public void QuorumSystem_PlacesAreRanksOfTheIds()
     {
         var quorum = new QuorumSystem([30, 10, 20]);
-        Assert.Equal([0, 1, 2, -1], new uint[] { 10, 20, 30, 40 }.Select(quorum.PlaceOf));
-        Assert.Equal(20u, quorum.VoterAt(1));
+        Assert.Equal([0, 1, 2, -1], new uint[] { 10, 20, 30, 40 }.Select(quorum.IndexOf));
+        Assert.Equal(20u, quorum.ReplicaAt(1));
         Assert.Throws<InvariantException>(() => new QuorumSystem([1, 1]));
     }
 }

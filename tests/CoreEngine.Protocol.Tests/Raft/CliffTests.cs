@@ -63,7 +63,7 @@ public sealed class CliffTests
 
         bool isAbove = TrimBoundary.Judge((ulong)agreed, trimmed).Code == RefusalCode.None;
         string scene = $"terms [{string.Join(' ', terms)}], T {trimmed}, agreed {agreed}, {beyond} others";
-        bool isWaiting = ((leader.Core.SnapshotPeers >> leader.Core.PlaceOf(Member)) & 1) != 0;
+        bool isWaiting = ((leader.Core.SnapshotPeers >> leader.Core.IndexOf(Member)) & 1) != 0;
         Assert.True(isWaiting != isAbove, $"{scene}: the leader thinks otherwise");
         if (isAbove)
         {

@@ -42,7 +42,7 @@ public sealed class DoubtTests
         cluster.Elect(1);
         cluster.Settle();
         Node leader = cluster[1];
-        int place = leader.Core.PlaceOf(3);
+        int place = leader.Core.IndexOf(3);
         Assert.Equal(leader.LastIndex, leader.State.Peers[place].Match);
         leader.Turn((core, outputs) => core.Trim(
             new TrimCertificate(4, 4, core.Log.TermAt(4), 0, 0, core.CommitProof), outputs));

@@ -71,7 +71,7 @@ public sealed class SurvivalTests(ITestOutputHelper output)
             Receipt receipt = weak.Result;
             Assert.Equal((Outcome.Acknowledged, level), (receipt.Outcome, receipt.Durability));
             Assert.Equal(level == Durability.Memory ? MediumClass.Process : MediumClass.Power, receipt.Medium);
-            Assert.Equal(script[1].Runtime.Number, receipt.Coordinate.Group);
+            Assert.Equal(script[1].Runtime.Id, receipt.Coordinate.Group);
             Assert.Equal(script[1].Runtime.Suffix.LastIndex, receipt.Coordinate.Index);
             Assert.Equal(script[1].Runtime.Suffix.LastTerm, receipt.Coordinate.LeaderEpoch);
             Assert.False(receipt.Certificate.IsValid);

@@ -106,7 +106,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
         for (Lane lane = Lane.Control; lane <= Lane.Bulk; lane++)
         {
             bool isMoved = link.Standing(lane) is { Identity.Moves: true } standing
-                && new Dialer(state, link, lane, number: 0, seed: 0).TryMove(standing)
+                && new Dialer(state, link, lane, generation: 0, seed: 0).TryMove(standing)
                 && Wait(() => !standing.IsMoving);
             if (!isMoved)
             {

@@ -30,8 +30,8 @@ internal static class EntryContent
             : IsStamped(kind) ? value[LwwRule.StampBytes..]
             : IsTagged(kind) && value.IsEmpty ? tag
             : value;
-        ulong place = StateHash.Of(store.Objects.NameOf(row), ((ulong)kind << 8) | store[slot].Mark);
-        return StateHash.Of(value, StateHash.Of(store.ElementOf(slot), place));
+        ulong seed = StateHash.Of(store.Objects.NameOf(row), ((ulong)kind << 8) | store[slot].Mark);
+        return StateHash.Of(value, StateHash.Of(store.ElementOf(slot), seed));
     }
 
     /// <summary>The slots of all entries under a key of a map.</summary>

@@ -28,20 +28,20 @@ internal sealed class ControlActors
 
     internal int Retired => _actors.Count - _live.Count;
 
-    internal ControlActor this[int number] => _actors[number - 1];
+    internal ControlActor this[int id] => _actors[id - 1];
 
     /// <summary>The actor ID assigned to an incarnation, live or retired; 0 if none.</summary>
     internal ushort Find(uint replica, ulong incarnation)
     {
-        int place = _actors.FindIndex(actor => actor.Replica == replica && actor.Incarnation == incarnation);
-        return (ushort)(place + 1);
+        int index = _actors.FindIndex(actor => actor.Replica == replica && actor.Incarnation == incarnation);
+        return (ushort)(index + 1);
     }
 
     /// <summary>A replica's live actor ID; 0 if it has none.</summary>
     internal ushort LiveOf(uint replica) => _live.GetValueOrDefault(replica);
 
-    internal bool IsLive(int number) =>
-        number > 0 && number <= Count && this[number].Reason == RetireReason.None;
+    internal bool IsLive(int id) =>
+        id > 0 && id <= Count && this[id].Reason == RetireReason.None;
 
     internal ushort Add(uint replica, ulong incarnation)
     {
@@ -52,12 +52,12 @@ internal sealed class ControlActors
         return (ushort)_actors.Count;
     }
 
-    internal void Retire(ushort number, RetireReason reason, ulong index)
+    internal void Retire(ushort id, RetireReason reason, ulong index)
     {
         Invariant.Holds(reason != RetireReason.None);
-        Invariant.Holds(this[number].Reason == RetireReason.None);
-        _actors[number - 1] = this[number] with { Reason = reason, RetiredAt = index };
-        _ = _live.Remove(this[number].Replica);
+        Invariant.Holds(this[id].Reason == RetireReason.None);
+        _actors[id - 1] = this[id] with { Reason = reason, RetiredAt = index };
+        _ = _live.Remove(this[id].Replica);
     }
 
     internal void Write(ByteBuffer target)
@@ -79,7 +79,7 @@ internal sealed class ControlActors
         for (ulong left = reader.Next(Max); left > 0 && isSound; left--)
         {
             var actor = new ControlActor(
-                reader.NextNumber(),
+                reader.NextId(),
                 reader.Next(),
                 (RetireReason)reader.Next((ulong)RetireReason.Copied),
                 reader.Next());

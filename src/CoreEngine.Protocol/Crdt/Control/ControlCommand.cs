@@ -93,10 +93,10 @@ internal static class ControlCommand
         return target.Written.ToArray();
     }
 
-    internal static byte[] Document(uint number, ReadOnlySpan<byte> name)
+    internal static byte[] Document(uint id, ReadOnlySpan<byte> name)
     {
         ByteBuffer target = Begin(ControlKind.Document);
-        target.Varint(number);
+        target.Varint(id);
         target.Bytes(name);
         return target.Written.ToArray();
     }
@@ -130,7 +130,7 @@ internal static class ControlCommand
     internal static uint DocumentOf(ReadOnlySpan<byte> command)
     {
         var reader = new ControlReader(command);
-        return (ControlKind)reader.Next(byte.MaxValue) >= ControlKind.Document ? reader.NextNumber() : 0;
+        return (ControlKind)reader.Next(byte.MaxValue) >= ControlKind.Document ? reader.NextId() : 0;
     }
 
     internal static void Write(ByteBuffer target, in ControlReport report)
@@ -145,7 +145,7 @@ internal static class ControlCommand
 
     /// <summary>Reads what <see cref="Write"/> wrote. The caller reads the boots that may follow.</summary>
     internal static ControlReport ReadReport(ref ControlReader reader, int actorsMax) => new(
-        reader.NextNumber(),
+        reader.NextId(),
         (ushort)reader.Next(ushort.MaxValue),
         reader.Next(),
         reader.Next(),

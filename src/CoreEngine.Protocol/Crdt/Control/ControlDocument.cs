@@ -10,7 +10,7 @@ namespace CoreEngine.Protocol.Crdt.Control;
 /// The control group's state for one document: the members' reports, the stable and closed cuts, the ends of retired
 /// actors, and the ordered operations.
 /// </summary>
-internal sealed class ControlDocument(uint number, string name)
+internal sealed class ControlDocument(uint id, string name)
 {
     /// <summary>The newest report of each live actor. Retiring an actor removes its report.</summary>
     private readonly SortedDictionary<ushort, ControlReport> _reports = [];
@@ -35,7 +35,7 @@ internal sealed class ControlDocument(uint number, string name)
     /// </summary>
     private ulong _toldClosedBy;
 
-    internal uint Number => number;
+    internal uint Id => id;
 
     internal string Name => name;
 
@@ -51,7 +51,7 @@ internal sealed class ControlDocument(uint number, string name)
     internal IReadOnlyList<ControlFence> Fences => _fences;
 
     /// <summary>A document of which every member has restored exactly these events.</summary>
-    internal static ControlDocument Restored(uint number, string name, ulong[] vector) => new(number, name)
+    internal static ControlDocument Restored(uint id, string name, ulong[] vector) => new(id, name)
     {
         _stable = vector,
         Cut = new StableCut(1, 1, 0, vector, []),
@@ -186,11 +186,11 @@ internal sealed class ControlDocument(uint number, string name)
         }
     }
 
-    private bool TryReopen(int place, ulong index)
+    private bool TryReopen(int position, ulong index)
     {
-        ControlFence fence = _fences[place];
+        ControlFence fence = _fences[position];
         bool isOpen = fence.FinalIndex == 0 || Vectors.At(_stable, fence.Actor) < fence.Final;
-        _fences[place] = isOpen ? new ControlFence(fence.Actor, index, Boots: fence.Boots) : fence;
+        _fences[position] = isOpen ? new ControlFence(fence.Actor, index, Boots: fence.Boots) : fence;
         return isOpen;
     }
 
@@ -269,7 +269,7 @@ internal sealed class ControlDocument(uint number, string name)
 
     internal void Write(ByteBuffer target)
     {
-        target.Varint(number);
+        target.Varint(id);
         target.Bytes(Encoding.UTF8.GetBytes(name));
         target.Varint(ChangedAt);
         target.Varint((ulong)_reports.Count);
@@ -304,9 +304,9 @@ internal sealed class ControlDocument(uint number, string name)
     /// <param name="hasBoots">False for format version 1, which has no boots.</param>
     internal static ControlDocument Read(ref ControlReader reader, int actorsMax, bool hasBoots)
     {
-        uint number = reader.NextNumber();
+        uint id = reader.NextId();
         var document = new ControlDocument(
-            number, Encoding.UTF8.GetString(reader.NextBytes(Limits.GroupNameBytesMax)))
+            id, Encoding.UTF8.GetString(reader.NextBytes(Limits.GroupNameBytesMax)))
         {
             ChangedAt = reader.Next(),
         };

@@ -43,9 +43,9 @@ internal static class ControlNews
     /// <summary>The size limit of the updates in one command of a document's log.</summary>
     internal const int BytesMax = 64 * 1024;
 
-    private readonly record struct Item(ulong Index, NewsKind Kind, int Place) : IComparable<Item>
+    private readonly record struct Item(ulong Index, NewsKind Kind, int Position) : IComparable<Item>
     {
-        public int CompareTo(Item other) => (Index, Kind, Place).CompareTo((other.Index, other.Kind, other.Place));
+        public int CompareTo(Item other) => (Index, Kind, Position).CompareTo((other.Index, other.Kind, other.Position));
     }
 
     /// <summary>Encodes the next batch of updates; null if there are none.</summary>
@@ -126,7 +126,7 @@ internal static class ControlNews
         switch (item.Kind)
         {
             case NewsKind.Strict:
-                StrictOperation operation = document.Strict.Kept[item.Place];
+                StrictOperation operation = document.Strict.Kept[item.Position];
                 target.Varint(operation.Sequence);
                 target.Varint((ulong)operation.Count);
                 target.Varint(operation.Stamp);
@@ -134,12 +134,12 @@ internal static class ControlNews
                 target.Bytes(operation.Events);
                 break;
             case NewsKind.Fence:
-                target.Varint(document.Fences[item.Place].Actor);
+                target.Varint(document.Fences[item.Position].Actor);
                 break;
             default:
-                target.Varint(document.Fences[item.Place].Actor);
-                target.Varint(document.Fences[item.Place].Final);
-                document.Fences[item.Place].Boots?.Write(target);
+                target.Varint(document.Fences[item.Position].Actor);
+                target.Varint(document.Fences[item.Position].Final);
+                document.Fences[item.Position].Boots?.Write(target);
                 break;
         }
     }

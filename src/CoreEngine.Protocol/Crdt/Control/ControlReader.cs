@@ -27,7 +27,7 @@ internal ref struct ControlReader(ReadOnlySpan<byte> source)
         return IsSound ? value : 0;
     }
 
-    internal uint NextNumber() => (uint)Next(uint.MaxValue);
+    internal uint NextId() => (uint)Next(uint.MaxValue);
 
     internal ReadOnlySpan<byte> NextBytes(int max)
     {

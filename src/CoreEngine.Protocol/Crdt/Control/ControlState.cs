@@ -28,7 +28,7 @@ internal sealed class ControlState
     private readonly SortedDictionary<uint, ControlDocument> _documents = [];
 
     /// <summary>An index from name to document ID, derived from <see cref="_documents"/>.</summary>
-    private readonly Dictionary<string, uint> _numbers = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, uint> _idsByName = new(StringComparer.Ordinal);
 
     /// <summary>The members at <see cref="Epoch"/>, in ascending order of replica ID.</summary>
     private ControlMember[] _members = [];
@@ -62,8 +62,8 @@ internal sealed class ControlState
 
         foreach (ControlDocument document in documents)
         {
-            state._documents.Add(document.Number, document);
-            _ = state._numbers.TryAdd(document.Name, document.Number);
+            state._documents.Add(document.Id, document);
+            _ = state._idsByName.TryAdd(document.Name, document.Id);
         }
 
         return state;
@@ -73,7 +73,7 @@ internal sealed class ControlState
 
     /// <summary>The ID of a document with this name; 0 if there is none. Commands must not depend on it: older logs
     /// can register one name twice.</summary>
-    internal uint NumberOf(string name) => _numbers.GetValueOrDefault(name);
+    internal uint IdOf(string name) => _idsByName.GetValueOrDefault(name);
 
     /// <summary>Applies a command. A malformed one changes only the index and the digest.</summary>
     /// <param name="stamp">The command's HLC timestamp in the log.</param>
@@ -140,8 +140,8 @@ internal sealed class ControlState
         {
             ControlDocument document = ControlDocument.Read(
                 ref reader, state.Actors.Count + 1, hasBoots: version == Version);
-            isSound = reader.IsSound && state._documents.TryAdd(document.Number, document);
-            _ = state._numbers.TryAdd(document.Name, document.Number);
+            isSound = reader.IsSound && state._documents.TryAdd(document.Id, document);
+            _ = state._idsByName.TryAdd(document.Name, document.Id);
         }
 
         return isSound && reader.IsComplete;
@@ -181,7 +181,7 @@ internal sealed class ControlState
 
     private ControlReply Assign(ref ControlReader reader)
     {
-        uint replica = reader.NextNumber();
+        uint replica = reader.NextId();
         ulong incarnation = reader.Next();
         if (!reader.IsComplete)
         {
@@ -233,7 +233,7 @@ internal sealed class ControlState
 
     private ControlReply Register(ref ControlReader reader)
     {
-        uint number = reader.NextNumber();
+        uint id = reader.NextId();
         ReadOnlySpan<byte> bytes = reader.NextBytes(Limits.GroupNameBytesMax);
         string name = Encoding.UTF8.GetString(bytes);
         if (!reader.IsComplete || bytes.IsEmpty || !bytes.SequenceEqual(Encoding.UTF8.GetBytes(name)))
@@ -241,9 +241,9 @@ internal sealed class ControlState
             return new ControlReply(ControlVerdict.Malformed);
         }
 
-        if (_documents.TryGetValue(number, out ControlDocument? known))
+        if (_documents.TryGetValue(id, out ControlDocument? known))
         {
-            return new ControlReply(known.Name == name ? ControlVerdict.Done : ControlVerdict.NameTaken, number);
+            return new ControlReply(known.Name == name ? ControlVerdict.Done : ControlVerdict.NameTaken, id);
         }
 
         if (_documents.Count == DocumentsMax)
@@ -251,7 +251,7 @@ internal sealed class ControlState
             return new ControlReply(ControlVerdict.Full, DocumentsMax);
         }
 
-        var document = new ControlDocument(number, name);
+        var document = new ControlDocument(id, name);
         for (int actor = 1; actor <= Actors.Count; actor++)
         {
             if (Actors[actor].Reason != RetireReason.None)
@@ -260,9 +260,9 @@ internal sealed class ControlState
             }
         }
 
-        _documents.Add(number, document);
-        _ = _numbers.TryAdd(name, number);
-        return new ControlReply(ControlVerdict.Done, number);
+        _documents.Add(id, document);
+        _ = _idsByName.TryAdd(name, id);
+        return new ControlReply(ControlVerdict.Done, id);
     }
 
     private ControlReply Report(ref ControlReader reader)
@@ -305,7 +305,7 @@ internal sealed class ControlState
 
     private ControlReply Order(ref ControlReader reader, ulong stamp)
     {
-        uint number = reader.NextNumber();
+        uint id = reader.NextId();
         OrderedChange change = OrderedChange.Read(ref reader, Actors.Count + 1);
         if (!reader.IsComplete || !change.IsSound())
         {
@@ -319,23 +319,23 @@ internal sealed class ControlState
             return new ControlReply(ControlVerdict.FutureStamp, change.Stamp);
         }
 
-        return Find(number) is { } document
+        return Find(id) is { } document
             ? document.Order(Index, change)
-            : new ControlReply(ControlVerdict.UnknownDocument, number);
+            : new ControlReply(ControlVerdict.UnknownDocument, id);
     }
 
     private ControlReply Reopen(ref ControlReader reader)
     {
-        uint number = reader.NextNumber();
+        uint id = reader.NextId();
         var actor = (ushort)reader.Next((ulong)Actors.Count);
         if (!reader.IsComplete || actor == 0)
         {
             return new ControlReply(ControlVerdict.Malformed);
         }
 
-        if (Find(number) is not { } document)
+        if (Find(id) is not { } document)
         {
-            return new ControlReply(ControlVerdict.UnknownDocument, number);
+            return new ControlReply(ControlVerdict.UnknownDocument, id);
         }
 
         document.Reopen(Index, actor);
@@ -370,7 +370,7 @@ internal sealed class ControlState
         bool isSound = reader.IsSound;
         for (int i = 0; i < count && isSound; i++)
         {
-            members[i] = new ControlMember(reader.NextNumber(), reader.Next());
+            members[i] = new ControlMember(reader.NextId(), reader.Next());
             isSound = reader.IsSound && members[i].Replica > (i == 0 ? 0 : members[i - 1].Replica);
         }
 

@@ -20,15 +20,15 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private ControlKind _asked;
 
     /// <summary>The number of ID requests answered with a retired ID. Selects the incarnation for the next.</summary>
-    private int _numbersTried;
+    private int _assignAttempts;
 
     /// <summary>An actor ID that is assigned but whose boot is not proposed yet; 0 if there is none.</summary>
-    private ulong _given;
+    private ulong _newId;
 
     /// <summary>The control log index of the last assignment. Updates must be applied up to it first.</summary>
-    private ulong _givenAt;
+    private ulong _newIdIndex;
 
-    /// <summary>True once <see cref="_given"/> was checked for reports from an earlier copy of the document.</summary>
+    /// <summary>True once <see cref="_newId"/> was checked for reports from an earlier copy of the document.</summary>
     private bool _isVetted;
 
     /// <summary>
@@ -150,22 +150,22 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// <summary>Checks a newly assigned ID before anything is reported or written under it.</summary>
     private void Vet()
     {
-        if (State.Ends.ContainsKey((int)_given))
+        if (State.Ends.ContainsKey((int)_newId))
         {
             // The ID was retired before it was used, so request another.
-            _given = 0;
+            _newId = 0;
         }
 
-        if (_given == 0 || _isVetted || State.Seen < _givenAt)
+        if (_newId == 0 || _isVetted || State.Seen < _newIdIndex)
         {
             return;
         }
 
         _isVetted = true;
-        if (Control.Find(options.Document)?.ReportOf((ushort)_given) is not null)
+        if (Control.Find(options.Document)?.ReportOf((ushort)_newId) is not null)
         {
             // The local document was lost, and peers may have more events than it reported. Never reuse a dot.
-            (_toRetire, _given) = ((int)_given, 0);
+            (_toRetire, _newId) = ((int)_newId, 0);
         }
     }
 
@@ -189,13 +189,13 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private bool IsStarting => !_hasBegun && !_isNewest && !_isOlder && State.Actor != 0 && !IsEnding;
 
     /// <summary>No report was answered since the start. The reply counts even if writing began without it.</summary>
-    private bool IsUnchecked => !_isNewest && !_isOlder && _given == 0 && State.Actor != 0 && !IsEnding;
+    private bool IsUnchecked => !_isNewest && !_isOlder && _newId == 0 && State.Actor != 0 && !IsEnding;
 
-    private bool NeedsRegistration => (NeedsNumber || (options.IsReserved && State.Seen == 0)) && !IsRegistered;
+    private bool NeedsRegistration => (NeedsActorId || (options.IsReserved && State.Seen == 0)) && !IsRegistered;
 
     private bool IsRegistered => _isRegistered || Control.Find(options.Document)?.Name == options.Name;
 
-    private bool NeedsNumber => (State.Actor == 0 || IsEnding) && _toRetire == 0 && !IsBeginning;
+    private bool NeedsActorId => (State.Actor == 0 || IsEnding) && _toRetire == 0 && !IsBeginning;
 
     /// <summary>Sends the most urgent request, if any.</summary>
     private void Ask()
@@ -209,17 +209,17 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         {
             Ask(ControlKind.Reopen, ControlCommand.Reopen(options.Document, (ushort)_toReopen));
         }
-        else if (NeedsNumber && _given == 0)
+        else if (NeedsActorId && _newId == 0)
         {
             // A retired ID is never reassigned, so each attempt uses another incarnation.
-            ulong incarnation = OfflineStart.IncarnationOf(options, _numbersTried);
+            ulong incarnation = OfflineStart.IncarnationOf(options, _assignAttempts);
             Ask(ControlKind.Assign, ControlCommand.Assign(options.Replica, incarnation));
         }
         else if (_toRetire != 0)
         {
             Ask(ControlKind.Retire, ControlCommand.Retire((ushort)_toRetire, RetireReason.Copied));
         }
-        else if ((MayWrite || IsStarting || (_given != 0 && _isVetted))
+        else if ((MayWrite || IsStarting || (_newId != 0 && _isVetted))
             && State.Version != _reported && port.Now >= _reportAtNs)
         {
             Report();
@@ -237,14 +237,14 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// </summary>
     private void Report()
     {
-        ulong last = State.Vector[_given != 0 ? (int)_given : State.Actor];
+        ulong last = State.Vector[_newId != 0 ? (int)_newId : State.Actor];
         ulong[] applied = State.Vector.Sequences.ToArray();
         for (int known = 0; known < applied.Length; known++)
         {
             applied[known] = State.GivableOf(known);
         }
 
-        int actor = _given != 0 ? (int)_given : State.Actor;
+        int actor = _newId != 0 ? (int)_newId : State.Actor;
         _toldVersion = State.Version;
         var report = new ControlReport(
             options.Document,
@@ -272,11 +272,11 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
                 TakeRegistration(reply.Verdict);
                 break;
             case ControlKind.Assign when reply.Verdict == ControlVerdict.Done && reply.Value != _assumed:
-                (_given, _givenAt, _isVetted) = (reply.Value, index, false);
+                (_newId, _newIdIndex, _isVetted) = (reply.Value, index, false);
                 (_reported, _reportAtNs) = (0, 0);
                 break;
             case ControlKind.Assign when reply.Verdict == ControlVerdict.Fenced:
-                _numbersTried++;
+                _assignAttempts++;
                 break;
             case ControlKind.Reopen:
                 _toReopen = 0;
@@ -364,9 +364,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
             return;
         }
 
-        if (_given != 0 && _reported != 0 && (actor == 0 || State.IsRetired) && IsCaughtUp())
+        if (_newId != 0 && _reported != 0 && (actor == 0 || State.IsRetired) && IsCaughtUp())
         {
-            actor = (int)_given;
+            actor = (int)_newId;
         }
         else if (!TryBeginUnasked(ref actor))
         {
@@ -381,7 +381,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         {
             _hasBegun = true;
             _beginsAt = port.Appended;
-            _given = 0;
+            _newId = 0;
             _isRegistered = false;
         }
     }
@@ -405,9 +405,9 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
 
         ushort own = isAlone && _toRetire == 0 && Refusal is null
-            ? OfflineStart.ActorOf(Control, State, options, _isVetted ? _given : 0)
+            ? OfflineStart.ActorOf(Control, State, options, _isVetted ? _newId : 0)
             : default;
-        actor = _assumed = _given == 0 || _given == own ? own : default;
+        actor = _assumed = _newId == 0 || _newId == own ? own : default;
         return actor != 0;
     }
 
@@ -466,7 +466,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private bool IsCaughtUp()
     {
         ControlDocument? document = Control.Find(options.Document);
-        return document is not null && State.Seen >= _givenAt
+        return document is not null && State.Seen >= _newIdIndex
             && State.Vector[0] >= document.Strict.Last && Vectors.Covers(State.Vector.Sequences, document.Cut.Vector);
     }
 
@@ -480,7 +480,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
 
         byte[]? news = Control.Find(options.Document) is { } document
-            ? ControlNews.Since(document, seen, Control.Index, ControlNews.BytesMax, _givenAt)
+            ? ControlNews.Since(document, seen, Control.Index, ControlNews.BytesMax, _newIdIndex)
             : null;
         (_newsSince, _newsAgainNs) = (ulong.MaxValue, long.MaxValue);
         if (news is not null)

@@ -166,13 +166,13 @@ internal sealed class ActorBoots
     private int IndexAt(int actor, ulong sequence)
     {
         List<(ulong First, ulong Life)> boots = Of(actor);
-        int place = 0;
-        while (place + 1 < boots.Count && boots[place + 1].First <= sequence)
+        int index = 0;
+        while (index + 1 < boots.Count && boots[index + 1].First <= sequence)
         {
-            place++;
+            index++;
         }
 
-        return place;
+        return index;
     }
 
     private void Forget(int actor)

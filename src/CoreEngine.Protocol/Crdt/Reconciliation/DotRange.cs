@@ -30,5 +30,5 @@ internal readonly record struct DotRange(ulong First, int Bits)
         ? First == 0
         : Bits is >= FanBits and <= WidestBits && Bits % FanBits == 0 && (First & ((1UL << Bits) - 1)) == 0;
 
-    internal DotRange Child(int place) => new(First | ((ulong)place << ChildBits), ChildBits);
+    internal DotRange Child(int index) => new(First | ((ulong)index << ChildBits), ChildBits);
 }

@@ -40,15 +40,15 @@ internal sealed class PeeledItems
     /// <summary>
     /// Returns an item's next index and advances, unless that index is at least <paramref name="end"/>.
     /// </summary>
-    internal bool TryStep(int place, int end, out int index)
+    internal bool TryStep(int slot, int end, out int index)
     {
-        index = _next[place];
+        index = _next[slot];
         if (index >= end)
         {
             return false;
         }
 
-        _next[place] = ItemPath.Next(index, ref _states[place]);
+        _next[slot] = ItemPath.Next(index, ref _states[slot]);
         return true;
     }
 }

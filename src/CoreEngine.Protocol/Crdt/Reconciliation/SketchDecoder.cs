@@ -155,11 +155,11 @@ internal sealed class SketchDecoder(int symbolsMax)
     }
 
     /// <summary>Removes an item from all received symbols that still contain it.</summary>
-    private bool TryStrip(PeeledItems side, int place, int sign, bool isNoting)
+    private bool TryStrip(PeeledItems side, int slot, int sign, bool isNoting)
     {
-        ulong item = side.Items[place];
+        ulong item = side.Items[slot];
         uint check = ItemPath.Check(ItemPath.Hash(item, _seed));
-        while (side.TryStep(place, Count, out int index))
+        while (side.TryStep(slot, Count, out int index))
         {
             ref CodedSymbol symbol = ref _symbols[index];
             if (symbol.IsEmpty)

@@ -92,9 +92,9 @@ internal sealed class SketchEncoder
         while (open > 0)
         {
             int kept = 0;
-            for (int place = 0; place < open; place++)
+            for (int index = 0; index < open; index++)
             {
-                int i = _open[place];
+                int i = _open[index];
                 uint check = ItemPath.Check(ItemPath.Hash(items[i], _seed));
                 block[next[i] - Produced].Fold(items[i], check, 1);
                 next[i] = ItemPath.Next(next[i], ref states[i]);

@@ -19,14 +19,14 @@ internal sealed class DotColumn
 
     /// <summary>The dot of the only entry; 0 if there is none or the column has ever had two.</summary>
     private ulong _only;
-    private int _place;
+    private int _slot;
 
     internal int Count { get; private set; }
 
     internal ulong Only => _only;
 
     /// <summary>The slot of the only entry.</summary>
-    internal int OnlyPlace => _place;
+    internal int OnlySlot => _slot;
 
     /// <summary>The number of blocks, at least 1. A block is empty only if it is the only one.</summary>
     internal int BlockCount => int.Max(1, _blockCount);
@@ -49,7 +49,7 @@ internal sealed class DotColumn
         : _blocks[block].Dots.AsSpan(0, _blocks[block].Count);
 
     internal ReadOnlySpan<int> SlotsOf(int block) => _blockCount == 0
-        ? new ReadOnlySpan<int>(in _place)[..Count]
+        ? new ReadOnlySpan<int>(in _slot)[..Count]
         : _blocks[block].Slots.AsSpan(0, _blocks[block].Count);
 
     /// <summary>The slot of a dot; -1 if it is absent.</summary>
@@ -57,7 +57,7 @@ internal sealed class DotColumn
     {
         if (_blockCount == 0)
         {
-            return Count == 1 && _only == dot ? _place : -1;
+            return Count == 1 && _only == dot ? _slot : -1;
         }
 
         Block block = _blocks[BlockFor(dot)];
@@ -73,7 +73,7 @@ internal sealed class DotColumn
         {
             if (Count == 1)
             {
-                (_only, _place) = (dot, slot);
+                (_only, _slot) = (dot, slot);
                 return;
             }
 
@@ -145,7 +145,7 @@ internal sealed class DotColumn
     private void Spill()
     {
         var block = new Block(4);
-        block.Insert(0, _only, _place);
+        block.Insert(0, _only, _slot);
         _blocks = [block];
         _blockCount = 1;
         _only = 0;

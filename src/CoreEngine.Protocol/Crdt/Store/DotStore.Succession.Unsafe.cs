@@ -21,12 +21,12 @@ internal sealed partial class DotStore
         Invariant.Holds(
             known.Length == theirs.Length && known.Length <= _columns.Length && known.Length <= other._columns.Length);
         if (_columns[actor] is not { Only: > 0 } first || other._columns[actor] is not { Only: > 0 } otherFirst
-            || !IsSameObject(_entries[first.OnlyPlace], other, other._entries[otherFirst.OnlyPlace]))
+            || !IsSameObject(_entries[first.OnlySlot], other, other._entries[otherFirst.OnlySlot]))
         {
             return actor;
         }
 
-        var likeness = new Likeness(_entries[first.OnlyPlace], other._entries[otherFirst.OnlyPlace]);
+        var likeness = new Likeness(_entries[first.OnlySlot], other._entries[otherFirst.OnlySlot]);
         var change = default(WeightSum);
         ref DotColumn? columns = ref MemoryMarshal.GetArrayDataReference(_columns);
         ref DotColumn? otherColumns = ref MemoryMarshal.GetArrayDataReference(other._columns);
@@ -52,8 +52,8 @@ internal sealed partial class DotStore
                 break;
             }
 
-            ref DotEntry entry = ref Unsafe.Add(ref entries, mine.OnlyPlace);
-            ref readonly DotEntry successor = ref Unsafe.Add(ref successors, column.OnlyPlace);
+            ref DotEntry entry = ref Unsafe.Add(ref entries, mine.OnlySlot);
+            ref readonly DotEntry successor = ref Unsafe.Add(ref successors, column.OnlySlot);
             if (!likeness.Covers(entry, successor))
             {
                 break;

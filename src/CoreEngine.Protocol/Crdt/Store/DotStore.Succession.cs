@@ -56,8 +56,8 @@ internal sealed partial class DotStore
             return false;
         }
 
-        ref DotEntry entry = ref _entries[mine.OnlyPlace];
-        ref readonly DotEntry next = ref other._entries[column.OnlyPlace];
+        ref DotEntry entry = ref _entries[mine.OnlySlot];
+        ref readonly DotEntry next = ref other._entries[column.OnlySlot];
         if (!IsSameObject(entry, other, next) || !new Likeness(entry, next).Covers(entry, next))
         {
             return false;

@@ -60,9 +60,9 @@ internal static class StateHash
     }
 
     /// <summary>An entry's 128-bit term in a state's digest.</summary>
-    internal static UInt128 OfEntry(ulong dot, ulong place, ulong value)
+    internal static UInt128 OfEntry(ulong dot, ulong path, ulong value)
     {
-        ulong inner = Mix(dot, place);
+        ulong inner = Mix(dot, path);
         return new UInt128(Mix(inner, value ^ Third), Mix(value, inner ^ First));
     }
 }

@@ -9,7 +9,7 @@ internal sealed class EarlyIntervals(SyncOptions options)
     /// <summary>A slot frees its buffer after holding more bytes than this.</summary>
     private const int KeptBytesMax = 64 * 1024;
 
-    private readonly Place[] _places = new Place[options.EarlyMax];
+    private readonly EarlySlot[] _slots = new EarlySlot[options.EarlyMax];
 
     internal int Count { get; private set; }
 
@@ -19,14 +19,14 @@ internal sealed class EarlyIntervals(SyncOptions options)
     internal void Keep(uint peer, in Interval interval, ReadOnlySpan<byte> body)
     {
         int free = -1;
-        for (int i = 0; i < _places.Length; i++)
+        for (int i = 0; i < _slots.Length; i++)
         {
-            ref Place place = ref _places[i];
-            if (!place.IsKept)
+            ref EarlySlot slot = ref _slots[i];
+            if (!slot.IsKept)
             {
                 free = i;
             }
-            else if (place.Actor == interval.Actor && place.First <= interval.First && place.Last >= interval.Last)
+            else if (slot.Actor == interval.Actor && slot.First <= interval.First && slot.Last >= interval.Last)
             {
                 return;
             }
@@ -34,15 +34,15 @@ internal sealed class EarlyIntervals(SyncOptions options)
 
         if (free >= 0 && Bytes + body.Length <= options.EarlyBytesMax)
         {
-            ref Place place = ref _places[free];
-            place.IsKept = true;
-            place.Peer = peer;
-            place.Actor = interval.Actor;
-            place.First = interval.First;
-            place.Last = interval.Last;
-            place.Body ??= new ByteBuffer(body.Length);
-            place.Body.Clear();
-            place.Body.Raw(body);
+            ref EarlySlot slot = ref _slots[free];
+            slot.IsKept = true;
+            slot.Peer = peer;
+            slot.Actor = interval.Actor;
+            slot.First = interval.First;
+            slot.Last = interval.Last;
+            slot.Body ??= new ByteBuffer(body.Length);
+            slot.Body.Clear();
+            slot.Body.Raw(body);
             Count++;
             Bytes += body.Length;
         }
@@ -59,33 +59,33 @@ internal sealed class EarlyIntervals(SyncOptions options)
         {
             any = false;
             last = end;
-            foreach (ref readonly Place place in _places.AsSpan())
+            foreach (ref readonly EarlySlot slot in _slots.AsSpan())
             {
-                if (place.IsKept && place.Actor == actor && place.First <= first && place.Last >= first)
+                if (slot.IsKept && slot.Actor == actor && slot.First <= first && slot.Last >= first)
                 {
-                    first = place.Last + 1;
+                    first = slot.Last + 1;
                     any = true;
                 }
-                else if (place.IsKept && place.Actor == actor && place.First > first)
+                else if (slot.IsKept && slot.Actor == actor && slot.First > first)
                 {
-                    last = ulong.Min(last, place.First - 1);
+                    last = ulong.Min(last, slot.First - 1);
                 }
             }
         }
     }
 
-    internal bool IsKept(int place) => _places[place].IsKept;
+    internal bool IsKept(int slot) => _slots[slot].IsKept;
 
     /// <summary>The interval in a slot, and its sender.</summary>
-    internal ReadOnlySpan<byte> Read(int place, out uint peer)
+    internal ReadOnlySpan<byte> Read(int slot, out uint peer)
     {
-        peer = _places[place].Peer;
-        return _places[place].Body!.Written;
+        peer = _slots[slot].Peer;
+        return _slots[slot].Body!.Written;
     }
 
-    internal void Drop(int place)
+    internal void Drop(int slot)
     {
-        ref Place dropped = ref _places[place];
+        ref EarlySlot dropped = ref _slots[slot];
         dropped.IsKept = false;
         Count--;
         Bytes -= dropped.Body!.Length;
@@ -95,7 +95,7 @@ internal sealed class EarlyIntervals(SyncOptions options)
         }
     }
 
-    private struct Place
+    private struct EarlySlot
     {
         public bool IsKept;
         public uint Peer;

@@ -172,7 +172,7 @@ internal sealed class StagedState
     internal bool TryRead(scoped ref ByteReader source)
     {
         Clear();
-        if (!source.TryTake(2 * sizeof(ulong), out ReadOnlySpan<byte> names)
+        if (!source.TryTake(2 * sizeof(ulong), out ReadOnlySpan<byte> ids)
             || !source.TryVarint(out ulong position) || !source.TryVarint(out ulong stamp)
             || !source.TryVarint(out ulong writer) || writer > CrdtLimits.ActorsMax
             || !View.TryRead(ref source) || !Base.TryRead(ref source) || !Covered.TryRead(ref source)
@@ -185,8 +185,8 @@ internal sealed class StagedState
         _cuts.Clear();
         _cuts.Raw(cuts);
 
-        Transfer = BinaryPrimitives.ReadUInt64LittleEndian(names);
-        Joined = BinaryPrimitives.ReadUInt64LittleEndian(names[sizeof(ulong)..]);
+        Transfer = BinaryPrimitives.ReadUInt64LittleEndian(ids);
+        Joined = BinaryPrimitives.ReadUInt64LittleEndian(ids[sizeof(ulong)..]);
         Position = position;
         LatestStamp = stamp;
         Writer = (int)writer;
@@ -208,12 +208,12 @@ internal sealed class StagedState
     internal bool TryTake(ReadOnlySpan<byte> command)
     {
         var reader = new ByteReader(command);
-        if (!reader.TryByte(out byte kind) || !reader.TryTake(sizeof(ulong), out ReadOnlySpan<byte> name))
+        if (!reader.TryByte(out byte kind) || !reader.TryTake(sizeof(ulong), out ReadOnlySpan<byte> id))
         {
             return false;
         }
 
-        ulong transfer = BinaryPrimitives.ReadUInt64LittleEndian(name);
+        ulong transfer = BinaryPrimitives.ReadUInt64LittleEndian(id);
         if (transfer == 0 || (kind != (byte)StageKind.Begin && transfer != Transfer))
         {
             return false;

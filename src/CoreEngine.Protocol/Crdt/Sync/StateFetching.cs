@@ -95,13 +95,13 @@ internal static class StateFetching
             return;
         }
 
-        ulong name = BinaryPrimitives.ReadUInt64LittleEndian(head);
+        ulong transferId = BinaryPrimitives.ReadUInt64LittleEndian(head);
         sync.Body.Clear();
-        StagedState.WriteBegin(sync.Body, name, fetch.IsNew, fetch.Covered, state);
+        StagedState.WriteBegin(sync.Body, transferId, fetch.IsNew, fetch.Covered, state);
         if (TryPropose(sync))
         {
-            fetch.Transfer = name;
-            fetch.Begun = name;
+            fetch.Transfer = transferId;
+            fetch.Begun = transferId;
             fetch.IsOpen = true;
             fetch.IsFresh = false;
             fetch.LatestStamp = offered.LatestStamp;
@@ -121,7 +121,7 @@ internal static class StateFetching
     {
         var reader = new ByteReader(body);
         FetchState fetch = sync.Fetch;
-        if (!reader.TryTake(sizeof(ulong), out ReadOnlySpan<byte> name)
+        if (!reader.TryTake(sizeof(ulong), out ReadOnlySpan<byte> transferId)
             || !StatePiece.TryReadHead(ref reader, out ulong from, out ulong to)
             || body.Length > CrdtLimits.IntervalBytesMax)
         {
@@ -129,7 +129,7 @@ internal static class StateFetching
             return;
         }
 
-        if (fetch.Peer != peer || fetch.Transfer != BinaryPrimitives.ReadUInt64LittleEndian(name) || !fetch.IsOpen
+        if (fetch.Peer != peer || fetch.Transfer != BinaryPrimitives.ReadUInt64LittleEndian(transferId) || !fetch.IsOpen
             || from != fetch.Position)
         {
             return;
@@ -275,8 +275,8 @@ internal static class StateFetching
 
         // The ID also seeds the sketch. It need not be unpredictable, because peers are trusted.
         fetch.Count++;
-        ulong name = StateHash.Mix(StateHash.Mix(sync.Self, fetch.Count), (ulong)sync.WallNs);
-        fetch.Transfer = name | 1;
+        ulong transferId = StateHash.Mix(StateHash.Mix(sync.Self, fetch.Count), (ulong)sync.WallNs);
+        fetch.Transfer = transferId | 1;
         fetch.IsOpen = false;
         fetch.IsJoining = false;
         fetch.HasRemoved = false;

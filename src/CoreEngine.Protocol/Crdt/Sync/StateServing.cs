@@ -35,7 +35,7 @@ internal static class StateServing
     {
         var reader = new ByteReader(body);
         VersionVector covered = sync.Scratch;
-        if (!reader.TryTake(sizeof(ulong), out ReadOnlySpan<byte> name)
+        if (!reader.TryTake(sizeof(ulong), out ReadOnlySpan<byte> request)
             || !reader.TryByte(out byte wish) || wish > InRanges || !reader.TryVarint(out ulong orders)
             || !covered.TryRead(ref reader) || !reader.IsAtEnd)
         {
@@ -43,12 +43,12 @@ internal static class StateServing
             return;
         }
 
-        ulong transfer = BinaryPrimitives.ReadUInt64LittleEndian(name);
+        ulong transfer = BinaryPrimitives.ReadUInt64LittleEndian(request);
         Begin(sync, transfer);
         sync.Body.Take(sizeof(ulong)).Clear();
         int head = sync.Body.Length;
         StagedState.WriteHead(sync.Body, sync.Document);
-        ulong served = NameOf(transfer, sync.Body.Written[head..], sync.Document.Store.Digest);
+        ulong served = TransferIdOf(transfer, sync.Body.Written[head..], sync.Document.Store.Digest);
         BinaryPrimitives.WriteUInt64LittleEndian(sync.Body.Open(sizeof(ulong), sizeof(ulong)), served);
         if (Find(sync, peer) is { } old)
         {
@@ -217,7 +217,7 @@ internal static class StateServing
     }
 
     /// <summary>Derives a nonzero transfer ID from the request ID and the served state.</summary>
-    private static ulong NameOf(ulong transfer, ReadOnlySpan<byte> head, UInt128 digest) =>
+    private static ulong TransferIdOf(ulong transfer, ReadOnlySpan<byte> head, UInt128 digest) =>
         StateHash.Mix(StateHash.Of(head, transfer), unchecked((ulong)digest ^ (ulong)(digest >> 64))) | 1;
 
     private static void SendSymbols(SyncState sync, ServedState served, int first)

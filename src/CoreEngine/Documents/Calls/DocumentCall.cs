@@ -77,11 +77,11 @@ internal sealed class DocumentCall
         return new DocumentReceipt
         {
             Outcome = Outcome.Acknowledged,
-            Coordinate = new DagCoordinate(document.Number, Effect == ChangeEffect.Written ? dot : default),
+            Coordinate = new DagCoordinate(document.Id, Effect == ChangeEffect.Written ? dot : default),
             Basis = Effect switch
             {
-                ChangeEffect.None => new DocumentToken(document.Number, dot),
-                ChangeEffect.NoneAfterRemoteEvents => new DocumentToken(document.Number, document.Machine.Observed),
+                ChangeEffect.None => new DocumentToken(document.Id, dot),
+                ChangeEffect.NoneAfterRemoteEvents => new DocumentToken(document.Id, document.Machine.Observed),
                 _ => default,
             },
             History = document.History,

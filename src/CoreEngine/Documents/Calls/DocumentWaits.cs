@@ -164,8 +164,8 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
 
     private Wait ForState(Wait wait, in DocumentRead read)
     {
-        Refusal refusal = read.Token.IsValid && read.Token.Document != document.Number
-            ? new Refusal(RefusalCode.TokenOfAnotherDocument, read.Token.Document, document.Number)
+        Refusal refusal = read.Token.IsValid && read.Token.Document != document.Id
+            ? new Refusal(RefusalCode.TokenOfAnotherDocument, read.Token.Document, document.Id)
             : read.Replicas > document.Members
             ? new Refusal(RefusalCode.TooFewMembers, (ulong)read.Replicas, (ulong)document.Members)
             : default;

@@ -32,7 +32,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
     /// <summary>Whether a snapshot holds all members, actors and registrations that were applied.</summary>
     internal bool IsSaved => _index == _machine.State.Index && _unsaved <= SavedIndex;
 
-    private ulong SavedIndex => loop.Shard.Snapshots.Newest(control.Number)?.Manifest.Index ?? 0;
+    private ulong SavedIndex => loop.Shard.Snapshots.Newest(control.Id)?.Manifest.Index ?? 0;
 
     /// <summary>Monotonic nanoseconds.</summary>
     internal long DeadlineNs => long.Min(_members.DeadlineNs, _unsaved == 0 ? long.MaxValue : _saveAtNs);
@@ -79,9 +79,9 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
         }
 
         (_state, _index, _fences, _counts) = (state, state.Index, fences, counts);
-        foreach (uint number in _machine.Changed)
+        foreach (uint id in _machine.Changed)
         {
-            turns.Wake(number);
+            turns.Wake(id);
         }
 
         _machine.Changed.Clear();

@@ -15,7 +15,7 @@ namespace CoreEngine.Documents;
 internal sealed class ControlGroup
 {
     /// <summary>The control group's ID. Application group IDs start at 1.</summary>
-    internal const uint Number = 0;
+    internal const uint Id = 0;
 
     internal const string Name = "coreengine.control";
 
@@ -33,7 +33,7 @@ internal sealed class ControlGroup
 
     internal static GroupOptions Options { get; } = GroupOptions.Raft() with
     {
-        Group = Number,
+        Group = Id,
         Shard = 0,
         Snapshots = new SnapshotOptions { LogBytes = 4 * 1024 * 1024, KeptLogBytes = 4 * 1024 * 1024 },
     };
@@ -98,7 +98,7 @@ internal sealed class ControlGroup
     internal static ValueTask<QueryResult<ulong>> LastOrderAsync(
         Group control, uint document, CancellationToken cancellationToken) =>
         control.QueryAsync<ControlMachine, uint, ulong>(
-            static (machine, number) => machine.State.Find(number)?.LastOrder ?? 0,
+            static (machine, id) => machine.State.Find(id)?.LastOrder ?? 0,
             document,
             Read.Linearizable,
             cancellationToken);

@@ -100,7 +100,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
             }
 
             Receipt receipt = await ControlGroup.OrderAsync(
-                control, document.Number, attempt.Change!, reply, cancellationToken).ConfigureAwait(false);
+                control, document.Id, attempt.Change!, reply, cancellationToken).ConfigureAwait(false);
             if (receipt.Outcome != Outcome.Committed)
             {
                 return new DocumentReceipt { Outcome = receipt.Outcome, Refusal = receipt.Refusal };
@@ -127,7 +127,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         Attempt attempt, ulong wanted, CancellationToken cancellationToken)
     {
         QueryResult<ulong> newest = await ControlGroup.LastOrderAsync(
-            control, document.Number, cancellationToken).ConfigureAwait(false);
+            control, document.Id, cancellationToken).ConfigureAwait(false);
         if (!newest.Point.IsGranted)
         {
             return newest.Point.Refusal;
@@ -170,7 +170,7 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         var made = new DocumentReceipt
         {
             Outcome = Outcome.Committed,
-            Coordinate = new DagCoordinate(document.Number, new Dot(0, last)),
+            Coordinate = new DagCoordinate(document.Id, new Dot(0, last)),
             History = document.History,
             Result = attempt.Result,
             Sum = attempt.Sum,

@@ -23,7 +23,7 @@ internal static class DocumentRegistration
     internal static async Task<string?> RegisterAsync(
         Group control, DocumentIdentity document, CancellationToken cancellationToken)
     {
-        byte[] command = ControlCommand.Document(document.Number, Encoding.UTF8.GetBytes(document.Name));
+        byte[] command = ControlCommand.Document(document.Id, Encoding.UTF8.GetBytes(document.Name));
         int generation = 0;
 
         // Registrations are permanent, so one that this replica has already applied needs no majority.
@@ -67,12 +67,12 @@ internal static class DocumentRegistration
 
     private static (bool IsDecided, string? Error) Check(ControlState state, DocumentIdentity wanted)
     {
-        ControlDocument? known = state.Find(wanted.Number) ?? state.Find(state.NumberOf(wanted.Name));
+        ControlDocument? known = state.Find(wanted.Id) ?? state.Find(state.IdOf(wanted.Name));
         if (known is not null)
         {
-            return (true, known.Number == wanted.Number && known.Name == wanted.Name
+            return (true, known.Id == wanted.Id && known.Name == wanted.Name
                 ? null
-                : $"the cluster already has {DocumentLabel.Of(known.Number, known.Name)}. Use the same name and "
+                : $"the cluster already has {DocumentLabel.Of(known.Id, known.Name)}. Use the same name and "
                     + "DocumentOptions.Number on every replica, and a new name and number for a new document.");
         }
 

@@ -39,7 +39,7 @@ internal sealed class DeltaExchange(Document document, CancellationToken cancell
             DocumentIdentity identity = document.Identity;
             Span<byte> cluster = stackalloc byte[ClusterId.Bytes];
             identity.Cluster.Write(cluster);
-            ulong instance = StateHash.Of(cluster, (identity.Generation << 32) ^ identity.Number) | 1;
+            ulong instance = StateHash.Of(cluster, (identity.Generation << 32) ^ identity.Id) | 1;
             return new DeltaSubject(identity.Name, instance).In(document.Replication.History);
         }
     }

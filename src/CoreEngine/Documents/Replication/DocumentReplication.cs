@@ -69,14 +69,14 @@ internal sealed class DocumentReplication : ISyncPort
         _sync = new AntiEntropy(loop.Shard.Replica, _machine.State, this, options);
         _waits = new DocumentWaits(this, _machine, _sync);
         Watches = new DocumentWatches(_machine.State);
-        Identity = new DocumentIdentity(loop.Shard.Log.Identity.Cluster, log.Number, log.Name);
+        Identity = new DocumentIdentity(loop.Shard.Log.Identity.Cluster, log.Id, log.Name);
         _machine.Directory?.Deleted = Watches.EndStale;
         _isShared = _machine.Directory is null || _machine.State.Seen > 0;
     }
 
     internal DocumentIdentity Identity { get; }
 
-    internal uint Number => _log.Number;
+    internal uint Id => _log.Id;
 
     internal EngineLoop Loop => _loop;
 
@@ -140,7 +140,7 @@ internal sealed class DocumentReplication : ISyncPort
             : default(HybridClock).Next(_loop.Shard.FreshNow() + _turns.WallOffsetNs);
     }
 
-    internal DocumentToken TokenOf(Dot dot) => new(Number, dot) { History = History };
+    internal DocumentToken TokenOf(Dot dot) => new(Id, dot) { History = History };
 
     /// <summary>Runs the document's part of a shard turn; false if it has stopped or is busy.</summary>
     internal bool Turn()
@@ -207,7 +207,7 @@ internal sealed class DocumentReplication : ISyncPort
         lock (ControlMachine.Gate)
         {
             FollowMembers(ControlMachine.State);
-            if (!_isShared && ControlMachine.State.Find(Number)?.Name == Name)
+            if (!_isShared && ControlMachine.State.Find(Id)?.Name == Name)
             {
                 _isShared = true;
                 foreach (SyncPeer peer in _sync.Peers)
@@ -396,7 +396,7 @@ internal sealed class DocumentReplication : ISyncPort
     /// <summary>Sends a message to another replica of the document.</summary>
     internal bool TrySend(uint peer, ulong type, ReadOnlySpan<byte> body, Lane lane)
     {
-        var frame = new FrameHeader((byte)MessageType.Document, 0, Number, _loop.Shard.Replica, peer, 0, type, 0);
+        var frame = new FrameHeader((byte)MessageType.Document, 0, Id, _loop.Shard.Replica, peer, 0, type, 0);
         bool isSent = _loop.Shard.Transport.TrySend(peer, lane, frame, default, body);
         _loop.Shard.FlushNeeded |= isSent;
         _loop.Shard.Counters.FramesSent += isSent ? 1 : 0;

@@ -13,7 +13,7 @@ namespace CoreEngine.Documents;
 internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 {
     private readonly List<DocumentReplication> _all = [];
-    private readonly Dictionary<uint, DocumentReplication> _byNumber = [];
+    private readonly Dictionary<uint, DocumentReplication> _byId = [];
     private readonly Queue<DocumentReplication> _ready = new();
 
     /// <summary>An entry counts only while it equals its document's <see cref="DocumentSchedule.TimerNs"/>.</summary>
@@ -46,14 +46,14 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     internal void Add(DocumentReplication document)
     {
         _all.Add(document);
-        _byNumber.Add(document.Number, document);
+        _byId.Add(document.Id, document);
         Wake(document);
     }
 
     /// <summary>The control group has opened, in this shard or in the first. Repeating the call is harmless.</summary>
     internal void Serve(GroupRuntime control)
     {
-        bool isHere = loop.Find(control.Number) == control;
+        bool isHere = loop.Find(control.Id) == control;
         Link ??= new ControlLink(loop, control, isHere);
         Feed ??= isHere ? new ControlFeed(loop, control, this) : null;
     }
@@ -69,9 +69,9 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     }
 
     /// <summary>The same by ID, if the document is open in this shard.</summary>
-    internal void Wake(uint number)
+    internal void Wake(uint id)
     {
-        if (_byNumber.TryGetValue(number, out DocumentReplication? document))
+        if (_byId.TryGetValue(id, out DocumentReplication? document))
         {
             Wake(document);
         }
@@ -130,11 +130,11 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
     /// <summary>Fails the waiting callers after all of the shard's groups have stopped.</summary>
     internal void End() => _all.ForEach(static document => document.Turn());
 
-    public void GroupStopping(GroupRuntime group) => Wake(group.Number);
+    public void GroupStopping(GroupRuntime group) => Wake(group.Id);
 
     public void GroupRemoved(GroupRuntime group, int position)
     {
-        if (_byNumber.Remove(group.Number, out DocumentReplication? document))
+        if (_byId.Remove(group.Id, out DocumentReplication? document))
         {
             _ = _all.Remove(document);
             document.Schedule.TimerNs = null;
@@ -155,7 +155,7 @@ internal sealed class DocumentTurns(EngineLoop loop) : IShardService
 
     public ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (_byNumber.TryGetValue(header.Group, out DocumentReplication? document))
+        if (_byId.TryGetValue(header.Group, out DocumentReplication? document))
         {
             document.Receive(header, body);
         }

@@ -4,7 +4,7 @@ using CoreEngine.Protocol.Crdt.Control;
 namespace CoreEngine.Simulation.Documents;
 
 /// <summary>Where the events of retired numbers end, as anybody knows it.</summary>
-internal static class RetiredNumbers
+internal static class RetiredActors
 {
     /// <summary>Some of these events will never count: their writer's number was retired, and ends before them. Who has
     /// taken them, and has not heard of that, closes things beside them that the others never see.</summary>

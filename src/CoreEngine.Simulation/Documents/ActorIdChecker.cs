@@ -7,7 +7,7 @@ namespace CoreEngine.Simulation.Documents;
 /// member has left, nobody can have copied or forgotten anything.</summary>
 /// <remarks>A number that is retired costs its writer a new one, and its last changes are made again: no promise
 /// breaks, so no other check sees it.</remarks>
-internal sealed class NumberChecker(World world)
+internal sealed class ActorIdChecker(World world)
 {
     private bool _isExcused;
 
@@ -27,7 +27,7 @@ internal sealed class NumberChecker(World world)
                 Monitor.NumberKept,
                 _isExcused || actor.Reason == RetireReason.None,
                 $"actor ID {number} of replica {actor.Replica} is retired as {actor.Reason}, as replica "
-                + $"{replica.Number} hears, though nothing has happened to anybody");
+                + $"{replica.Id} hears, though nothing has happened to anybody");
         }
     }
 }

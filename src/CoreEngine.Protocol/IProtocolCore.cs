@@ -60,7 +60,7 @@ internal interface IProtocolCore
     /// <summary>
     /// Reports whether the disk has space for more entries. Call it after the tick; it may be repeated.
     /// </summary>
-    void RoomNoted(bool hasRoom);
+    void ReportSpace(bool hasSpace);
 
     /// <summary>Lowers the limit on entry bytes in flight per follower, because other groups share the links.</summary>
     void CreditNoted(int inflightBytes);
@@ -113,7 +113,7 @@ internal readonly record struct CoreStatus(
 
 /// <summary>Figures for diagnosing a group's progress. Times are monotonic nanoseconds.</summary>
 /// <param name="QuorumHeardNs">When a quorum, including this replica, was last heard from.</param>
-/// <param name="MediumWaitsSinceNs">When the disk last made progress; 0 if no write is pending.</param>
+/// <param name="DiskWaitsSinceNs">When the disk last made progress; 0 if no write is pending.</param>
 /// <param name="Elections">The number of this replica's campaigns.</param>
 /// <param name="ReadRounds">Leader: the read rounds started in this term.</param>
 /// <param name="LagMax">Leader: the number of entries that the slowest voter lacks.</param>
@@ -123,7 +123,7 @@ internal readonly record struct CoreStatus(
 /// <param name="MissingInitialMembers">The initial members that bootstrap waits for, one bit each in ID order.</param>
 internal readonly record struct CoreProgress(
     long QuorumHeardNs,
-    long MediumWaitsSinceNs,
+    long DiskWaitsSinceNs,
     ulong Elections,
     ulong ReadRounds,
     ulong LagMax,

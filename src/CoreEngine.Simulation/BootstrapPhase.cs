@@ -9,7 +9,7 @@ internal static class BootstrapPhase
         bool any = false;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            any |= core[replica.Id] && !replica.Disk.Mishaps.IsHarmed && replica.HasFounded;
+            any |= core[replica.Id] && !replica.Disk.Faults.IsHarmed && replica.HasFounded;
         }
 
         return any;
@@ -21,7 +21,7 @@ internal static class BootstrapPhase
         bool sound = true;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            sound &= !IsInitialMember(world, replica) || !replica.Disk.Mishaps.IsHarmed;
+            sound &= !IsInitialMember(world, replica) || !replica.Disk.Faults.IsHarmed;
         }
 
         return sound;

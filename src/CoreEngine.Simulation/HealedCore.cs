@@ -59,7 +59,7 @@ internal sealed class HealedCore
     /// <summary>The configuration does not count on this disk: it was harmed, or is another one than was
     /// named.</summary>
     internal static bool IsLost(SimulatedReplica replica, ConfigurationMember row) =>
-        replica.Disk.Mishaps.IsHarmed || (row.Incarnation != 0 && row.Incarnation != replica.Incarnation);
+        replica.Disk.Faults.IsHarmed || (row.Incarnation != 0 && row.Incarnation != replica.Incarnation);
 
     /// <summary>Those who are not lost decide in a configuration, without one of them too.</summary>
     /// <param name="without">0: all of them.</param>
@@ -380,5 +380,5 @@ internal sealed class HealedCore
 
     /// <summary>Recovers each disk once. No replica runs during the lifetime of this object.</summary>
     private Recovery.RecoveredGroup DiskOf(SimulatedReplica replica) =>
-        _disks.GetValueOrDefault(replica.Id) ?? (_disks[replica.Id] = replica.ReadMedium());
+        _disks.GetValueOrDefault(replica.Id) ?? (_disks[replica.Id] = replica.ReadDisk());
 }

@@ -90,7 +90,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
     {
         foreach (SimulatedReplica other in world.Replicas)
         {
-            if (other != survivor && !other.Disk.Mishaps.IsHarmed && chance.Chance(2, 3))
+            if (other != survivor && !other.Disk.Faults.IsHarmed && chance.Chance(2, 3))
             {
                 other.IsGivenUp = true;
                 world.Monitors.Rare.Sometimes(RareState.GivenUpTurnedUp, other.TryStart());
@@ -152,7 +152,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
         Configuration newest = world.Monitors.Configurations.Newest;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            if (!replica.Disk.Mishaps.IsHarmed && replica.HasFounded && IsFit(replica, newest))
+            if (!replica.Disk.Faults.IsHarmed && replica.HasFounded && IsFit(replica, newest))
             {
                 fit.Add(replica);
             }
@@ -163,10 +163,10 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
 
     private static bool IsFit(SimulatedReplica replica, Configuration newest)
     {
-        bool isDamaged = replica.IsSound ? Claims.IsDamaged(replica.Core) : replica.ReadMedium().IsDamaged;
+        bool isDamaged = replica.IsSound ? Claims.IsDamaged(replica.Core) : replica.ReadDisk().IsDamaged;
         Configuration own = replica.IsSound
             ? replica.Core.Configuration
-            : replica.ReadMedium().Suffix.Configurations.Latest;
+            : replica.ReadDisk().Suffix.Configurations.Latest;
         bool isFit = !isDamaged;
         foreach (Configuration configuration in new[] { newest, own })
         {

@@ -31,7 +31,7 @@ internal sealed class SimulatedDisk(PageArena arena)
     internal bool IsLying { get; set; }
 
     /// <summary>What goes wrong here beyond crashes.</summary>
-    internal DiskMishaps Mishaps { get; } = new();
+    internal DiskFaults Faults { get; } = new();
 
     internal IReadOnlyCollection<string> Names => _names.Keys;
 
@@ -148,7 +148,7 @@ internal sealed class SimulatedDisk(PageArena arena)
             file.FlipBit((offset * 8) + chance.Between(0, SimulatedFile.PageBytes * 8));
         }
 
-        Mishaps.Harm |= DiskHarm.Rotten;
+        Faults.Harm |= DiskHarm.Rotten;
         return true;
     }
 
@@ -188,12 +188,12 @@ internal sealed class SimulatedDisk(PageArena arena)
     }
 
     /// <summary>What the medium alone holds at this instant, as a disk of its own.</summary>
-    internal SimulatedDisk OfMedium()
+    internal SimulatedDisk OfDisk()
     {
         var copy = new SimulatedDisk(arena);
         foreach ((string name, SimulatedFile file) in _durableNames)
         {
-            copy._names[name] = file.OfMedium();
+            copy._names[name] = file.OfDisk();
         }
 
         copy.SyncNames();

@@ -17,7 +17,7 @@ internal sealed class SimulatedFile(PageArena arena)
 
     private readonly List<(long Offset, int Length)> _dirty = [];
     private readonly PageMap _cache = new(arena);
-    private readonly PageMap _medium = new(arena);
+    private readonly PageMap _disk = new(arena);
 
     internal long Length => _cache.Length;
 
@@ -55,8 +55,8 @@ internal sealed class SimulatedFile(PageArena arena)
     internal void WriteDurably(long offset, ReadOnlySpan<byte> source)
     {
         _cache.Write(offset, source);
-        _medium.Grow(_cache.Length);
-        _medium.CopyFrom(_cache, offset, source.Length);
+        _disk.Grow(_cache.Length);
+        _disk.CopyFrom(_cache, offset, source.Length);
     }
 
     /// <summary>A lie beyond the contract: says durable, reaches the cache only; a power cut loses it all.</summary>
@@ -65,10 +65,10 @@ internal sealed class SimulatedFile(PageArena arena)
     /// <summary>All of the cache is on the medium.</summary>
     internal void Sync()
     {
-        _medium.Grow(_cache.Length);
+        _disk.Grow(_cache.Length);
         foreach ((long offset, int length) in _dirty)
         {
-            _medium.CopyFrom(_cache, offset, length);
+            _disk.CopyFrom(_cache, offset, length);
         }
 
         _dirty.Clear();
@@ -79,13 +79,13 @@ internal sealed class SimulatedFile(PageArena arena)
     /// </summary>
     internal void Tear(long offset, ReadOnlySpan<byte> source, Prng chance)
     {
-        _medium.Grow(offset + source.Length);
+        _disk.Grow(offset + source.Length);
         int keptOutOf4 = (int)chance.Between(0, 5);
         for (int at = 0; at < source.Length; at += SectorBytes)
         {
             if (chance.Chance(keptOutOf4, 4))
             {
-                _medium.Write(offset + at, source.Slice(at, int.Min(SectorBytes, source.Length - at)));
+                _disk.Write(offset + at, source.Slice(at, int.Min(SectorBytes, source.Length - at)));
             }
         }
     }
@@ -99,24 +99,24 @@ internal sealed class SimulatedFile(PageArena arena)
         }
 
         _dirty.Clear();
-        _cache.Become(_medium);
+        _cache.Become(_disk);
     }
 
     /// <summary>What the medium alone holds at this instant, as a file of its own.</summary>
-    internal SimulatedFile OfMedium()
+    internal SimulatedFile OfDisk()
     {
         var copy = new SimulatedFile(arena);
-        copy._medium.Become(_medium);
-        copy._cache.Become(_medium);
+        copy._disk.Become(_disk);
+        copy._cache.Become(_disk);
         return copy;
     }
 
     /// <summary>Adds the offset of every page of the medium that was ever written.</summary>
     internal void AddWritten(List<(SimulatedFile File, long Offset)> pages)
     {
-        for (long offset = 0; offset + PageBytes <= long.Min(_medium.Length, _cache.Length); offset += PageBytes)
+        for (long offset = 0; offset + PageBytes <= long.Min(_disk.Length, _cache.Length); offset += PageBytes)
         {
-            if (!_medium.IsHole(offset))
+            if (!_disk.IsHole(offset))
             {
                 pages.Add((this, offset));
             }
@@ -128,21 +128,21 @@ internal sealed class SimulatedFile(PageArena arena)
     {
         IsRotten = true;
         byte mask = (byte)(1 << (int)(bit & 7));
-        _medium.Flip(bit >> 3, mask);
+        _disk.Flip(bit >> 3, mask);
         _cache.Flip(bit >> 3, mask);
     }
 
     private void TearCached(long offset, int length, Prng chance)
     {
-        _medium.Grow(offset + length);
+        _disk.Grow(offset + length);
         int keptOutOf4 = (int)chance.Between(0, 5);
         for (int at = 0; at < length; at += SectorBytes)
         {
             // Zeroes over zeroes are the same whether they arrive or not.
-            bool matters = !_cache.IsHole(offset + at) || !_medium.IsHole(offset + at);
+            bool matters = !_cache.IsHole(offset + at) || !_disk.IsHole(offset + at);
             if (matters && chance.Chance(keptOutOf4, 4))
             {
-                _medium.CopyFrom(_cache, offset + at, int.Min(SectorBytes, length - at));
+                _disk.CopyFrom(_cache, offset + at, int.Min(SectorBytes, length - at));
             }
         }
     }

@@ -28,10 +28,10 @@ internal sealed partial class SimulatedReplica
     }
 
     /// <summary>What the medium alone holds of the group: recovered from a copy, the replica untouched.</summary>
-    internal RecoveredGroup ReadMedium() => RecoverMedium().Find(1);
+    internal RecoveredGroup ReadDisk() => RecoverDisk().Find(1);
 
     /// <summary>It could open what the medium alone holds, and would find no damage in it.</summary>
-    internal bool IsMediumWhole => RecoverMedium(out LogOpenResult result) is var recovery
+    internal bool IsDiskIntact => RecoverDisk(out LogOpenResult result) is var recovery
         && result.Log is not null
         && !recovery.Find(1).IsDamaged;
 
@@ -41,7 +41,7 @@ internal sealed partial class SimulatedReplica
     /// </summary>
     internal bool HasFlushed(ulong index, ulong term)
     {
-        using SimulatedRing ring = RingOverMedium();
+        using SimulatedRing ring = RingOverDisk();
         var probe = new RecordProbe(index, term);
         using SegmentedLog? log = SegmentedLog.Open(ring, LogOptionsOf(1), id, world.Cluster, probe).Log;
         return probe.IsFound;
@@ -51,10 +51,10 @@ internal sealed partial class SimulatedReplica
     /// behind a snapshot knows it by what it has.</summary>
     internal bool HasFounded => IsSound
         ? Core.ConfigEpoch != 0
-        : RecoverMedium().Find(1) is { First: not null } or { Trimmed.Index: > 0 } or { Suffix.LastIndex: > 0 };
+        : RecoverDisk().Find(1) is { First: not null } or { Trimmed.Index: > 0 } or { Suffix.LastIndex: > 0 };
 
     /// <summary>Which lives of others it has met, or has noted on its medium.</summary>
-    internal PeerIncarnations PeersMet => IsSound ? Loop!.Peers : RecoverMedium().Peers;
+    internal PeerIncarnations PeersMet => IsSound ? Loop!.Peers : RecoverDisk().Peers;
 
     /// <summary>Who was refused is admitted now, for somebody has told: the transports try again.</summary>
     private void RedialIfLearned()
@@ -67,21 +67,21 @@ internal sealed partial class SimulatedReplica
     }
 
     /// <summary>A ring of its own over a copy of what the medium alone holds.</summary>
-    internal SimulatedRing RingOverMedium() =>
-        new(Disk.OfMedium(), new Prng(id), () => world.Now, new DiskTiming());
+    internal SimulatedRing RingOverDisk() =>
+        new(Disk.OfDisk(), new Prng(id), () => world.Now, new DiskTiming());
 
-    private GroupRecovery RecoverMedium()
+    private GroupRecovery RecoverDisk()
     {
-        GroupRecovery recovery = RecoverMedium(out LogOpenResult result);
+        GroupRecovery recovery = RecoverDisk(out LogOpenResult result);
         world.Check(
             Monitor.Recovery, result.Log is not null, $"the disk of replica {id} is refused: {result.Message}");
         return recovery;
     }
 
-    private GroupRecovery RecoverMedium(out LogOpenResult result)
+    private GroupRecovery RecoverDisk(out LogOpenResult result)
     {
         // Chance of its own: looking must not change what happens.
-        using SimulatedRing ring = RingOverMedium();
+        using SimulatedRing ring = RingOverDisk();
         var recovery = new GroupRecovery(ShardBuilder.Recoveries, ChunkBytes, world.Options.SuffixBytes);
         result = SegmentedLog.Open(ring, LogOptionsOf(1), id, world.Cluster, recovery);
         using SegmentedLog? log = result.Log;

@@ -29,7 +29,7 @@ internal sealed partial class SimulatedReplica
     {
         Invariant.Holds(Loop is null);
         Reformat();
-        Disk.Mishaps.Harm = DiskHarm.None;
+        Disk.Faults.Harm = DiskHarm.None;
         Joins = true;
     }
 

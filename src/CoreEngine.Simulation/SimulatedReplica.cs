@@ -121,7 +121,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
         Disk = new SimulatedDisk(world.Memory.Pages);
         world.Monitors.Wiped(this);
         Format();
-        Disk.Mishaps.Harm = DiskHarm.Wiped;
+        Disk.Faults.Harm = DiskHarm.Wiped;
     }
 
     /// <summary>A disk that was never formatted stands in the place of the old one.</summary>
@@ -129,7 +129,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
     {
         Invariant.Holds(Loop is null);
         Disk = new SimulatedDisk(world.Memory.Pages);
-        Disk.Mishaps.Harm = DiskHarm.Replaced;
+        Disk.Faults.Harm = DiskHarm.Replaced;
     }
 
     /// <summary>The monotonic clock goes faster or slower from now on.</summary>
@@ -169,7 +169,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
         Invariant.Holds(Loop is null);
         BootId++;
         PausedUntil = 0;
-        Disk.Mishaps.ForgetFailedReads();
+        Disk.Faults.ForgetFailedReads();
 
         // Chance of its own for each life: what the disk did before does not decide what comes.
         var chances = new Prng(unchecked(world.Options.Seed + ((ulong)BootId << 32) + id));
@@ -184,7 +184,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
         }
 
         _log = result.Log;
-        if ((Disk.Mishaps.Harm & DiskHarm.LostWrite) != 0 && !Disk.Mishaps.IsLossFound(result.Damages))
+        if ((Disk.Faults.Harm & DiskHarm.LostWrite) != 0 && !Disk.Faults.IsLossFound(result.Damages))
         {
             // Nothing in the log may tell: it is not let in, so that nobody is blamed for what the disk forgot.
             _ring.Dispose();
@@ -199,7 +199,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
         long refused = world.Network.Refused;
         _transport = world.Network.Join(id, _log.Identity.Incarnation, recovery.Peers.Admits);
         world.Monitors.Rare.Sometimes(
-            RareState.WipedRefused, Disk.Mishaps.Harm == DiskHarm.Wiped && world.Network.Refused > refused);
+            RareState.WipedRefused, Disk.Faults.Harm == DiskHarm.Wiped && world.Network.Refused > refused);
         EngineOptions options = OptionsOf();
         uint bootId = unchecked((uint)chances.Next());
         options = options with { Taps = new EngineTaps(Tap, static transport => transport) };
@@ -238,12 +238,12 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
     {
         Refusal = result;
         world.Trace.Add(world.Now, TraceKind.Refused, id, (ulong)result.Status, 0);
-        DiskHarm harm = Disk.Mishaps.Harm;
+        DiskHarm harm = Disk.Faults.Harm;
         bool isIo = result.Status == LogOpenStatus.IoFailed;
-        bool isExcused = (isIo && (Disk.IsFull || Disk.Mishaps.HasFailedReads)) || harm != DiskHarm.None;
+        bool isExcused = (isIo && (Disk.IsFull || Disk.Faults.HasFailedReads)) || harm != DiskHarm.None;
         RareStates rare = world.Monitors.Rare;
         rare.Sometimes(RareState.FullDiskRefused, isIo && Disk.IsFull);
-        rare.Sometimes(RareState.ReadFailedAtStart, isIo && Disk.Mishaps.HasFailedReads);
+        rare.Sometimes(RareState.ReadFailedAtStart, isIo && Disk.Faults.HasFailedReads);
         rare.Sometimes(RareState.RotRefused, (harm & DiskHarm.Rotten) != 0);
         bool isUnseen = result.Status == LogOpenStatus.Opened;
         rare.Sometimes(RareState.LostWriteUnseen, isUnseen);

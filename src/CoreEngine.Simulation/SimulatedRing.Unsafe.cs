@@ -244,7 +244,7 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng chance, Func
                 _files[op.File] = null;
                 return 0;
             case IoKind.Read:
-                return disk.Mishaps.TakeReadFailure()
+                return disk.Faults.TakeReadFailure()
                     ? -Errno.Io
                     : file.Read(op.Offset, new Span<byte>((void*)op.Buffer, op.Length));
             case IoKind.Write:
@@ -280,15 +280,15 @@ internal sealed unsafe class SimulatedRing(SimulatedDisk disk, Prng chance, Func
 
     private void WriteByFate(long offset, ReadOnlySpan<byte> source, SimulatedFile file)
     {
-        switch (disk.Mishaps.TakeFate())
+        switch (disk.Faults.TakeFate())
         {
             case WriteFate.Lost:
-                disk.Mishaps.Lost = (disk.SegmentOf(file), offset, source.Length);
+                disk.Faults.Lost = (disk.SegmentOf(file), offset, source.Length);
                 break;
             case WriteFate.Misdirected:
-                disk.Mishaps.Lost = (disk.SegmentOf(file), offset, source.Length);
+                disk.Faults.Lost = (disk.SegmentOf(file), offset, source.Length);
                 long pages = long.Max(1, offset / SimulatedFile.PageBytes);
-                file.WriteDurably(disk.Mishaps.Amount % pages * SimulatedFile.PageBytes, source);
+                file.WriteDurably(disk.Faults.Amount % pages * SimulatedFile.PageBytes, source);
                 break;
             default:
                 file.WriteDurably(offset, source);

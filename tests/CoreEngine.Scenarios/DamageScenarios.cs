@@ -40,7 +40,7 @@ internal static class DamageScenarios
             script.Holds(opened.Log is not null, $"a torn tail is refused: {opened.Message}");
             script.Holds(
                 script[2].Core.LastIndex >= durable, $"D was {durable}, recovered {script[2].Core.LastIndex}");
-            torn += opened.Report.IsTailCut ? 1 : 0;
+            torn += opened.Report.IsTailTorn ? 1 : 0;
         }
 
         script.Holds(torn > 0, $"no tail was torn: the cuts missed the writes");
@@ -63,8 +63,8 @@ internal static class DamageScenarios
             ulong durable = rotten.Runtime.Frontiers.Durable;
             rotten.Kill();
             bool isLast = flip % 2 == 0;
-            SimulatedFile segment = isLast ? Medium.NewestSegment(rotten) : Medium.AnySegment(rotten, chance);
-            long bit = Medium.DrawBit(segment, chance, isLast);
+            SimulatedFile segment = isLast ? OfflineDisk.NewestSegment(rotten) : OfflineDisk.AnySegment(rotten, chance);
+            long bit = OfflineDisk.DrawBit(segment, chance, isLast);
             segment.FlipBit(bit);
             LogOpenResult opened = rotten.Recover();
             script.Holds(opened.Log is not null, $"bit {bit} is refused: {opened.Message}");
@@ -113,9 +113,9 @@ internal static class DamageScenarios
         }
 
         script.Holds(rotten.Core.Log.FirstCached > 1000, $"memory still holds all: nothing is to be read back");
-        SimulatedFile segment = Medium.NewestSegment(rotten);
+        SimulatedFile segment = OfflineDisk.NewestSegment(rotten);
         var chance = new Prng(seed);
-        int end = Medium.EndOfData(segment);
+        int end = OfflineDisk.EndOfData(segment);
         segment.FlipBit(chance.Between(end / 8, end / 4) * 8);
         segment.FlipBit(chance.Between(end / 4, end / 2) * 8);
         script.Free();
@@ -142,9 +142,9 @@ internal static class DamageScenarios
             script.Until(() => script[1].Core.CommitIndex == script[1].Core.LastIndex, "all of them are committed");
             ulong committed = script[1].Core.CommitIndex;
             damaged.Kill();
-            SimulatedFile segment = Medium.NewestSegment(damaged);
-            int end = Medium.EndOfData(segment) / LogFormat.PageBytes;
-            int pages = Medium.PagesOfLastBatch(segment);
+            SimulatedFile segment = OfflineDisk.NewestSegment(damaged);
+            int end = OfflineDisk.EndOfData(segment) / LogFormat.PageBytes;
+            int pages = OfflineDisk.PagesOfLastBatch(segment);
             segment.FlipBit(((end - (isNamed ? 2 : pages)) * LogFormat.PageBytes * 8L) + 8000);
             FrameFilter noHelp = script.Rule(static (in FrameHeader header, ReadOnlySpan<byte> _) =>
                 Frames.Is(header, MessageType.RepairReply) ? FrameFate.Drop : FrameFate.Pass);
@@ -180,7 +180,7 @@ internal static class DamageScenarios
             script.UntilEqual();
         }
 
-        Rot(script, rotten, Medium.EndOfData(Medium.NewestSegment(rotten)) / LogFormat.PageBytes - 1, pages: 1);
+        Rot(script, rotten, OfflineDisk.EndOfData(OfflineDisk.NewestSegment(rotten)) / LogFormat.PageBytes - 1, pages: 1);
         script.Until(() => !rotten.IsDamaged, "a leader has confirmed what there is");
         _ = script.Commit(1);
         script.UntilEqual();
@@ -199,7 +199,7 @@ internal static class DamageScenarios
         rotten.Kill();
         for (int page = first; page < first + pages; page++)
         {
-            Medium.FirstSegment(rotten).FlipBit((page * LogFormat.PageBytes * 8L) + 8000);
+            OfflineDisk.FirstSegment(rotten).FlipBit((page * LogFormat.PageBytes * 8L) + 8000);
         }
 
         LogOpenResult opened = rotten.Recover();
@@ -221,7 +221,7 @@ internal static class DamageScenarios
             }
 
             script.UntilSpread(1);
-            if (Medium.RecordsOfLastBatch(Medium.NewestSegment(script[2])) == entries)
+            if (OfflineDisk.RecordsOfLastBatch(OfflineDisk.NewestSegment(script[2])) == entries)
             {
                 return;
             }
@@ -250,10 +250,10 @@ internal static class DamageScenarios
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
             replica.Kill();
-            int place = Medium.Find(Medium.FirstSegment(replica), Value);
+            int place = OfflineDisk.Find(OfflineDisk.FirstSegment(replica), Value);
             script.Holds(place >= 0, $"the entry is not found on the disk of replica {replica.Id}");
             bits.Add((place * 8L) + 3);
-            Medium.FirstSegment(replica).FlipBit(bits[^1]);
+            OfflineDisk.FirstSegment(replica).FlipBit(bits[^1]);
         }
 
         foreach (SimulatedReplica replica in script.World.Replicas)
@@ -276,7 +276,7 @@ internal static class DamageScenarios
         }
 
         script[1].Kill();
-        Medium.FirstSegment(script[1]).FlipBit(bits[0]);
+        OfflineDisk.FirstSegment(script[1]).FlipBit(bits[0]);
         script[1].Start();
         script.UntilEqual();
         script.Holds(
@@ -329,7 +329,7 @@ internal static class DamageScenarios
         SimulatedFile file = replica.Disk.Find(name)!;
         for (int page = 0; page < pages; page++)
         {
-            Medium.Rewrite(file, page, field, value);
+            OfflineDisk.Rewrite(file, page, field, value);
         }
     }
 }

@@ -48,8 +48,8 @@ internal static class LostStateScenarios
         SimulatedReplica rotten = script[2];
         script.Append(1, Many);
         script.UntilEqual();
-        SimulatedFile segment = Medium.FirstSegment(rotten);
-        int end = Medium.EndOfData(segment) / LogFormat.PageBytes;
+        SimulatedFile segment = OfflineDisk.FirstSegment(rotten);
+        int end = OfflineDisk.EndOfData(segment) / LogFormat.PageBytes;
 
         // What can be read again behind it is of another term: something may have been overwritten in between.
         script.Elect(3);

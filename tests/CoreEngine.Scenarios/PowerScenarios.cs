@@ -28,7 +28,7 @@ internal static class PowerScenarios
             world.StartAll();
             foreach (SimulatedReplica replica in world.Replicas)
             {
-                torn += replica.Report!.IsTailCut ? 1 : 0;
+                torn += replica.Report!.IsTailTorn ? 1 : 0;
             }
 
             script.UntilLeader();

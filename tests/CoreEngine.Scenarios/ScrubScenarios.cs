@@ -77,8 +77,8 @@ internal static class ScrubScenarios
     private static void Rot(Script script, SimulatedReplica replica)
     {
         var chance = new Prng(script.World.Options.Seed + replica.Id);
-        SimulatedFile segment = Medium.FirstSegment(replica);
-        int end = Medium.EndOfData(segment);
+        SimulatedFile segment = OfflineDisk.FirstSegment(replica);
+        int end = OfflineDisk.EndOfData(segment);
         segment.FlipBit(chance.Between(end / 8, end / 4) * 8);
         segment.FlipBit(chance.Between(end / 4, end / 2) * 8);
     }

@@ -59,7 +59,7 @@ public sealed class DiskUseTests
         victim.PowerCut();
         long offset = LogFormat.FileOffset(segment.Base, piece.BatchLsn) + 1000;
         victim.Disk.Find(LogFormat.SegmentName(segment.Sequence))!.FlipBit(offset * 8);
-        victim.Disk.Mishaps.Harm |= DiskHarm.Rotten;
+        victim.Disk.Faults.Harm |= DiskHarm.Rotten;
 
         victim.Start();
         Assert.True(victim.Runtime.Suffix.Holes.Touches(5, 5));

@@ -59,7 +59,7 @@ public sealed class FaultKindTests
         Assert.NotEmpty(opened.Damages);
         Assert.Contains("Opened with corruption", opened.Message, StringComparison.Ordinal);
         world.RunUntil(() => !world[2].IsDamaged, "what was lost is fetched");
-        Assert.Equal(DiskHarm.None, world[2].Disk.Mishaps.Harm);
+        Assert.Equal(DiskHarm.None, world[2].Disk.Faults.Harm);
         Propose(world, 3);
     }
 
@@ -67,7 +67,7 @@ public sealed class FaultKindTests
     public void ALostWrite_ThatOthersFollowed_IsFetchedFromPeers()
     {
         using World world = Filled(32);
-        world[3].Disk.Mishaps.Arm(WriteFate.Lost, 0, 0);
+        world[3].Disk.Faults.Arm(WriteFate.Lost, 0, 0);
         Propose(world, 3);
         Propose(world, 3);
         world[3].Kill();
@@ -82,7 +82,7 @@ public sealed class FaultKindTests
         using World world = Filled(32);
         SimulatedReplica replica = world[world.Leader!.Id == 3 ? 2u : 3u];
         ulong durable = replica.Runtime.Frontiers.Durable;
-        replica.Disk.Mishaps.Arm(WriteFate.Lost, 0, 0);
+        replica.Disk.Faults.Arm(WriteFate.Lost, 0, 0);
         _ = world.Leader!.ProposeAsync(world.NextValue());
         world.RunUntil(() => replica.Runtime.Frontiers.Durable > durable, "it claims the lost write");
         replica.Kill();

@@ -72,7 +72,7 @@ public sealed class FabricTransportTests
         {
             try
             {
-                new FabricOptions(FabricOptions.SharedMemory).RequireRoom();
+                new FabricOptions(FabricOptions.SharedMemory).RequireSpace();
                 FabricEndpoint.Open(FabricOptions.SharedMemory).Dispose();
             }
             catch (InvalidOperationException error)

@@ -132,7 +132,7 @@ internal sealed class TwoGeneralsDemonstration : IDemonstration
         bool isFalse = false;
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            Protocol.Log.LogSuffix medium = replica.ReadMedium().Suffix;
+            Protocol.Log.LogSuffix medium = replica.ReadDisk().Suffix;
             bool holds = medium.LastIndex >= index && medium.TermAt(index) == receipt.Coordinate.LeaderEpoch;
             bool isVoter = (receipt.Certificate.Voters & (1UL << ((int)replica.Id - 1))) != 0;
             holders += holds ? 1 : 0;

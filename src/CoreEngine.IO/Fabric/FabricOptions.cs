@@ -55,7 +55,7 @@ internal sealed record FabricOptions(string Provider, string? Interface = null)
     /// Checks the free space in /dev/shm, because touching a page that does not fit kills the process.
     /// </summary>
     /// <exception cref="InvalidOperationException">There is too little space.</exception>
-    internal void RequireRoom()
+    internal void RequireSpace()
     {
         const string Place = "/dev/shm";
         const long EndpointBytes = 32L * 1024 * 1024;

@@ -99,7 +99,7 @@ internal sealed class FabricTransport : ITransport
     {
         Invariant.Holds(_shared is null);
         Invariant.Holds(!_isDisposed);
-        _fabric.RequireRoom();
+        _fabric.RequireSpace();
         _source = FabricSource.Find(_fabric, _options);
 #pragma warning disable CA2000 // Disposed below when starting fails, else with this transport.
         FabricEndpoint endpoint = FabricEndpoint.Open(_fabric.Provider, _source);

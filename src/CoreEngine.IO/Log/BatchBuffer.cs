@@ -92,22 +92,22 @@ internal sealed class BatchBuffer : IDisposable
     /// <summary>Whether the records and their runs are sure to fit.</summary>
     /// <param name="isRun">The records are known to form one run.</param>
     /// <param name="capBytes">The preferred limit in stream bytes, which the first append may exceed.</param>
-    internal bool HasRoom(ReadOnlySpan<byte> records, bool isRun, int capBytes)
+    internal bool HasSpace(ReadOnlySpan<byte> records, bool isRun, int capBytes)
     {
-        if (!HasRoom(records.Length, Runs.Count + 1, capBytes))
+        if (!HasSpace(records.Length, Runs.Count + 1, capBytes))
         {
             return false;
         }
 
         // Each record adds at most one run, so an exact count is rarely needed.
         int runs = Runs.Count + (isRun ? 1 : records.Length / RecordHeader.Bytes);
-        if (runs <= LogFormat.RunsMax && HasRoom(records.Length, runs, capBytes))
+        if (runs <= LogFormat.RunsMax && HasSpace(records.Length, runs, capBytes))
         {
             return true;
         }
 
         runs = Runs.Count + RunList.CountAtMost(records);
-        return runs <= LogFormat.RunsMax && HasRoom(records.Length, runs, capBytes);
+        return runs <= LogFormat.RunsMax && HasSpace(records.Length, runs, capBytes);
     }
 
     /// <summary>Copies whole records and indexes each. The caller has checked that they fit.</summary>
@@ -239,7 +239,7 @@ internal sealed class BatchBuffer : IDisposable
         _records++;
     }
 
-    private bool HasRoom(int length, int runs, int capBytes)
+    private bool HasSpace(int length, int runs, int capBytes)
     {
         // Each page may end with padding.
         int waste = WasteMax * ((length / (LogFormat.StreamBytes - WasteMax)) + 2);

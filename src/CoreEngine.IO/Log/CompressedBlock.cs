@@ -29,8 +29,8 @@ internal static class CompressedBlock
     internal static int Compress(BlockCompressor compressor, ReadOnlySpan<byte> pages, Span<byte> target)
     {
         Invariant.Holds(pages.Length == Bytes);
-        Span<byte> room = target[HeaderBytes..(Bytes - LogFormat.PageBytes)];
-        int stored = compressor(pages, room);
+        Span<byte> space = target[HeaderBytes..(Bytes - LogFormat.PageBytes)];
+        int stored = compressor(pages, space);
         if (stored == 0)
         {
             return 0;

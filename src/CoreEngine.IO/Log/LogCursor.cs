@@ -74,7 +74,7 @@ internal sealed class LogCursor : IDisposable
     private ulong _fileSequence;
 
     /// <summary>The open file is uncompressed, even if a compressed one has since replaced it.</summary>
-    private bool _isFilePlain;
+    private bool _isUncompressed;
 
     /// <summary>The LSNs in the window: [from, to).</summary>
     private ulong _windowFrom;
@@ -229,7 +229,7 @@ internal sealed class LogCursor : IDisposable
         {
             // A segment is marked before its file is replaced, so an unmarked one has its original file.
             _file = result;
-            _isFilePlain = _log.Segments.IsPlain(_fileSequence);
+            _isUncompressed = _log.Segments.IsRecyclable(_fileSequence);
         }
         else if (State == CursorState.Pending && _fileSequence == _segment.Sequence)
         {
@@ -354,7 +354,7 @@ internal sealed class LogCursor : IDisposable
         int wanted = int.Max(_pagesAhead, _batch.PagesWanted);
         ulong pages = (ulong)int.Min(wanted, _log.Options.CursorBytes / LogFormat.PageBytes);
         _pagesAhead = 4 * (int)pages;
-        (ulong from, ulong most) = _isFilePlain
+        (ulong from, ulong most) = _isUncompressed
             ? (lsn, lsn + (pages * LogFormat.StreamBytes))
             : _segment.WindowAt(lsn, _log.Options.CursorBytes);
         ulong to = Math.Min(Math.Min(most, _log.DurableEnd), _segment.End);

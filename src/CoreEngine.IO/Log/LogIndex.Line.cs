@@ -108,7 +108,7 @@ internal sealed partial class LogIndex
 
             if (_count == _points.Length)
             {
-                MakeRoom(int.Clamp(PointsShared / groups, PointsMin, PointsMax));
+                EnsureCapacity(int.Clamp(PointsShared / groups, PointsMin, PointsMax));
             }
 
             _points[_count++] = new Point(index, lsn, batchLsn, _bytes - bytes, !follows);
@@ -387,7 +387,7 @@ internal sealed partial class LogIndex
             return breaks;
         }
 
-        private void MakeRoom(int share)
+        private void EnsureCapacity(int share)
         {
             // Thinning cannot remove breaks, so a group with many of them exceeds its share.
             if (_count < share || (_count < PointsMax && Breaks() > _count / 4))

@@ -127,7 +127,7 @@ internal sealed record LogVerdict(
     internal bool IsSound => Status == LogOpenStatus.Opened;
 
     /// <summary>1 if the log ends in a torn write, else 0. Batches after the tear are not counted.</summary>
-    internal int Torn => Report.IsTailCut ? 1 : 0;
+    internal int Torn => Report.IsTailTorn ? 1 : 0;
 
     internal int ExitCode => IsSound ? 0 : 1;
 }
@@ -209,7 +209,7 @@ internal static class LogWalk
             return (LogOpenStatus.Damaged, $"{scanner.Damages.Count} corrupt: {string.Join("; ", scanner.Damages)}");
         }
 
-        return (LogOpenStatus.Opened, scanner.Report.IsTailCut
+        return (LogOpenStatus.Opened, scanner.Report.IsTailTorn
             ? "Intact. The last write is torn. It was never acknowledged and is truncated on opening."
             : "Intact.");
     }

@@ -180,8 +180,8 @@ internal sealed class LogOpener : IDisposable
             AddLost(segments, live.Header.Sequence, live.Header.BaseLsn);
             bool isKnown = live.First == PageFinding.Sound || live.Second == PageFinding.Sound;
             _newestBytes = live.Header.SegmentBytes;
-            bool isPlain = isKnown && !live.Header.IsCompressed && _newestBytes == superblock.SegmentBytes;
-            segments.Add(live.Header.Sequence, live.Header.BaseLsn, live.Generation, isPlain);
+            bool isRecyclable = isKnown && !live.Header.IsCompressed && _newestBytes == superblock.SegmentBytes;
+            segments.Add(live.Header.Sequence, live.Header.BaseLsn, live.Generation, isRecyclable);
 
             // Skip one salt per segment, so that the same seed does not repeat those in use.
             _ = _salts.Next();
@@ -193,7 +193,7 @@ internal sealed class LogOpener : IDisposable
             AddLost(segments, newest + 1, _scanner.Report.EndLsn);
         }
 
-        int result = ClearAway(map, files, segments.Newest.Sequence);
+        int result = DeleteLeftovers(map, files, segments.Newest.Sequence);
         if (result >= 0)
         {
             Spares = new SpareSegments(
@@ -257,16 +257,16 @@ internal sealed class LogOpener : IDisposable
     }
 
     /// <summary>Deletes temporary files, trimmed segments, segments with a torn header and unusable spares.</summary>
-    private int ClearAway(SegmentMap map, IReadOnlyList<string> files, ulong newest)
+    private int DeleteLeftovers(SegmentMap map, IReadOnlyList<string> files, ulong newest)
     {
         var names = new List<string>();
         foreach (string name in files)
         {
-            bool isGivenUp = LogFormat.TryParseSegment(name, out ulong sequence)
+            bool isTrimmed = LogFormat.TryParseSegment(name, out ulong sequence)
                 && sequence < _superblock.Chosen.OldestSegment;
-            bool isHalfMade = name is LogFormat.SegmentTemporary or LogFormat.SuperblockTemporary
+            bool isTemporary = name is LogFormat.SegmentTemporary or LogFormat.SuperblockTemporary
                 or LogFormat.CompressionTemporary;
-            if (isGivenUp || isHalfMade || Snapshots.SnapshotFormat.IsHalfMade(name))
+            if (isTrimmed || isTemporary || Snapshots.SnapshotFormat.IsUnfinished(name))
             {
                 names.Add(name);
             }
@@ -422,7 +422,7 @@ internal sealed class LogOpener : IDisposable
             return result;
         }
 
-        segments.Add(sequence, end, in generation, isPlain: _newestBytes == superblock.SegmentBytes);
+        segments.Add(sequence, end, in generation, isRecyclable: _newestBytes == superblock.SegmentBytes);
         return file;
     }
 
@@ -451,7 +451,7 @@ internal sealed class LogOpener : IDisposable
 
         Superblock now = SuperblockNow(in superblock, newest);
         SuperblockWriter = new SuperblockWriter(_ring, file, now);
-        return now == superblock ? 0 : SuperblockReading.WriteBoth(_io, file, in now, _superblock.Agreeing);
+        return now == superblock ? 0 : SuperblockReading.WriteAll(_io, file, in now, _superblock.Agreeing);
     }
 
     /// <summary>Builds the index and forwards records and corruption to the visitor.</summary>

@@ -298,7 +298,7 @@ internal sealed class LogScanner : IDisposable
 
         _notes.EndLsn = header.BaseLsn;
         Report.EndLsn = header.BaseLsn;
-        Report.IsTailCut = false;
+        Report.IsTailTorn = false;
         Report.IsFreshSegment = false;
     }
 
@@ -312,7 +312,7 @@ internal sealed class LogScanner : IDisposable
 
         Report.EndLsn = Math.Max(Report.EndLsn, Math.Max(superblock.DurableLsn, _notes.EndLsn));
         _notes.EndLsn = Report.EndLsn;
-        Report.IsTailCut = false;
+        Report.IsTailTorn = false;
         Report.IsFreshSegment = true;
         Report.IsSealed = false;
     }
@@ -351,7 +351,7 @@ internal sealed class LogScanner : IDisposable
 
         Report.EndLsn = end ?? lsn;
         Report.IsFreshSegment &= end is null;
-        Report.IsSealed &= !Report.IsTailCut && !_notes.IsOpen;
+        Report.IsSealed &= !Report.IsTailTorn && !_notes.IsOpen;
         Report.DurableLsn = Math.Max(Report.DurableLsn, end ?? 0);
     }
 
@@ -367,8 +367,8 @@ internal sealed class LogScanner : IDisposable
         if (!isAcknowledged && IsUnreached(finding))
         {
             _notes.Drop();
-            Report.IsTailCut = finding == PageFinding.Torn || dirtyEnd != 0;
-            Report.IsFreshSegment = Report.IsTailCut || _reader.IsShort;
+            Report.IsTailTorn = finding == PageFinding.Torn || dirtyEnd != 0;
+            Report.IsFreshSegment = Report.IsTailTorn || _reader.IsShort;
             return false;
         }
 

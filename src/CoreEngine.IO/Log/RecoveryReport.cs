@@ -58,7 +58,7 @@ internal sealed record RecoveryReport
     internal long Bytes { get; set; }
 
     /// <summary>A torn write, which was never acknowledged, was truncated from the end.</summary>
-    internal bool IsTailCut { get; set; }
+    internal bool IsTailTorn { get; set; }
 
     /// <summary>Where the log ends; new batches start here.</summary>
     internal ulong EndLsn { get; set; }
@@ -78,5 +78,5 @@ internal sealed record RecoveryReport
     public override string ToString() => string.Create(
         CultureInfo.InvariantCulture,
         $"{Segments} segments, {Batches} batches, {Records} records, {Bytes} bytes checked, end {EndLsn}, "
-        + $"tail {(IsTailCut ? "truncated" : "complete")}, {(IsSealed ? "sealed" : "not sealed")}");
+        + $"tail {(IsTailTorn ? "truncated" : "complete")}, {(IsSealed ? "sealed" : "not sealed")}");
 }

@@ -101,7 +101,7 @@ internal sealed class RunList
 
     internal void CopyFrom(RunList other)
     {
-        MakeRoom(other._count);
+        EnsureCapacity(other._count);
         other.Runs.CopyTo(_runs);
         _count = other._count;
     }
@@ -109,7 +109,7 @@ internal sealed class RunList
     internal void Load(ReadOnlySpan<byte> source, int count)
     {
         Invariant.Holds(count <= LogFormat.RunsMax);
-        MakeRoom(count);
+        EnsureCapacity(count);
         for (int i = 0; i < count; i++)
         {
             _runs[i] = Run.Read(source[(i * Run.Bytes)..]);
@@ -156,7 +156,7 @@ internal sealed class RunList
             return false;
         }
 
-        MakeRoom(_count + 1);
+        EnsureCapacity(_count + 1);
         ChecksumBefore = 0;
         uint checksum = RecordChain.Add(0, header.Checksum);
         _runs[_count++] = new Run(header.Group, type, 1, header.Index, header.Term, checksum, detail);
@@ -209,7 +209,7 @@ internal sealed class RunList
         return true;
     }
 
-    private void MakeRoom(int count)
+    private void EnsureCapacity(int count)
     {
         if (count > _runs.Length)
         {

@@ -47,7 +47,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
     /// <summary>The disk was already full when the copy began, so it continues in order to free space.</summary>
     private bool _wasFull;
 
-    private bool _isGivenUp;
+    private bool _isAborted;
 
     /// <summary>Segments up to this sequence number are not tried again.</summary>
     private ulong _passed;
@@ -125,7 +125,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         if (_step is Step.Read or Step.Write && log.IsOutOfSpace && !_wasFull)
         {
             // The copy may have taken the space that the next segment needs.
-            GiveUp(isFull: true);
+            Abort(isFull: true);
         }
 
         if (_step == Step.Rename && !log.Segments.TryReplace(_segment.Sequence))
@@ -167,11 +167,11 @@ internal sealed class SegmentCompression(SegmentedLog log)
         {
             bool isOld = segment.End <= log.DurableEnd
                 && log.DurableEnd - segment.End >= (ulong)log.Options.UncompressedBytes;
-            if (isOld && segment.IsPlain && segment.Sequence > _passed && segment.End > segment.Base)
+            if (isOld && segment.IsRecyclable && segment.Sequence > _passed && segment.End > segment.Base)
             {
                 _segment = segment;
                 _end = LogFormat.FileOffset(segment.Base, segment.End);
-                (_offset, _total, _isGivenUp) = (0, 0, false);
+                (_offset, _total, _isAborted) = (0, 0, false);
                 _wasFull = log.IsOutOfSpace;
                 _slab ??= new AlignedSlab(3 * CompressedBlock.Bytes, log.Options.Slabs);
                 _step = Step.OpenSource;
@@ -200,7 +200,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
                 _step = Step.Write;
                 break;
             case Step.Read:
-                GiveUp();
+                Abort();
                 break;
             case Step.Write:
                 OnWritten(result);
@@ -214,7 +214,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
                 break;
             case Step.CloseSource:
                 _source = NoFile;
-                _step = _isGivenUp ? Step.Delete : Step.Rename;
+                _step = _isAborted ? Step.Delete : Step.Rename;
                 break;
             case Step.Rename:
                 OnRenamed(result);
@@ -248,13 +248,13 @@ internal sealed class SegmentCompression(SegmentedLog log)
             return;
         }
 
-        GiveUp(isFull: Errno.IsOutOfSpace(-result));
+        Abort(isFull: Errno.IsOutOfSpace(-result));
     }
 
     /// <summary>Abandons the copy. The segment is retried later only if the disk was full.</summary>
-    private void GiveUp(bool isFull = false)
+    private void Abort(bool isFull = false)
     {
-        _isGivenUp = true;
+        _isAborted = true;
         _nextSegmentNs = isFull ? log.Now + PauseNs : 0;
         _passed = isFull ? _passed : _segment.Sequence;
         _step = _target != NoFile ? Step.CloseTarget : _source != NoFile ? Step.CloseSource : Step.Idle;
@@ -265,7 +265,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         if (result != _written)
         {
             // A short write means that the disk is full.
-            GiveUp(isFull: result >= 0 || Errno.IsOutOfSpace(-result));
+            Abort(isFull: result >= 0 || Errno.IsOutOfSpace(-result));
             return;
         }
 
@@ -277,7 +277,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         bool isTried = isEnd || _offset == (long)TrialBlocks * CompressedBlock.Bytes;
         if (isTried && _total > _offset - (_offset / GainMin))
         {
-            GiveUp();
+            Abort();
             return;
         }
 

@@ -108,7 +108,7 @@ internal sealed class SegmentReader : IDisposable
 
         _current = 1 - _current;
         _window = window;
-        Settle(_io.Await());
+        HandleResult(_io.Await());
         CompressedBlock.RestoreAll(_slabs[_current].GetSpan(), (long)window * _windowBytes, ref _scratch);
         _ahead = None;
         if ((long)(window + 1) * _windowPages < _pages)
@@ -142,7 +142,7 @@ internal sealed class SegmentReader : IDisposable
     }
 
     /// <summary>Zeroes the window after the end of the file. After a read error, retries page by page.</summary>
-    private void Settle(int result)
+    private void HandleResult(int result)
     {
         Array.Clear(_bad);
         int wanted = WindowBytesOf(_window);

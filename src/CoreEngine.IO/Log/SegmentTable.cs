@@ -10,8 +10,8 @@ namespace CoreEngine.IO.Log;
 /// <param name="Base">The LSN of its first batch; a multiple of <see cref="LogFormat.StreamBytes"/>.</param>
 /// <param name="End">The next segment's base; <see cref="ulong.MaxValue"/> for the newest segment.</param>
 /// <param name="Generation">The generation that its pages are sealed with.</param>
-/// <param name="IsPlain">The file is known to be full-size and uncompressed, so it may be recycled.</param>
-internal readonly record struct SegmentEntry(ulong Sequence, ulong Base, ulong End, SegmentGeneration Generation, bool IsPlain)
+/// <param name="IsRecyclable">The file is known to be full-size and uncompressed, so it may be recycled.</param>
+internal readonly record struct SegmentEntry(ulong Sequence, ulong Base, ulong End, SegmentGeneration Generation, bool IsRecyclable)
 {
     /// <summary>The LSN range to read for one page: whole compressed blocks, except in the newest segment.</summary>
     /// <param name="bytes">The size limit, a multiple of 4 KiB; an older segment gets at least one block.</param>
@@ -54,7 +54,7 @@ internal sealed class SegmentTable
     internal ReadOnlySpan<SegmentEntry> All => CollectionsMarshal.AsSpan(_segments);
 
     /// <summary>Adds the next segment and ends the previous one at its base.</summary>
-    internal void Add(ulong sequence, ulong baseLsn, in SegmentGeneration generation, bool isPlain = true)
+    internal void Add(ulong sequence, ulong baseLsn, in SegmentGeneration generation, bool isRecyclable = true)
     {
         if (_segments.Count > 0)
         {
@@ -63,12 +63,12 @@ internal sealed class SegmentTable
             _segments[^1] = Newest with { End = baseLsn };
         }
 
-        _segments.Add(new SegmentEntry(sequence, baseLsn, ulong.MaxValue, generation, isPlain));
+        _segments.Add(new SegmentEntry(sequence, baseLsn, ulong.MaxValue, generation, isRecyclable));
     }
 
-    /// <summary>Whether the segment is in the table and <see cref="SegmentEntry.IsPlain"/>.</summary>
-    internal bool IsPlain(ulong sequence) =>
-        _segments.Exists(segment => segment.Sequence == sequence && segment.IsPlain);
+    /// <summary>Whether the segment is in the table and <see cref="SegmentEntry.IsRecyclable"/>.</summary>
+    internal bool IsRecyclable(ulong sequence) =>
+        _segments.Exists(segment => segment.Sequence == sequence && segment.IsRecyclable);
 
     /// <summary>Marks a segment before a compressed file replaces it. False if it has been deleted.</summary>
     internal bool TryReplace(ulong sequence)
@@ -76,7 +76,7 @@ internal sealed class SegmentTable
         int index = _segments.FindIndex(segment => segment.Sequence == sequence);
         if (index >= 0)
         {
-            _segments[index] = _segments[index] with { IsPlain = false };
+            _segments[index] = _segments[index] with { IsRecyclable = false };
         }
 
         return index >= 0;

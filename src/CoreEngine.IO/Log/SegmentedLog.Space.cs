@@ -44,7 +44,7 @@ internal sealed partial class SegmentedLog
     private int WritesAllowed => Relocation.IsOverdue ? 1 : InFlightCredit;
 
     private bool NeedsAnySegment =>
-        IsOutOfSpace && !_isRolling && (BytesLeftInSegment < ReserveBytes || !HasPlace(Staging));
+        IsOutOfSpace && !_isRolling && (BytesLeftInSegment < ReserveBytes || !FitsSegment(Staging));
 
     private long BytesLeftInSegment => _newestBytes - NextOffset;
 

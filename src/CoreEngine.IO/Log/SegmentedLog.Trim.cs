@@ -52,7 +52,7 @@ internal sealed partial class SegmentedLog
     internal ulong HeldBytes => StagedEnd - _segments.Oldest.Base;
 
     /// <summary>No trim may begin, because a state-loss record has yet to be appended.</summary>
-    internal bool KeepsAll { get; set; }
+    internal bool IsTrimSuspended { get; set; }
 
     /// <summary>Requests a check for deletable segments, for example after a trim marker.</summary>
     internal void NoteTrim() => _isTrimDue = true;
@@ -90,7 +90,7 @@ internal sealed partial class SegmentedLog
     /// Decides when a log segment is deleted or recycled. Segments go oldest first, and never the newest. A segment is
     /// deleted once it ends at or before both <see cref="DurableEnd"/> and <see cref="LogIndex.Needed"/>, the oldest
     /// LSN that any group, open or not, needs for an untrimmed entry. No deletion begins while the log is pinned
-    /// (<see cref="TryPin"/>) or <see cref="KeepsAll"/> is set. The file is recycled as a spare instead if another
+    /// (<see cref="TryPin"/>) or <see cref="IsTrimSuspended"/> is set. The file is recycled as a spare instead if another
     /// spare is wanted and the file is full-size, uncompressed and without known corruption (<see cref="MayRecycle"/>).
     /// </summary>
     /// <remarks>
@@ -120,10 +120,10 @@ internal sealed partial class SegmentedLog
                 SegmentsDropped += (ulong)_dropped.Count;
                 _index.DropBelow(_trimTo.Base);
                 _trimStep = TrimStep.Files;
-                ReleaseFiles();
+                DeleteOrRecycleFiles();
                 break;
             case TrimStep.Files:
-                ReleaseFiles();
+                DeleteOrRecycleFiles();
                 break;
             default:
                 break;
@@ -132,7 +132,7 @@ internal sealed partial class SegmentedLog
 
     private void BeginTrim()
     {
-        if (!_isTrimDue || KeepsAll)
+        if (!_isTrimDue || IsTrimSuspended)
         {
             return;
         }
@@ -165,7 +165,7 @@ internal sealed partial class SegmentedLog
         _trimStep = TrimStep.Fence;
     }
 
-    private void ReleaseFiles()
+    private void DeleteOrRecycleFiles()
     {
         while (_dropped.TryPeek(out SegmentEntry old) && MayRecycle(in old))
         {
@@ -204,12 +204,12 @@ internal sealed partial class SegmentedLog
 
     /// <summary>A file with known corruption is not trusted with new data.</summary>
     private bool MayRecycle(in SegmentEntry old) =>
-        _spares.HasRoom
-        && old.IsPlain
+        _spares.HasSpace
+        && old.IsRecyclable
         && !Damaged.Touches(old.Base, old.End)
         && LogFormat.FileOffset(old.Base, old.End) <= _superblock.SegmentBytes;
 
-    private void OnDropped(ulong sequence, int result)
+    private void OnSegmentDeleted(ulong sequence, int result)
     {
         Invariant.Holds(_trimStep == TrimStep.Deleting);
 
@@ -219,7 +219,7 @@ internal sealed partial class SegmentedLog
         {
             _ = _dropped.Dequeue();
             _trimStep = TrimStep.Files;
-            ReleaseFiles();
+            DeleteOrRecycleFiles();
         }
     }
 

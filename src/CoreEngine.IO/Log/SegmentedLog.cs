@@ -196,7 +196,7 @@ internal sealed partial class SegmentedLog : IDisposable
         }
 
         BatchBuffer staging = Staging;
-        if (staging.IsFinished || !staging.HasRoom(records, isRun, _options.BatchBytes))
+        if (staging.IsFinished || !staging.HasSpace(records, isRun, _options.BatchBytes))
         {
             // An empty batch must fit every legal append, or the caller would retry forever.
             Invariant.Holds(staging.Records > 0);
@@ -254,7 +254,7 @@ internal sealed partial class SegmentedLog : IDisposable
         if (inFlight >= _depth.Limit)
         {
             _depth.Held();
-            if (_isRefused && HasPlace(Staging))
+            if (_isRefused && FitsSegment(Staging))
             {
                 // The batch is full and must wait, so compute its checksums in the meantime.
                 Finish(BatchFlags.None);
@@ -303,7 +303,7 @@ internal sealed partial class SegmentedLog : IDisposable
                 FailOn(Compression.OnEvent(ended.Result), LogFormat.CompressionTemporary, 0, "copying");
                 break;
             case LogTokenKind.Drop:
-                OnDropped(value, ended.Result);
+                OnSegmentDeleted(value, ended.Result);
                 break;
             default:
                 OnCursor(value, ended.Result);
@@ -337,7 +337,7 @@ internal sealed partial class SegmentedLog : IDisposable
     private bool SubmitStaged(BatchFlags flags)
     {
         BatchBuffer staging = Staging;
-        if (!HasPlace(staging))
+        if (!FitsSegment(staging))
         {
             return TryRoll();
         }
@@ -361,7 +361,7 @@ internal sealed partial class SegmentedLog : IDisposable
     }
 
     /// <summary>Whether the batch fits into the rest of the newest segment.</summary>
-    private bool HasPlace(BatchBuffer staging) =>
+    private bool FitsSegment(BatchBuffer staging) =>
         NextOffset + ((long)staging.Pages * LogFormat.PageBytes) <= _newestBytes;
 
     private void Finish(BatchFlags flags)
@@ -421,7 +421,7 @@ internal sealed partial class SegmentedLog : IDisposable
         Invariant.Holds(queued);
         _file = _rolling.File;
         _newestBytes = _rolling.Bytes;
-        _segments.Add(_rolling.Sequence, DurableEnd, in _rollingGeneration, isPlain: _newestBytes == SegmentBytes);
+        _segments.Add(_rolling.Sequence, DurableEnd, in _rollingGeneration, isRecyclable: _newestBytes == SegmentBytes);
         RequireFeature(_newestBytes == SegmentBytes ? 0 : LogFormat.ReclaimedSpace);
         _isTrimDue = true;
         _superblockWriter.Update(_rolling.Sequence, DurableEnd);

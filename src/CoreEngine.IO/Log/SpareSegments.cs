@@ -26,7 +26,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     private const int ZeroesPerByte = 4;
 
     /// <summary>With no spare ready, chunks of zeroes are this many times larger.</summary>
-    private const int HurryFactor = 16;
+    private const int UrgentFactor = 16;
 
     private const int HeaderBytes = LogFormat.HeaderPages * LogFormat.PageBytes;
 
@@ -74,8 +74,8 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         SyncDirectory,
 
         /// <summary>Deletes a partial file or a released spare, to free space.</summary>
-        GiveUpClose,
-        GiveUpDelete,
+        DiscardClose,
+        DiscardDelete,
     }
 
     /// <summary>A ready segment, open for direct writes.</summary>
@@ -98,7 +98,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     internal bool IsUrgent { get; set; }
 
     /// <summary>Whether another file can be recycled. On a full disk, only up to the wanted number.</summary>
-    internal bool HasRoom => _count + (_step == Step.Idle ? 0 : 1) + (_waiting is null ? 0 : 1)
+    internal bool HasSpace => _count + (_step == Step.Idle ? 0 : 1) + (_waiting is null ? 0 : 1)
         < (IsOutOfSpace ? wanted : ReadyMax);
 
     /// <summary>The disk is full: no new full-size file is created until <see cref="Retry"/>.</summary>
@@ -195,7 +195,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         if (_step is Step.Zero or Step.ZeroRest)
         {
             _zeroed += _zeroing;
-            if (_zeroed < StretchOf(_step).Length)
+            if (_zeroed < RangeOf(_step).Length)
             {
                 Pump();
                 return 0;
@@ -221,12 +221,12 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
                 IsOutOfSpace = _fileBytes < segmentBytes;
                 End();
                 break;
-            case Step.GiveUpDelete:
+            case Step.DiscardDelete:
                 End();
                 break;
             default:
                 // These steps run in declaration order.
-                Invariant.Holds(_step is Step.ZeroRest or Step.Sync or Step.Rename or Step.GiveUpClose);
+                Invariant.Holds(_step is Step.ZeroRest or Step.Sync or Step.Rename or Step.DiscardClose);
                 _step++;
                 break;
         }
@@ -243,7 +243,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         {
             _file = _ready[--_count].File;
             _source = LogFormat.SegmentName(--_next);
-            _step = Step.GiveUpClose;
+            _step = Step.DiscardClose;
             _hasShortFailed = false;
             IsOutOfSpace = _count < wanted;
         }
@@ -310,7 +310,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
         }
         else
         {
-            _step = Step.GiveUpClose;
+            _step = Step.DiscardClose;
         }
 
         Pump();
@@ -325,10 +325,10 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
             return true;
         }
 
-        bool isHurried = _count == 0;
-        long rest = StretchOf(_step).Length - _zeroed;
-        _zeroing = (int)long.Min(rest, isHurried ? (long)HurryFactor * pieceBytes : pieceBytes);
-        if (_zeroed > 0 && !isHurried && IsLogBusy && _credit < _zeroing)
+        bool isUrgent = _count == 0;
+        long rest = RangeOf(_step).Length - _zeroed;
+        _zeroing = (int)long.Min(rest, isUrgent ? (long)UrgentFactor * pieceBytes : pieceBytes);
+        if (_zeroed > 0 && !isUrgent && IsLogBusy && _credit < _zeroing)
         {
             return false;
         }
@@ -340,7 +340,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
     /// <summary>
     /// The range that a step zeroes: all of a new file, or a recycled file's header and then its tail.
     /// </summary>
-    private (long From, long Length) StretchOf(Step step) =>
+    private (long From, long Length) RangeOf(Step step) =>
         _used is not { } used ? (0, _fileBytes)
         : step == Step.Zero ? (0, HeaderBytes)
         : (used.End, segmentBytes - used.End);
@@ -359,11 +359,11 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
                 0,
                 _source),
             Step.Zero or Step.ZeroRest =>
-                new IoOp(IoKind.Zero, Slow, _file, StretchOf(step).From + _zeroed, 0, _zeroing),
+                new IoOp(IoKind.Zero, Slow, _file, RangeOf(step).From + _zeroed, 0, _zeroing),
             Step.Sync => new IoOp(IoKind.Sync, Slow, _file, 0, 0, 0),
             Step.Rename => new IoOp(IoKind.Rename, Slow, 0, 0, 0, 0, _source, _name),
             Step.SyncDirectory => new IoOp(IoKind.SyncDirectory, Slow, 0, 0, 0, 0),
-            Step.GiveUpClose => new IoOp(IoKind.Close, Slow, _file, 0, 0, 0),
+            Step.DiscardClose => new IoOp(IoKind.Close, Slow, _file, 0, 0, 0),
             _ => new IoOp(IoKind.Delete, Slow, 0, 0, 0, 0, _source),
         };
     }

@@ -61,7 +61,7 @@ internal sealed class SuperblockReading
     /// <summary>Writes all copies one by one, the bad ones first, so that two always agree.</summary>
     /// <param name="agreeing">A bit mask of the current good copies; at least two.</param>
     /// <returns>Zero, or a negative errno.</returns>
-    internal static int WriteBoth(BlockingIo io, int file, in Superblock superblock, uint agreeing)
+    internal static int WriteAll(BlockingIo io, int file, in Superblock superblock, uint agreeing)
     {
         using var slab = new AlignedSlab(Superblock.FileBytes);
         superblock.Write(slab.GetSpan());

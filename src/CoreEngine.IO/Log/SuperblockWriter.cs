@@ -24,7 +24,7 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
     private int _half;
 
     /// <summary>A version has been started, and its second half is not durable yet.</summary>
-    private bool _isBetween;
+    private bool _isUpdating;
 
     internal bool IsRunning => _isRunning;
 
@@ -55,17 +55,17 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
 
     internal void Pump()
     {
-        if (_isRunning || (!_isBetween && _wanted == _written))
+        if (_isRunning || (!_isUpdating && _wanted == _written))
         {
             return;
         }
 
-        if (!_isBetween)
+        if (!_isUpdating)
         {
             _wanted = _wanted with { Version = _written.Version + 1 };
             _written = _wanted;
             _written.Write(_slab.GetSpan());
-            _isBetween = true;
+            _isUpdating = true;
             _half = 0;
         }
 
@@ -84,9 +84,9 @@ internal sealed class SuperblockWriter(IIoRing ring, int file, Superblock curren
             return result < 0 ? -result : Errno.Io;
         }
 
-        _isBetween = _half == 0;
-        DurableOldest = _isBetween ? DurableOldest : _written.OldestSegment;
-        DurableFeatures = _isBetween ? DurableFeatures : _written.Features;
+        _isUpdating = _half == 0;
+        DurableOldest = _isUpdating ? DurableOldest : _written.OldestSegment;
+        DurableFeatures = _isUpdating ? DurableFeatures : _written.Features;
         _half = 1 - _half;
         Pump();
         return 0;

@@ -245,7 +245,7 @@ internal sealed class UringIoRing : IIoRing
     /// <summary>Sockets can overfill the submission queue; the queued entries are then submitted first.</summary>
     private void Push(UringQueues queues, in UringEntry entry)
     {
-        if (!queues.HasRoom)
+        if (!queues.HasSpace)
         {
             Enter(queues, wait: 0, timeoutNs: 0);
         }

@@ -45,7 +45,7 @@ internal sealed unsafe class UringQueues : IDisposable
         : "cooperative task run, no single issuer before Linux 6.1";
 
     /// <summary>True while an entry can be pushed.</summary>
-    internal bool HasRoom => Unsubmitted <= _submissionMask;
+    internal bool HasSpace => Unsubmitted <= _submissionMask;
 
     /// <summary>Entries that the kernel has not taken yet.</summary>
     internal uint Unsubmitted => unchecked(_tail - ReadCounter(_ring.SubmissionHead));
@@ -67,7 +67,7 @@ internal sealed unsafe class UringQueues : IDisposable
     /// <summary>Queues an entry; the caller must ensure that there is space.</summary>
     internal void Push(in UringEntry entry)
     {
-        Invariant.Holds(HasRoom);
+        Invariant.Holds(HasSpace);
 
         // In bounds by the mask. The kernel reads the entry only after the new tail is published.
         ((UringEntry*)_ring.Submissions)[KernelValue(_tail) & _submissionMask] = entry;

@@ -124,7 +124,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         // The segment may have been sealed and compressed meanwhile.
         _ = log.Segments.TryFind(_lsn, out _segment);
         _isSingle = lsn < _singlyUntil;
-        (ulong from, ulong to) = _isSingle && _segment.IsPlain
+        (ulong from, ulong to) = _isSingle && _segment.IsRecyclable
             ? (lsn, lsn + LogFormat.StreamBytes)
             : _segment.WindowAt(lsn, _isSingle ? CompressedBlock.Bytes : log.Options.CursorBytes);
 

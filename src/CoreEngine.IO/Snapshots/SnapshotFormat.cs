@@ -66,7 +66,7 @@ internal static class SnapshotFormat
         string.Create(CultureInfo.InvariantCulture, $"{Prefix}{group:x8}{IncomingSuffix}");
 
     /// <summary>Whether a name is that of an unfinished snapshot.</summary>
-    internal static bool IsHalfMade(string name) => name.StartsWith(Prefix, StringComparison.Ordinal)
+    internal static bool IsUnfinished(string name) => name.StartsWith(Prefix, StringComparison.Ordinal)
         && (name.EndsWith(TemporarySuffix, StringComparison.Ordinal)
             || name.EndsWith(IncomingSuffix, StringComparison.Ordinal));
 

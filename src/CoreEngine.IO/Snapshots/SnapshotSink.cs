@@ -16,7 +16,7 @@ internal enum SinkState : byte
     Published,
 
     /// <summary>Aborted; the partial file is being deleted.</summary>
-    GivenUp,
+    Aborted,
 
     /// <summary>Aborted and cleaned up.</summary>
     Closed,
@@ -120,11 +120,11 @@ internal sealed class SnapshotSink : ISnapshotIo
     }
 
     /// <summary>Aborts the snapshot and deletes its file, unless the rename has begun.</summary>
-    internal void GiveUp()
+    internal void Abort()
     {
         if (State is SinkState.Writing or SinkState.Finishing && _step < Step.Rename)
         {
-            State = SinkState.GivenUp;
+            State = SinkState.Aborted;
             Pump();
         }
     }
@@ -132,7 +132,7 @@ internal sealed class SnapshotSink : ISnapshotIo
     public void OnEvent(int code, int result)
     {
         _inFlight--;
-        bool isHarmless = State == SinkState.GivenUp && (code == OpenCode || _step is Step.Close or Step.Remove);
+        bool isHarmless = State == SinkState.Aborted && (code == OpenCode || _step is Step.Close or Step.Remove);
         if (result < 0 && !isHarmless)
         {
             OnFailure(-result);
@@ -186,16 +186,16 @@ internal sealed class SnapshotSink : ISnapshotIo
             _store.Fault ??= $"the snapshot {_temporary} could not be written ({Ring.Errno.Text(errno)})";
         }
 
-        if (State != SinkState.GivenUp)
+        if (State != SinkState.Aborted)
         {
-            (Errno, State) = (errno, SinkState.GivenUp);
+            (Errno, State) = (errno, SinkState.Aborted);
             _store.OutOfSpaceFailures += isOutOfSpace ? 1 : 0;
         }
     }
 
     private void OnStep()
     {
-        if (State == SinkState.GivenUp)
+        if (State == SinkState.Aborted)
         {
             _file = _step == Step.Close ? NoFile : _file;
             return;
@@ -237,15 +237,15 @@ internal sealed class SnapshotSink : ISnapshotIo
                 _step++;
                 Enqueue(OperationOf(_step), StepCode);
                 break;
-            case SinkState.GivenUp when _file != NoFile:
+            case SinkState.Aborted when _file != NoFile:
                 _step = Step.Close;
                 Enqueue(OperationOf(_step), StepCode);
                 break;
-            case SinkState.GivenUp when _step != Step.Remove:
+            case SinkState.Aborted when _step != Step.Remove:
                 _step = Step.Remove;
                 Enqueue(OperationOf(_step), StepCode);
                 break;
-            case SinkState.GivenUp or SinkState.Published:
+            case SinkState.Aborted or SinkState.Published:
                 _store.Release(Name);
                 State = State == SinkState.Published ? State : SinkState.Closed;
                 Free();

@@ -112,7 +112,7 @@ internal sealed class SnapshotStore : IDisposable
         foreach (string name in ring.ListFiles())
         {
             bool isWhole = SnapshotFormat.TryParse(name, out uint group, out _);
-            string? old = SnapshotFormat.IsHalfMade(name) ? name : null;
+            string? old = SnapshotFormat.IsUnfinished(name) ? name : null;
             SnapshotVerdict? verdict = isWhole ? look.Look(name) : null;
             if (verdict is { IsSound: true, File: { } found })
             {

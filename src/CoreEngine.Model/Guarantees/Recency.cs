@@ -117,10 +117,10 @@ public readonly record struct Recency
         }
 
         ulong versions = (ulong)VersionsMax + next.VersionsMax;
-        ulong room = AnyAge - AgeNsMax;
+        ulong headroom = AnyAge - AgeNsMax;
         return Bounded(
             versions >= AnyVersions ? AnyVersions : (uint)versions,
-            next.AgeNsMax >= room ? AnyAge : AgeNsMax + next.AgeNsMax);
+            next.AgeNsMax >= headroom ? AnyAge : AgeNsMax + next.AgeNsMax);
     }
 
     /// <summary>True when this promises all that <paramref name="other"/> promises.</summary>

@@ -21,23 +21,23 @@ internal sealed partial class LogSuffix
         ulong term = LastTerm;
         ulong first = LastIndex + 1;
         int most = int.Min(countMax, _positions.Length - (int)(first - FirstCached));
-        Span<byte> room = chunk.Bytes.AsSpan(chunk.Used);
-        room = room[..(int)long.Clamp(bytesMax, 0, room.Length)];
+        Span<byte> space = chunk.Bytes.AsSpan(chunk.Used);
+        space = space[..(int)long.Clamp(bytesMax, 0, space.Length)];
         int used = chunk.Used;
         int count = 0;
         while (count < most && proposals.TryPeekCommand(out ReadOnlySpan<byte> command))
         {
             int size = EntryCodec.RecordSize(EntryFlags.None, command.Length);
-            if (size > room.Length)
+            if (size > space.Length)
             {
                 break;
             }
 
             ulong index = first + (ulong)count;
-            EntryCodec.WriteCommand(room[..size], _group, index, term, clock.NextAtOnce(), command);
+            EntryCodec.WriteCommand(space[..size], _group, index, term, clock.NextAtOnce(), command);
             _positions[index & (ulong)(_positions.Length - 1)] = new SuffixPosition(NewestSerial, used);
             proposals.Pass(command.Length);
-            room = room[size..];
+            space = space[size..];
             used += size;
             count++;
         }
@@ -58,12 +58,12 @@ internal sealed partial class LogSuffix
     {
         Invariant.Holds(last.Index == LastIndex);
         ref SuffixChunk chunk = ref ChunkAt(_newest);
-        int room = int.Min(records.Length, chunk.Bytes.Length - chunk.Used);
+        int space = int.Min(records.Length, chunk.Bytes.Length - chunk.Used);
         int most = _positions.Length - (int)(LastIndex + 1 - FirstCached);
         int bodyMin = EntryCodec.BodyMin(last);
         int count = 0;
         int at = 0;
-        while (count < most && last.IsFollowedBy(records[at..room], count + 1, out int body) && body >= bodyMin)
+        while (count < most && last.IsFollowedBy(records[at..space], count + 1, out int body) && body >= bodyMin)
         {
             count++;
             _positions[(last.Index + (ulong)count) & (ulong)(_positions.Length - 1)] =

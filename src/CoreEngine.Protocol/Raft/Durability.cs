@@ -79,7 +79,7 @@ internal static class Durability
 
         state.DurableTicket = ticket;
         state.Flush.End(ticket, state.NowNs);
-        state.MediumMovedNs = state.NowNs;
+        state.DiskProgressNs = state.NowNs;
         state.Frontiers.Persist(new SyncCompletion(state.Appends.Complete(ticket)));
         RepairAsking.OnPersisted(state);
         RepairAsking.SettleIfWhole(state, outputs);

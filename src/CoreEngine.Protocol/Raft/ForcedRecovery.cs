@@ -54,15 +54,15 @@ internal static class ForcedRecovery
         };
         ulong term = HistoryTerms.FirstTerm(state.WallNs, state.Term + TermLeap, state.Options.Seed);
         Election.AdoptTerm(state, term, state.Options.Replica, outputs);
-        bool hasRoom = epoch == first
+        bool hasSpace = epoch == first
             || state.Log.Append(state.Term, state.Clock.Next(state.WallNs), EntryFlags.Anchor, default, default);
-        hasRoom = hasRoom && state.Log.Append(
+        hasSpace = hasSpace && state.Log.Append(
             state.Term,
             state.Clock.Next(state.WallNs),
             EntryFlags.Configuration | EntryFlags.DataLoss,
             default,
             ConfigurationBody.ToBytes(next));
-        if (!hasRoom)
+        if (!hasSpace)
         {
             return new ChangeResult(0, 0, new Refusal(RefusalCode.UncommittedFull));
         }

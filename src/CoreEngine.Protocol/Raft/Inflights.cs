@@ -17,7 +17,7 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
     /// <summary>
     /// Whether another message may be sent under an additional byte limit. True if the window is empty.
     /// </summary>
-    internal bool HasRoom(int creditBytes) => !IsFull && (Count == 0 || _bytes < creditBytes);
+    internal bool HasSpace(int creditBytes) => !IsFull && (Count == 0 || _bytes < creditBytes);
 
     /// <summary>Records a message with entries up to <paramref name="last"/>.</summary>
     internal void Add(ulong last, int bytes)

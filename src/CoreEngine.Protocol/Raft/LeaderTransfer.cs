@@ -162,7 +162,7 @@ internal static class LeaderTransfer
             && body.Incarnation == state.Incarnation;
         bool isUpToDate = body.LastIndex == state.LastIndex && state.Matched == state.LastIndex;
         bool mayLead = MayLead(state, state.Self) && Claims.MayLead(state);
-        if (!isTold || !isUpToDate || !mayLead || !Abdication.MayCampaign(state))
+        if (!isTold || !isUpToDate || !mayLead || !DiskStepDown.MayCampaign(state))
         {
             return ReceiveResult.Stale;
         }

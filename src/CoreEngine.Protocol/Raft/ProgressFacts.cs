@@ -21,7 +21,7 @@ internal static class ProgressFacts
         long heardNs = SlowHeartbeats.CoverAll(state) ? state.NowNs : QuorumHeardNs(state);
         return new CoreProgress(
             heardNs,
-            waits ? state.MediumMovedNs : 0,
+            waits ? state.DiskProgressNs : 0,
             state.Campaign,
             state.Round,
             LagMax(state),

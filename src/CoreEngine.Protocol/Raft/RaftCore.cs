@@ -77,7 +77,7 @@ internal sealed class RaftCore : IRaftCore
         _state.NowNs = monotonicNs;
         _state.WallNs = _time.Advance(monotonicNs, wallNs, _state.Clock.Last, _state.Role == Role.Leader);
         _state.Log.BeginTurn(UnneededThrough());
-        Abdication.BeginTurn(_state);
+        DiskStepDown.BeginTurn(_state);
         if (_state.Turn++ == 0)
         {
             Election.RestartTimer(_state);
@@ -200,7 +200,7 @@ internal sealed class RaftCore : IRaftCore
     public void Persisted(ulong ticket, Outputs outputs) => Durability.OnPersisted(_state, ticket, outputs);
 
     /// <inheritdoc/>
-    public void RoomNoted(bool hasRoom) => Abdication.NoteRoom(_state, hasRoom);
+    public void ReportSpace(bool hasSpace) => DiskStepDown.RecordSpace(_state, hasSpace);
 
     /// <inheritdoc/>
     public void CreditNoted(int inflightBytes) => _state.InflightCreditBytes = inflightBytes;
@@ -353,7 +353,7 @@ internal sealed class RaftCore : IRaftCore
             return;
         }
 
-        if (CheckQuorum.TryStepDown(_state, outputs) || Abdication.TryStepDown(_state, outputs))
+        if (CheckQuorum.TryStepDown(_state, outputs) || DiskStepDown.TryStepDown(_state, outputs))
         {
             return;
         }
@@ -397,7 +397,7 @@ internal sealed class RaftCore : IRaftCore
         }
 
         bool mayLead = ConfigurationRule.MayCampaign(_state) && Claims.MayLead(_state);
-        if (mayLead && Abdication.MayCampaign(_state))
+        if (mayLead && DiskStepDown.MayCampaign(_state))
         {
             Election.StartPreVote(_state, outputs);
         }

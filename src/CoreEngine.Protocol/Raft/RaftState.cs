@@ -138,10 +138,10 @@ internal sealed class RaftState
     internal ulong RequestTurn;
 
     /// <summary>When the disk last completed a write or had none pending.</summary>
-    internal long MediumMovedNs;
+    internal long DiskProgressNs;
 
     /// <summary>Whether the disk has space for more entries, as reported by the loop.</summary>
-    internal bool HasRoom = true;
+    internal bool HasSpace = true;
 
     /// <summary>When the disk became full or this replica was elected, whichever is later.</summary>
     internal long FullSinceNs;

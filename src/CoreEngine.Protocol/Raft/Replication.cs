@@ -110,7 +110,7 @@ internal static class Replication
 
         while (peer.State == ProgressState.Replicate
             && peer.Next <= state.LastIndex
-            && peer.Inflights.HasRoom(state.InflightCreditBytes))
+            && peer.Inflights.HasSpace(state.InflightCreditBytes))
         {
             if (!TrySendEntries(state, member, outputs))
             {

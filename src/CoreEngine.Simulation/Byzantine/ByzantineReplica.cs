@@ -91,7 +91,7 @@ internal sealed class ByzantineReplica : IDisposable
     public override string ToString() => $"{Address}{(IsHonest ? "" : $" (faulty {Id})")}: " + (!IsRunning
         ? "down"
         : $"epoch {Status.Epoch}, term {Status.Term}, height {Status.Height}, voting {Status.IsVoting}, "
-            + $"{Group.Frontiers}, {Status.Dropped}, disk {Disk.Mishaps.Harm} {Group.Fault?.Reason}");
+            + $"{Group.Frontiers}, {Status.Dropped}, disk {Disk.Faults.Harm} {Group.Fault?.Reason}");
 
     /// <summary>Recovers from the disk. Only a corrupt or full disk may keep the replica down.</summary>
     internal void Start()
@@ -107,7 +107,7 @@ internal sealed class ByzantineReplica : IDisposable
         {
             Open(result.Log ?? throw new EngineOpenException(result.Message), recovery);
         }
-        catch (EngineOpenException error) when (Disk.Mishaps.IsHarmed || Disk.IsFull)
+        catch (EngineOpenException error) when (Disk.Faults.IsHarmed || Disk.IsFull)
         {
             _world.Trace.Say(_world.Now, Address, error.Message);
             _world.Count(Disk.IsFull ? "starts refused on a full disk" : "starts refused on a corrupt disk");

@@ -91,7 +91,7 @@ internal static class ByzantineSimulator
         {
             if (result.Proof is null)
             {
-                return index <= replica.Group.Frontiers.Trimmed || replica.Disk.Mishaps.IsHarmed;
+                return index <= replica.Group.Frontiers.Trimmed || replica.Disk.Faults.IsHarmed;
             }
 
             bool isValid = result.Proof.TryVerify(replica.Keys.Trusted, out VerifiedCommit? commit, out string? error)
@@ -138,5 +138,5 @@ internal static class ByzantineSimulator
     /// <summary>A member counts as faulty if corruption has kept it from starting or from voting.</summary>
     private static bool IsIntactMember(ByzantineWorld world, ByzantineReplica replica) =>
         world.History.Ring!.IndexOf(replica.Id) >= 0
-        && (!replica.Disk.Mishaps.IsHarmed || (replica.IsRunning && replica.Status.IsVoting));
+        && (!replica.Disk.Faults.IsHarmed || (replica.IsRunning && replica.Status.IsVoting));
 }

@@ -182,7 +182,7 @@ internal sealed class ByzantineWorld : IDisposable
         if (replica.IsHonest && replica.Group.Fault is { } fault)
         {
             bool isExcused = replica.Ring.HasFailed || replica.Machine.DivergesAt != 0
-                || (replica.Disk.Mishaps.IsHarmed && fault.Cause is null or InvalidDataException or IOException);
+                || (replica.Disk.Faults.IsHarmed && fault.Cause is null or InvalidDataException or IOException);
             Check(isExcused, $"honest replica stopped: {replica.Id}: {fault.Reason} {fault.Cause}");
         }
     }

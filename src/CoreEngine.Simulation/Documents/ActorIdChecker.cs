@@ -16,7 +16,7 @@ internal sealed class ActorIdChecker(World world)
     {
         foreach (SimulatedReplica other in world.Replicas)
         {
-            _isExcused |= other.BootId > 1 || other.Disk.Mishaps.WasHarmed || other.Disk.Mishaps.HasFailedReads;
+            _isExcused |= other.BootId > 1 || other.Disk.Faults.WasHarmed || other.Disk.Faults.HasFailedReads;
         }
 
         for (int number = 1; number <= part.Control.Actors.Count && !_isExcused; number++)

@@ -31,7 +31,7 @@ internal static class DocumentBounds
         {
             if (group.Fault is { } fault)
             {
-                bool isHarmed = replica.Disk.Mishaps.WasHarmed || replica.Disk.Mishaps.HasFailedReads;
+                bool isHarmed = replica.Disk.Faults.WasHarmed || replica.Disk.Faults.HasFailedReads;
                 Monitor monitor = fault.Cause is InvariantException broken ? Monitor.OfInvariant(broken)
                     : fault.Cause is { } cause ? Monitor.OfFault(cause)
                     : Monitor.Contradiction;

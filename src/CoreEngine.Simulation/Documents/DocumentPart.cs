@@ -143,7 +143,7 @@ internal sealed class DocumentPart
         }
         catch (EngineOpenException damage) when (damage.IsDamage)
         {
-            DiskMishaps mishaps = world[loop.Shard.Replica].Disk.Mishaps;
+            DiskFaults mishaps = world[loop.Shard.Replica].Disk.Faults;
             world.Check(
                 Monitor.Recovery,
                 mishaps.WasHarmed || mishaps.HasFailedReads,

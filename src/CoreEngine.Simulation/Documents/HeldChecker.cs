@@ -36,7 +36,7 @@ internal sealed class HeldChecker(World world)
         DropBeyondEnds(replica.Id, state);
         world.Check(
             Monitor.DocumentHeld,
-            replica.Disk.Mishaps.WasHarmed || state.Vector.Includes(held),
+            replica.Disk.Faults.WasHarmed || state.Vector.Includes(held),
             $"replica {replica.Id} has shown {held}, and comes back with {state.Vector}");
         _lost[replica.Id].Join(held);
         held.CopyFrom(state.Vector);

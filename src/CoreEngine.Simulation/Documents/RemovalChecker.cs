@@ -40,7 +40,7 @@ internal sealed class RemovalChecker(World world)
         look.NextNs = world.Now + PeriodNs;
         _live.Clear();
         Gather(state.Store, _live);
-        bool isHarmed = replica.Disk.Mishaps.WasHarmed;
+        bool isHarmed = replica.Disk.Faults.WasHarmed;
         int kept = 0;
         foreach (ulong dot in _live)
         {

@@ -18,7 +18,7 @@ internal static class LocalEncoding
     internal static void Write(CanonicalWriter writer, LocalReplica replica, bool preVotes)
     {
         writer.AddReplica(replica.Id);
-        WriteMedium(writer, replica);
+        WriteDisk(writer, replica);
         WriteCore(writer, replica, preVotes);
         if (replica.State.Role == Role.Leader)
         {
@@ -41,7 +41,7 @@ internal static class LocalEncoding
     {
         LogSuffix log = replica.Core.Log;
         var items = new LogItem[log.LastIndex];
-        replica.Medium.Trimmed(log.BaseIndex).CopyTo(items);
+        replica.Disk.Trimmed(log.BaseIndex).CopyTo(items);
         for (ulong i = log.BaseIndex; i < log.LastIndex; i++)
         {
             items[i] = EntryReader.Read(log.Record(i + 1), out _);
@@ -51,7 +51,7 @@ internal static class LocalEncoding
     }
 
     /// <summary>The entries on the medium, and those before them that the snapshot stands for.</summary>
-    internal static LogItem[] Durable(Medium medium) => [.. medium.Trimmed(medium.BaseIndex), .. Items(medium.Records)];
+    internal static LogItem[] Durable(DiskState disk) => [.. disk.Trimmed(disk.BaseIndex), .. Items(disk.Records)];
 
     /// <summary>The entries of records.</summary>
     internal static LogItem[] Items(IReadOnlyList<byte[]> records)
@@ -65,20 +65,20 @@ internal static class LocalEncoding
         return items;
     }
 
-    private static void WriteMedium(CanonicalWriter writer, LocalReplica replica)
+    private static void WriteDisk(CanonicalWriter writer, LocalReplica replica)
     {
-        Medium medium = replica.Medium;
-        writer.Add(medium.Term);
-        writer.AddReplica(medium.Vote);
-        writer.Add(medium.Commit);
-        writer.AddItems(Items(medium.Records));
-        writer.Add(medium.BaseIndex);
-        writer.Add(medium.BaseTerm);
-        writer.Add(medium.Snapshot is not null);
-        medium.Snapshot?.Write(writer);
+        DiskState disk = replica.Disk;
+        writer.Add(disk.Term);
+        writer.AddReplica(disk.Vote);
+        writer.Add(disk.Commit);
+        writer.AddItems(Items(disk.Records));
+        writer.Add(disk.BaseIndex);
+        writer.Add(disk.BaseTerm);
+        writer.Add(disk.Snapshot is not null);
+        disk.Snapshot?.Write(writer);
         writer.Add(replica.Restoring?.Index ?? 0);
-        writer.Add((ulong)medium.Pending.Count);
-        foreach (PendingWrite write in medium.Pending)
+        writer.Add((ulong)disk.Pending.Count);
+        foreach (PendingWrite write in disk.Pending)
         {
             PersistItem item = write.Item;
             writer.Add((ulong)item.Kind);
@@ -93,7 +93,7 @@ internal static class LocalEncoding
         writer.Add((ulong)replica.Held.Count);
         foreach (HeldLetter held in replica.Held)
         {
-            writer.Add(WritesUntil(medium, held.Ticket));
+            writer.Add(WritesUntil(disk, held.Ticket));
             MessageTable.Write(writer, held.Header, held.Body);
         }
     }
@@ -101,7 +101,7 @@ internal static class LocalEncoding
     private static void WriteCore(CanonicalWriter writer, LocalReplica replica, bool preVotes)
     {
         RaftState state = replica.State;
-        Medium medium = replica.Medium;
+        DiskState disk = replica.Disk;
         writer.Add(state.Term);
         writer.AddReplica(state.Vote);
         writer.Add((ulong)state.Role);
@@ -124,7 +124,7 @@ internal static class LocalEncoding
         writer.Add((ulong)ConfigurationCode.Of(state.Configuration));
         writer.Add(state.Matched);
         writer.Add(state.Acknowledged);
-        writer.Add(WritesUntil(medium, state.HardStateTicket));
+        writer.Add(WritesUntil(disk, state.HardStateTicket));
         if (state.Role is Role.Candidate or Role.PreCandidate)
         {
             writer.AddReplicas(LocalReplica.Named(state.Configuration, state.Grants));
@@ -150,10 +150,10 @@ internal static class LocalEncoding
     }
 
     /// <summary>How many writes must complete until a ticket is durable.</summary>
-    private static ulong WritesUntil(Medium medium, ulong ticket)
+    private static ulong WritesUntil(DiskState disk, ulong ticket)
     {
         ulong writes = 0;
-        foreach (PendingWrite write in medium.Pending)
+        foreach (PendingWrite write in disk.Pending)
         {
             writes += write.Item.Ticket <= ticket ? 1u : 0;
         }

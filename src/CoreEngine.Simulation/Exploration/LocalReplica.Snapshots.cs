@@ -17,7 +17,7 @@ internal sealed partial class LocalReplica
     {
         ulong index = Core.Frontiers.Applied;
         bool mayTake = Restoring is null
-            && index > (Medium.Snapshot?.Index ?? 0)
+            && index > (Disk.Snapshot?.Index ?? 0)
             && index <= Core.Frontiers.Durable
             && Core.CommitProof.Index >= index;
         if (!mayTake || !Core.TryConfigurationAt(index, out ReadOnlyMemory<byte> section))
@@ -27,7 +27,7 @@ internal sealed partial class LocalReplica
 
         LogItem[] items = LocalEncoding.Memory(this)[..(int)index];
         var proof = new TrimCertificate(index, index, Core.Log.TermAt(index), 0, Core.SlowestNeed(), Core.CommitProof);
-        Medium.Publish(new SnapshotImage(proof with { Needed = 0 }, items, section.ToArray()));
+        Disk.Publish(new SnapshotImage(proof with { Needed = 0 }, items, section.ToArray()));
         Core.Trim(proof, _outputs);
         Drain();
     }
@@ -36,7 +36,7 @@ internal sealed partial class LocalReplica
     private void SendSnapshot(uint replica)
     {
         int place = Core.IndexOf(replica);
-        if (place < 0 || ((Core.SnapshotPeers >> place) & 1) == 0 || Medium.Snapshot is not { } image)
+        if (place < 0 || ((Core.SnapshotPeers >> place) & 1) == 0 || Disk.Snapshot is not { } image)
         {
             return;
         }
@@ -53,9 +53,9 @@ internal sealed partial class LocalReplica
             return;
         }
 
-        if (image.Index > (Medium.Snapshot?.Index ?? 0))
+        if (image.Index > (Disk.Snapshot?.Index ?? 0))
         {
-            Medium.Publish(image);
+            Disk.Publish(image);
         }
 
         if (!Core.TryFastForward(image.Certificate, outputs))

@@ -34,12 +34,12 @@ internal sealed partial class LocalReplica
     /// <param name="bounds">How writes and pre-votes are treated.</param>
     /// <param name="messages">Numbers the messages.</param>
     /// <param name="replica">Its number, from 1.</param>
-    /// <param name="medium">What it starts from; owned by the replica from now on.</param>
-    internal LocalReplica(ExplorerBounds bounds, MessageTable messages, uint replica, Medium medium)
+    /// <param name="disk">What it starts from; owned by the replica from now on.</param>
+    internal LocalReplica(ExplorerBounds bounds, MessageTable messages, uint replica, DiskState disk)
     {
         _bounds = bounds;
         _messages = messages;
-        Medium = medium;
+        Disk = disk;
         _options = new RaftOptions
         {
             Group = Group,
@@ -62,7 +62,7 @@ internal sealed partial class LocalReplica
             SlowFlushFactor = 0,
             AppendEntriesMax = bounds.AppendEntriesMax,
         };
-        Core = new RaftCore(_options, Medium.Recover(Group));
+        Core = new RaftCore(_options, Disk.Recover(Group));
         Begin();
     }
 
@@ -72,7 +72,7 @@ internal sealed partial class LocalReplica
 
     internal RaftState State => Core.State;
 
-    internal Medium Medium { get; private set; }
+    internal DiskState Disk { get; private set; }
 
     /// <summary>Messages that wait for a write.</summary>
     internal IReadOnlyList<HeldLetter> Held => _held;
@@ -113,7 +113,7 @@ internal sealed partial class LocalReplica
             Apply(input);
             if (!_bounds.WritesApart && !input.LosesWrites && input.Kind != InputKind.Crash)
             {
-                while (Medium.Pending.Count > 0)
+                while (Disk.Pending.Count > 0)
                 {
                     Persist();
                 }
@@ -194,7 +194,7 @@ internal sealed partial class LocalReplica
     private void Begin()
     {
         Core.Tick(_now, 0, _outputs);
-        if (Medium.Snapshot is { } image)
+        if (Disk.Snapshot is { } image)
         {
             bool isSound = Core.Install(image.Certificate, image.Section, _outputs);
             Invariant.Holds(isSound);
@@ -206,10 +206,10 @@ internal sealed partial class LocalReplica
 
     private void Crash()
     {
-        Medium = Medium.AfterCrash(_bounds.ForgetsVotes);
+        Disk = Disk.AfterCrash(_bounds.ForgetsVotes);
         _held.Clear();
         Restoring = null;
-        Core = new RaftCore(_options, Medium.Recover(Group));
+        Core = new RaftCore(_options, Disk.Recover(Group));
         Begin();
     }
 
@@ -264,7 +264,7 @@ internal sealed partial class LocalReplica
 
     private void Persist()
     {
-        ulong ticket = Medium.Complete();
+        ulong ticket = Disk.Complete();
         Turn(Soon, (core, outputs) => core.Persisted(ticket, outputs));
         foreach (HeldLetter held in _held)
         {
@@ -289,7 +289,7 @@ internal sealed partial class LocalReplica
     {
         foreach (ref readonly PersistItem item in _outputs.Persist)
         {
-            Medium.Stage(item, Core.Log);
+            Disk.Stage(item, Core.Log);
         }
 
         foreach (ref readonly OutboundMessage message in _outputs.SendNow)
@@ -346,7 +346,7 @@ internal sealed partial class LocalReplica
             return false;
         }
 
-        if (header.Term > Medium.Term)
+        if (header.Term > Disk.Term)
         {
             return true;
         }
@@ -354,9 +354,9 @@ internal sealed partial class LocalReplica
         return header.Type switch
         {
             MessageType.VoteReply => VoteReplyBody.TryRead(body, out VoteReplyBody vote)
-                && vote.Granted && header.Term == Medium.Term && Medium.Vote != header.To,
+                && vote.Granted && header.Term == Disk.Term && Disk.Vote != header.To,
             MessageType.AppendReply => AppendReplyBody.TryRead(body, out AppendReplyBody reply)
-                && reply.Durable > ulong.Max(Medium.LastIndex, Medium.Snapshot?.Index ?? 0),
+                && reply.Durable > ulong.Max(Disk.LastIndex, Disk.Snapshot?.Index ?? 0),
             _ => false,
         };
     }

@@ -17,7 +17,7 @@ internal sealed class LocalState
     internal required Input Input { get; init; }
 
     /// <summary>The medium of a replica that has just started; null for all other states.</summary>
-    internal required Medium? Root { get; init; }
+    internal required DiskState? Root { get; init; }
 
     /// <summary>The log in memory.</summary>
     internal required int Memory { get; init; }
@@ -104,7 +104,7 @@ internal sealed class LocalTable
 
     /// <summary>A replica with an empty medium.</summary>
     internal int Start(uint replica) =>
-        Find(new LocalReplica(_bounds, _messages, replica, new Medium()), -1, default, isStarted: true);
+        Find(new LocalReplica(_bounds, _messages, replica, new DiskState()), -1, default, isStarted: true);
 
     internal LocalStep Step(int state, Input input)
     {
@@ -269,13 +269,13 @@ internal sealed class LocalTable
             Replica = replica.Id,
             Parent = parent,
             Input = input,
-            Root = isStarted ? replica.Medium.AfterCrash() : null,
+            Root = isStarted ? replica.Disk.AfterCrash() : null,
             Memory = _logs.Find(LocalEncoding.Memory(replica)),
-            Durable = _logs.Find(LocalEncoding.Durable(replica.Medium)),
+            Durable = _logs.Find(LocalEncoding.Durable(replica.Disk)),
             Term = replica.State.Term,
-            DurableTerm = replica.Medium.Term,
+            DurableTerm = replica.Disk.Term,
             Role = replica.State.Role,
-            HasWrites = replica.Medium.Pending.Count > 0,
+            HasWrites = replica.Disk.Pending.Count > 0,
             Configuration = ConfigurationCode.Of(replica.State.Configuration),
             IsRestoring = replica.Restoring is not null,
             Hashes = hashes,

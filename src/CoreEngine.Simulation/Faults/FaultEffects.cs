@@ -141,7 +141,7 @@ internal sealed class FaultEffects
     /// </summary>
     private bool MayHarm(SimulatedReplica replica, bool isSeen)
     {
-        if (replica.Disk.Mishaps.IsHarmed)
+        if (replica.Disk.Faults.IsHarmed)
         {
             return false;
         }
@@ -325,7 +325,7 @@ internal sealed class FaultEffects
                 End(() => Replace(replica, bootId), fault.DurationNs);
                 break;
             case FaultKind.FailRead:
-                replica.Disk.Mishaps.ReadsToFail = (int)fault.Amount;
+                replica.Disk.Faults.ReadsToFail = (int)fault.Amount;
                 int reader = replica.BootId;
                 End(() => Replace(replica, reader), fault.DurationNs);
                 break;
@@ -370,7 +370,7 @@ internal sealed class FaultEffects
                 break;
             case FaultKind.LostWrite or FaultKind.MisdirectedWrite:
                 WriteFate fate = fault.Kind == FaultKind.LostWrite ? WriteFate.Lost : WriteFate.Misdirected;
-                replica.Disk.Mishaps.Arm(fate, (int)(fault.Amount % 8), fault.Amount);
+                replica.Disk.Faults.Arm(fate, (int)(fault.Amount % 8), fault.Amount);
                 break;
             default:
                 if (replica.IsRunning)
@@ -410,7 +410,7 @@ internal sealed class FaultEffects
     /// <summary>What refuses its disk for now is tried again.</summary>
     private void Start(SimulatedReplica replica)
     {
-        if (!replica.IsRunning && !replica.TryStart() && !replica.Disk.Mishaps.IsHarmed)
+        if (!replica.IsRunning && !replica.TryStart() && !replica.Disk.Faults.IsHarmed)
         {
             End(() => Start(replica), RetryNs);
         }

@@ -222,7 +222,7 @@ internal sealed class MemberOperator(World world)
     /// any more.</summary>
     private bool TryBringIn(SimulatedReplica newcomer, bool isAnew)
     {
-        if (!isAnew && !newcomer.Disk.Mishaps.IsHarmed)
+        if (!isAnew && !newcomer.Disk.Faults.IsHarmed)
         {
             return newcomer.IsRunning;
         }

@@ -111,14 +111,14 @@ internal sealed class ConfigurationHistory(World world)
         List<Configuration> all = [newest.Epoch == 0 ? Plan() : newest];
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            if (replica.Disk.Mishaps.IsHarmed && !replica.IsRunning)
+            if (replica.Disk.Faults.IsHarmed && !replica.IsRunning)
             {
                 continue;
             }
 
             ConfigurationLog log = replica.IsRunning
                 ? replica.Core.Log.Configurations
-                : replica.ReadMedium().Suffix.Configurations;
+                : replica.ReadDisk().Suffix.Configurations;
             foreach (Configuration later in log.All)
             {
                 if (later.Epoch > newest.Epoch && later.Epoch > Configuration.FirstEpoch)

@@ -35,7 +35,7 @@ internal sealed class DiskChecker(World world)
         long bound = (FixedSegments * log.SegmentBytes) + (4 * live);
 
         // Corrupt entries cannot be copied before they are repaired.
-        bool isOver = used > bound && !disk.Mishaps.WasHarmed && !disk.Mishaps.HasFailedReads;
+        bool isOver = used > bound && !disk.Faults.WasHarmed && !disk.Faults.HasFailedReads;
         int timesOver = isOver && seen.Life == replica.BootId ? seen.TimesOver + 1 : 0;
         seen = (replica.BootId, log.Segments.Newest.Sequence, timesOver);
         world.Check(

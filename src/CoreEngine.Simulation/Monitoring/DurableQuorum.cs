@@ -43,7 +43,7 @@ internal sealed class DurableQuorum(World world)
         if (looks > 0 && durable > before.Durable)
         {
             looks--;
-            CheckMedium(replica, durable);
+            CheckDisk(replica, durable);
         }
 
         before = new Standing(replica.BootId, durable, replica.Ring.HasFailed, looks);
@@ -67,7 +67,7 @@ internal sealed class DurableQuorum(World world)
         ulong holders = world.Monitors.Configurations.PlacesOf(counted, (replica, member) =>
         {
             // A disk that was harmed or replaced since then has kept its word: the contract excludes what became of it.
-            bool isPast = replica.Disk.Mishaps.IsHarmed || replica.Incarnation != member.Incarnation;
+            bool isPast = replica.Disk.Faults.IsHarmed || replica.Incarnation != member.Incarnation;
             bool hasHeld = isPast && ((proof.Voters >> counted.IndexOf(member.Replica)) & 1) != 0;
             return !replica.IsRunning || hasHeld || Holds(replica, index, term);
         });
@@ -98,23 +98,23 @@ internal sealed class DurableQuorum(World world)
         ulong[] lacking = new ulong[_acknowledged.Count];
         foreach (SimulatedReplica replica in world.Replicas)
         {
-            if (replica.Disk.Mishaps.IsHarmed)
+            if (replica.Disk.Faults.IsHarmed)
             {
                 // The contract excludes it, and the atlas leaves a majority of sound ones.
                 continue;
             }
 
-            RecoveredGroup medium = replica.ReadMedium();
+            RecoveredGroup disk = replica.ReadDisk();
             world.Check(
                 Monitor.Recovery,
-                medium.Complaint is null,
-                $"the disk of replica {replica.Id} says: {medium.Complaint}");
-            elections.CheckMedium(replica.Id, medium.Term, medium.Vote);
+                disk.Complaint is null,
+                $"the disk of replica {replica.Id} says: {disk.Complaint}");
+            elections.CheckDisk(replica.Id, disk.Term, disk.Vote);
             int place = newest.IndexOf(replica.Id);
             for (int i = 0; i < lacking.Length && place >= 0; i++)
             {
                 (ulong index, ulong term) = _acknowledged[i];
-                bool holds = index <= medium.Suffix.LastIndex && medium.Suffix.IsAt(index, term);
+                bool holds = index <= disk.Suffix.LastIndex && disk.Suffix.IsAt(index, term);
                 lacking[i] |= holds ? 0 : 1UL << place;
             }
         }
@@ -131,20 +131,20 @@ internal sealed class DurableQuorum(World world)
         }
     }
 
-    private void CheckMedium(SimulatedReplica replica, ulong durable)
+    private void CheckDisk(SimulatedReplica replica, ulong durable)
     {
-        if (replica.Disk.Mishaps.IsHarmed)
+        if (replica.Disk.Faults.IsHarmed)
         {
             return;
         }
 
-        RecoveredGroup medium = replica.ReadMedium();
+        RecoveredGroup disk = replica.ReadDisk();
         world.Check(
             Monitor.DurableOnMedium,
-            medium.Suffix.LastIndex >= durable
-            && medium.Suffix.IsAt(durable, replica.Core.Log.TermAt(durable)),
+            disk.Suffix.LastIndex >= durable
+            && disk.Suffix.IsAt(durable, replica.Core.Log.TermAt(durable)),
             $"replica {replica.Id} says that it holds {durable} durably, its disk ends at "
-            + $"{medium.Suffix.LastIndex} of term {medium.Suffix.LastTerm}");
+            + $"{disk.Suffix.LastIndex} of term {disk.Suffix.LastTerm}");
     }
 
     private static bool Holds(SimulatedReplica replica, ulong index, ulong term)

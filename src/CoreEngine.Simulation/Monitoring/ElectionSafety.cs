@@ -60,7 +60,7 @@ internal sealed class ElectionSafety(World world)
     internal void Wiped(uint replica) => _newest[replica] = default;
 
     /// <summary>The newest vote that left a replica stands on its medium, or a higher term does.</summary>
-    internal void CheckMedium(uint voter, ulong term, uint vote)
+    internal void CheckDisk(uint voter, ulong term, uint vote)
     {
         (ulong promised, uint candidate) = _newest[voter];
         world.Check(

@@ -77,10 +77,10 @@ internal sealed class MemberChecker(World world)
             ref ulong last = ref _incarnations[member.Replica];
             rare.Sometimes(RareState.MemberReplaced, old is null && last != 0 && last != member.Incarnation);
             last = member.Incarnation;
-            if (member.Incarnation == replica.Incarnation && replica.Disk.Mishaps.Harm == DiskHarm.Wiped)
+            if (member.Incarnation == replica.Incarnation && replica.Disk.Faults.Harm == DiskHarm.Wiped)
             {
                 // The group counts on this life now, and on nothing of the one before.
-                replica.Disk.Mishaps.Harm = DiskHarm.None;
+                replica.Disk.Faults.Harm = DiskHarm.None;
             }
         }
 

@@ -160,14 +160,14 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
 
         ulong recovered = found.Suffix.LastIndex;
         _passed[replica.Id] = (0, replica.Disk.Names.Count);
-        Rare.Sometimes(RareState.CommittedTailTorn, replica.Report!.IsTailCut && recovered < Prefix.Length);
+        Rare.Sometimes(RareState.CommittedTailTorn, replica.Report!.IsTailTorn && recovered < Prefix.Length);
         _led[replica.Id] = false;
         Frontiers.Restarted(replica, recovered, (found.Doubt & StateLoss.Log) != 0, found.IsBehindSnapshot);
         Repairs.Restarted(replica, found);
         Prefix.Restarted(replica);
         Rest.Restarted(replica);
         Certificates.Restarted(replica);
-        Rare.Sometimes(RareState.TornTailCut, replica.Report!.IsTailCut);
+        Rare.Sometimes(RareState.TornTailCut, replica.Report!.IsTailTorn);
     }
 
     /// <summary>A proposer was answered.</summary>

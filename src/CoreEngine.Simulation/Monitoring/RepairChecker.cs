@@ -78,7 +78,7 @@ internal sealed class RepairChecker(World world)
         if (found != _found[replica.Id])
         {
             _found[replica.Id] = found;
-            DiskMishaps mishaps = replica.Disk.Mishaps;
+            DiskFaults mishaps = replica.Disk.Faults;
             world.Check(
                 Monitor.Recovery,
                 mishaps.WasHarmed || mishaps.HasFailedReads || replica.Disk.IsRotten,
@@ -98,9 +98,9 @@ internal sealed class RepairChecker(World world)
     /// <summary>A medium whose every loss was made good is as good as any: it may be hurt again.</summary>
     private static void ForgiveRot(SimulatedReplica replica)
     {
-        if (replica.Disk.Mishaps.Harm == DiskHarm.Rotten && replica.IsMediumWhole)
+        if (replica.Disk.Faults.Harm == DiskHarm.Rotten && replica.IsDiskIntact)
         {
-            replica.Disk.Mishaps.Harm = DiskHarm.None;
+            replica.Disk.Faults.Harm = DiskHarm.None;
         }
     }
 }

@@ -37,7 +37,7 @@ internal static class ShardChecker
     private static void CheckReason(World world, SimulatedReplica replica)
     {
         string? contradiction = replica.Loop!.Fault is null ? replica.Runtime.Fault?.Reason : null;
-        DiskMishaps mishaps = replica.Disk.Mishaps;
+        DiskFaults mishaps = replica.Disk.Faults;
         bool isRotten = ((mishaps.Harm & (DiskHarm.Rotten | DiskHarm.LostWrite)) != 0 || mishaps.HasFailedReads)
             && contradiction?.Contains("cannot be read back", StringComparison.Ordinal) == true;
         world.Check(

@@ -44,7 +44,7 @@ internal sealed class SnapshotChecker(World world)
         bool isCompressed = !isNew && log.Compression.Segments > _compressed[replica.Id];
         _compressed[replica.Id] = log.Compression.Segments;
         rare.Sometimes(RareState.SegmentCompressed, isCompressed);
-        rare.Sometimes(RareState.OpenedWithCompressedSegment, isNew && !log.Segments.Oldest.IsPlain);
+        rare.Sometimes(RareState.OpenedWithCompressedSegment, isNew && !log.Segments.Oldest.IsRecyclable);
         bool isInstalled = now.Installed > installed;
         rare.Sometimes(RareState.SnapshotRestoredAtStart, now.Restored > restored && !isInstalled);
         rare.Sometimes(RareState.SnapshotInstalled, isInstalled);
@@ -54,19 +54,19 @@ internal sealed class SnapshotChecker(World world)
     internal void Crashed(SimulatedReplica replica)
     {
         RareStates rare = world.Monitors.Rare;
-        rare.Sometimes(RareState.CrashWithSnapshotHalfMade, replica.Disk.Names.Any(SnapshotFormat.IsHalfMade));
+        rare.Sometimes(RareState.CrashWithSnapshotHalfMade, replica.Disk.Names.Any(SnapshotFormat.IsUnfinished));
         rare.Sometimes(
             RareState.CrashWithSegmentHalfCompressed, replica.Disk.Find(LogFormat.CompressionTemporary) is not null);
     }
 
     private void CheckTrim(SimulatedReplica replica, ulong trimmed)
     {
-        if (replica.Disk.Mishaps.IsHarmed)
+        if (replica.Disk.Faults.IsHarmed)
         {
             return;
         }
 
-        using SimulatedRing ring = replica.RingOverMedium();
+        using SimulatedRing ring = replica.RingOverDisk();
         using SnapshotStore store = SnapshotStore.Open(ring, world.Memory.Slabs, isReadOnly: true);
         ulong held = store.Newest(1)?.Manifest.Index ?? 0;
         world.Check(

@@ -33,7 +33,7 @@ internal sealed class TransferChecker(World world)
             $"replica {header.From} tells {header.To} to campaign in term {header.Term}, and its lease counts");
 
         // What is durable stays through crashes of the target, but not through harm of its disk.
-        bool isKnown = target.IsRunning && !target.Disk.Mishaps.IsHarmed
+        bool isKnown = target.IsRunning && !target.Disk.Faults.IsHarmed
             && target.Core.Incarnation == body.Incarnation && target.Core.Term <= header.Term;
 
         // A leader that gives the transfer up appends an entry, perhaps in the turn that sends this message.

@@ -131,7 +131,7 @@ internal sealed class TracedCore : IRaftCore
 
     public void CreditNoted(int inflightBytes) => _core.CreditNoted(inflightBytes);
 
-    public void RoomNoted(bool hasRoom) => _core.RoomNoted(hasRoom);
+    public void ReportSpace(bool hasSpace) => _core.ReportSpace(hasSpace);
 
     public void Applied(ulong index, Outputs outputs) => _core.Applied(index, outputs);
 

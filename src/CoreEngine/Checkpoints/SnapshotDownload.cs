@@ -100,7 +100,7 @@ internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate
         return true;
     }
 
-    internal void Abort() => _sink.GiveUp();
+    internal void Abort() => _sink.Abort();
 
     private void Publish()
     {

@@ -83,9 +83,9 @@ internal static class StallExplainer
 
         // A shard in application code receives nothing, so evaluate the other conditions as of when it entered.
         nowNs = inlineSinceNs != 0 ? inlineSinceNs : nowNs;
-        if (IsOver(core.MediumWaitsSinceNs, patience.HearNs, nowNs))
+        if (IsOver(core.DiskWaitsSinceNs, patience.HearNs, nowNs))
         {
-            return (ProgressCondition.Medium, core.MediumWaitsSinceNs);
+            return (ProgressCondition.Medium, core.DiskWaitsSinceNs);
         }
 
         if (status.Role == Role.Leader && !core.IsResting && nowNs - core.QuorumHeardNs >= patience.HearNs)

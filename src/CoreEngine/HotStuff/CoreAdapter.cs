@@ -55,7 +55,7 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
         _driver.Consensus.Core.Persisted(ticket);
     }
 
-    public void RoomNoted(bool hasRoom)
+    public void ReportSpace(bool hasSpace)
     {
     }
 

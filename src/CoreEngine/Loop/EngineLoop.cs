@@ -143,7 +143,7 @@ internal sealed class EngineLoop
         any |= hasLogMoved;
         bool timersDue = Shard.Now >= _timersAt;
         Schedule.Gather(this, hasLogMoved);
-        ActivateAllIfRoomChanged();
+        ActivateAllIfSpaceChanged();
         List<GroupRuntime> groups = Schedule.Active;
         any |= !Stages.AreMany && Stages.Begin(groups);
         any |= Ingress.Receive(this);
@@ -311,7 +311,7 @@ internal sealed class EngineLoop
     }
 
     /// <summary>Every group, even an idle one, must learn that the log has filled up or has space again.</summary>
-    private void ActivateAllIfRoomChanged()
+    private void ActivateAllIfSpaceChanged()
     {
         if (Shard.IsLogFull == _wasLogFull)
         {

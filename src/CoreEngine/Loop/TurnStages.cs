@@ -168,7 +168,7 @@ internal sealed class TurnStages(EngineLoop loop)
     {
         group.Driver.BeginTurn();
         group.Core.Tick(loop.Shard.Now, loop.Shard.WallNs, group.Outputs);
-        group.Core.RoomNoted(!loop.Shard.IsLogFull);
+        group.Core.ReportSpace(!loop.Shard.IsLogFull);
         GroupCredits.Give(loop, group);
         bool any = Persister.Release(loop, group);
         return group.Log.FinishLoaded() || any;

@@ -75,7 +75,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
         }
 
         bool isStarting = loop.Shard.Now < _startAtNs && state.Segment == _plannedFor.Segment;
-        if (isStarting || log.KeepsAll || (state == _plannedFor && loop.Shard.Now < _retryAtNs))
+        if (isStarting || log.IsTrimSuspended || (state == _plannedFor && loop.Shard.Now < _retryAtNs))
         {
             return false;
         }

@@ -55,7 +55,7 @@ internal sealed class SnapshotReceiver
     internal void GiveUp()
     {
         _queue.Clear();
-        _sink.GiveUp();
+        _sink.Abort();
     }
 
     /// <summary>Records the sending leader, which is now owed a progress reply.</summary>

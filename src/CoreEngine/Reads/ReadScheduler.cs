@@ -39,7 +39,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     internal bool IsWaiting => _batches.Count - (_isPumping ? 1 : 0) > 0 || _indexed?.Count > 0 || _now.Count > 0;
 
     /// <summary>False while reads must stay in the queue. The loop must not poll for them, or it would spin.</summary>
-    internal bool HasRoom => _batches.Count < BatchesMax && _now.Count < ImmediateMax;
+    internal bool HasSpace => _batches.Count < BatchesMax && _now.Count < ImmediateMax;
 
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline =>
@@ -91,7 +91,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>Dequeues reads into batches. Returns true if there were any.</summary>
     internal bool Drain()
     {
-        if (!Inbox.HasQueued || !HasRoom)
+        if (!Inbox.HasQueued || !HasSpace)
         {
             return false;
         }
@@ -376,7 +376,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         }
 
         _pumpAt = shard.Now < _pumpUntil ? shard.Now + _heartbeatNs : long.MaxValue;
-        if (_pumpAt != long.MaxValue && group.Core.Status.Leader != 0 && HasRoom)
+        if (_pumpAt != long.MaxValue && group.Core.Status.Leader != 0 && HasSpace)
         {
             _isPumping = true;
             _ = Make(ReadClass.Pump, shard.Now);

@@ -65,7 +65,7 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
 
         long ms = long.Min((long)HybridClock.MillisecondsOf(EntryCodec.StampOf(record)), NowMs);
         _bytes += records.Length;
-        if (_buckets.Count > 0 && (_buckets.Count == BucketsMax || HasRoom(_buckets[^1], ms)))
+        if (_buckets.Count > 0 && (_buckets.Count == BucketsMax || HasSpace(_buckets[^1], ms)))
         {
             _buckets[^1] = new Bucket(last, _buckets[^1].Bytes + records.Length, ms);
             return;
@@ -138,7 +138,7 @@ internal sealed class LogRetention(ShardContext shard, GroupContext group, Suppr
         _buckets.Add(new Bucket(index, _bytes, (long)HybridClock.MillisecondsOf(file.Manifest.Stamp)));
     }
 
-    private bool HasRoom(in Bucket bucket, long ms) =>
+    private bool HasSpace(in Bucket bucket, long ms) =>
         (_limitBytes == 0 || bucket.Bytes <= _limitBytes / BucketsPerLimit)
         && (_limitMs == 0 || ms - _begunMs <= _limitMs / BucketsPerLimit);
 

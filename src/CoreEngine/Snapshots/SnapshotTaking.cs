@@ -141,7 +141,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     internal void Cancel()
     {
         _producer.Cancel();
-        _sink?.GiveUp();
+        _sink?.Abort();
         IsOver = true;
     }
 
@@ -188,7 +188,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
             return true;
         }
 
-        if (_sink.State is SinkState.Published or SinkState.GivenUp or SinkState.Closed)
+        if (_sink.State is SinkState.Published or SinkState.Aborted or SinkState.Closed)
         {
             return End();
         }

@@ -27,9 +27,9 @@ internal static class TrimRule
         ulong kept = keptBytes == 0
             ? manifest.Index
             : shard.Log.Index.IndexBefore(group.Id, manifest.Index, (ulong)keptBytes);
-        long room = long.Max(manifest.FileBytes, shard.Options.SegmentBytes);
+        long transferBytes = long.Max(manifest.FileBytes, shard.Options.SegmentBytes);
         ulong sent = ulong.Max(
-            transfer.OldestSent, shard.Log.Index.IndexBefore(group.Id, manifest.Index, (ulong)room));
+            transfer.OldestSent, shard.Log.Index.IndexBefore(group.Id, manifest.Index, (ulong)transferBytes));
         ulong index = ulong.Min(ulong.Min(manifest.Index, sent), ulong.Max(needed, kept));
         index = ulong.Min(index, retention?.Expired ?? index);
         return index == 0 ? default : manifest.Certificate with { Index = index, Needed = needed };

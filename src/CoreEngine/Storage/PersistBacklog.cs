@@ -67,7 +67,7 @@ internal sealed class PersistBacklog
 
         if (_first + _count == _items.Length)
         {
-            MakeRoom();
+            MakeSpace();
         }
 
         _items[_first + _count++] = item;
@@ -190,7 +190,7 @@ internal sealed class PersistBacklog
         }
     }
 
-    private void MakeRoom()
+    private void MakeSpace()
     {
         if (_first > 0)
         {

@@ -36,14 +36,14 @@ internal sealed class StateLossRecords
             RecordHeader.Seal(record, 0, RecordType.Doubt, 0, note.Group, (ulong)note.Doubt, 0);
             if (!log.TryAppend(record))
             {
-                log.KeepsAll = true;
+                log.IsTrimSuspended = true;
                 return false;
             }
 
             _ = _unwritten.Dequeue();
         }
 
-        log.KeepsAll = false;
+        log.IsTrimSuspended = false;
         return true;
     }
 }

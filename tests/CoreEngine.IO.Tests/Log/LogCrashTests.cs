@@ -68,7 +68,7 @@ public class LogCrashTests
         LogOpenResult opened = LogHarness.Open(ring.Copy(), collector);
         Assert.Equal(LogOpenStatus.Opened, opened.Status);
         Assert.Empty(collector.Records);
-        Assert.False(opened.Report.IsTailCut);
+        Assert.False(opened.Report.IsTailTorn);
         Assert.False(opened.Report.IsFreshSegment);
     }
 
@@ -238,7 +238,7 @@ public class LogCrashTests
             Assert.False(opened.Report.IsSealed);
 
             // At a batch's end with nothing behind it there is no tear: the log just ends.
-            Assert.True(!opened.Report.IsTailCut || isTail, what);
+            Assert.True(!opened.Report.IsTailTorn || isTail, what);
             Assert.Equal(opened.Report.IsFreshSegment ? 2 : 1, opened.Log!.Segments.Count);
 
             // A second start at once sees the same; so does one after more was written; and the tear stays void.
@@ -258,7 +258,7 @@ public class LogCrashTests
             LogOpenResult opened = LogHarness.Open(ring, collector);
             Assert.True(opened.Status == LogOpenStatus.Opened, $"{what}, again: {opened.Message}");
             LogHarness.AssertSame(expected, collector.Records, what);
-            Assert.False(opened.Report.IsTailCut, what);
+            Assert.False(opened.Report.IsTailTorn, what);
             Assert.True(LogVerifier.Verify(ring).IsSound);
             opened.Log!.Dispose();
         }

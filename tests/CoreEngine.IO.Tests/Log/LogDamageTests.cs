@@ -226,13 +226,13 @@ public class LogDamageTests
         torn.Ring.Change(First, file => file.AsSpan(torn.Offsets[^1] + 512, 512).Clear());
         LogOpenResult cut = LogHarness.Open(torn.Ring, new RecordCollector());
         Assert.Equal(LogOpenStatus.Opened, cut.Status);
-        Assert.True(cut.Report.IsTailCut);
+        Assert.True(cut.Report.IsTailTorn);
 
         Written rotten = Written.Create(isSealed: false);
         rotten.Ring.Change(First, file => file[rotten.Offsets[^1] + 512] ^= 1);
         LogOpenResult kept = LogHarness.Open(rotten.Ring, new RecordCollector());
         Assert.True(IsOpenWithDamage(kept));
-        Assert.False(kept.Report.IsTailCut);
+        Assert.False(kept.Report.IsTailTorn);
     }
 
     [Fact]

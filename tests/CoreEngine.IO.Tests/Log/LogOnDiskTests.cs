@@ -49,7 +49,7 @@ public class LogOnDiskTests
             LogOpenResult opened = LogHarness.Open(ring, collector);
             Assert.Equal(LogOpenStatus.Opened, opened.Status);
             Assert.True(opened.Report.IsSealed);
-            Assert.False(opened.Report.IsTailCut);
+            Assert.False(opened.Report.IsTailTorn);
             LogHarness.AssertSame(expected, collector.Records);
             Assert.Equal(LogHarness.Identity, opened.Identity);
             ring.Dispose();

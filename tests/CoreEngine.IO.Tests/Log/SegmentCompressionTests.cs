@@ -23,8 +23,8 @@ public class SegmentCompressionTests
         run.Fill(log, segments: 5);
         run.Compress(log);
         Assert.Equal(5UL, log.Compression.Segments);
-        Assert.DoesNotContain(log.Segments.All[..5].ToArray(), static segment => segment.IsPlain);
-        Assert.True(log.Segments.Newest.IsPlain);
+        Assert.DoesNotContain(log.Segments.All[..5].ToArray(), static segment => segment.IsRecyclable);
+        Assert.True(log.Segments.Newest.IsRecyclable);
         for (ulong segment = 1; segment <= 5; segment++)
         {
             Assert.InRange(run.PagesOf(segment), 16 + 1, 256 / 2);
@@ -47,7 +47,7 @@ public class SegmentCompressionTests
         run.Fill(log, segments: 3);
         run.Compress(log);
         Assert.Equal(0UL, log.Compression.Segments);
-        Assert.True(log.Segments.Oldest.IsPlain);
+        Assert.True(log.Segments.Oldest.IsRecyclable);
         Assert.DoesNotContain(LogFormat.CompressionTemporary, run.Ring.ListFiles());
         run.Check(run.Ring.Copy(), "nothing gained");
     }
@@ -60,7 +60,7 @@ public class SegmentCompressionTests
         run.Fill(log, segments: 5);
         run.Compress(log);
         Assert.InRange(log.Compression.Segments, 2UL, 3UL);
-        Assert.False(log.Segments.Oldest.IsPlain);
+        Assert.False(log.Segments.Oldest.IsRecyclable);
     }
 
     [Fact]
@@ -180,7 +180,7 @@ public class SegmentCompressionTests
         run.Ring.Change(LogFormat.SegmentName(1), static file => file[500_000] ^= 1);
         run.Compress(log);
         Assert.Equal(1UL, log.Compression.Segments);
-        Assert.True(log.Segments.Oldest.IsPlain);
+        Assert.True(log.Segments.Oldest.IsRecyclable);
         Assert.Single(LogHarness.Open(run.Ring.Copy(), new RecordCollector()).Damages);
     }
 
@@ -241,7 +241,7 @@ public class SegmentCompressionTests
         });
         run.Check(ring.Copy(), "headers bad");
         SegmentedLog second = LogHarness.MustOpen(ring, new RecordCollector());
-        Assert.False(second.Segments.All[1].IsPlain);
+        Assert.False(second.Segments.All[1].IsRecyclable);
         second.Dispose();
     }
 

@@ -73,7 +73,7 @@ public sealed class SnapshotStoreTests
         SnapshotSink sink = Begin(store, ring, group: 1, index: 5);
         if (isAborted)
         {
-            sink.GiveUp();
+            sink.Abort();
         }
 
         ring.Fail(kind, errno);

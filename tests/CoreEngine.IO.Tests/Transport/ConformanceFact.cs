@@ -27,7 +27,7 @@ public sealed class NeedsFabricAttribute(string provider) : Attribute
     {
         try
         {
-            new FabricOptions(name).RequireRoom();
+            new FabricOptions(name).RequireSpace();
             var source = new FabricSource(name == FabricOptions.SharedMemory ? null : System.Net.IPAddress.Loopback);
             FabricEndpoint.Open(name, source).Dispose();
             return null;

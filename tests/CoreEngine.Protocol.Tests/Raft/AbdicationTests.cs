@@ -45,7 +45,7 @@ public sealed class AbdicationTests
         cluster.TimeOut(1);
         cluster.Settle();
         cluster[1].Propose("x");
-        RunStalled(cluster, 1, n => n[1].NowNs - n[1].State.MediumMovedNs > n[1].Options.StallNs - (60 * Millisecond));
+        RunStalled(cluster, 1, n => n[1].NowNs - n[1].State.DiskProgressNs > n[1].Options.StallNs - (60 * Millisecond));
         Assert.Equal(Role.Leader, cluster[1].Role);
         cluster[1].Read(7);
         cluster.Drop();
@@ -109,7 +109,7 @@ public sealed class AbdicationTests
         for (int i = 0; i < 1000; i++)
         {
             cluster[1].NowNs += 10 * Millisecond;
-            cluster[1].Turn(static (core, _) => core.RoomNoted(false));
+            cluster[1].Turn(static (core, _) => core.ReportSpace(false));
         }
 
         Assert.Equal(Role.Leader, cluster[1].Role);
@@ -177,7 +177,7 @@ public sealed class AbdicationTests
             foreach (Node node in cluster.Nodes)
             {
                 node.NowNs += 10 * Millisecond;
-                node.Turn((core, _) => core.RoomNoted(!full.Contains(node.Id)));
+                node.Turn((core, _) => core.ReportSpace(!full.Contains(node.Id)));
             }
 
             cluster.Settle();

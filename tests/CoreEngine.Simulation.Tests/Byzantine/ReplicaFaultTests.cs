@@ -41,7 +41,7 @@ public sealed class ReplicaFaultTests : IDisposable
             Assert.Empty(_votes);
             Victim.Crash(losesPower: true);
             Victim.Start();
-            torn += Victim.Report!.IsTailCut ? 1 : 0;
+            torn += Victim.Report!.IsTailTorn ? 1 : 0;
         }
 
         Assert.NotEqual(0, torn);

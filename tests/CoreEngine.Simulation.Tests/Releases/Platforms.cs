@@ -26,7 +26,7 @@ internal interface IPlatform : IDisposable
 
     bool IsRunning(uint replica);
 
-    DiskMishaps MishapsOf(uint replica);
+    DiskFaults MishapsOf(uint replica);
 
     /// <summary>Schedules a turn after a call from outside the loop.</summary>
     void Wake(uint replica);
@@ -106,7 +106,7 @@ internal sealed class RaftPlatform : IPlatform
 
     public bool IsRunning(uint replica) => _world[replica].IsRunning;
 
-    public DiskMishaps MishapsOf(uint replica) => _world[replica].Disk.Mishaps;
+    public DiskFaults MishapsOf(uint replica) => _world[replica].Disk.Faults;
 
     public void Wake(uint replica) => _world[replica].Wake();
 
@@ -165,7 +165,7 @@ internal sealed class HotStuffPlatform : IPlatform
 
     public bool IsRunning(uint replica) => _world[replica].IsRunning;
 
-    public DiskMishaps MishapsOf(uint replica) => _world[replica].Disk.Mishaps;
+    public DiskFaults MishapsOf(uint replica) => _world[replica].Disk.Faults;
 
     public void Wake(uint replica) => _world[replica].Wake();
 

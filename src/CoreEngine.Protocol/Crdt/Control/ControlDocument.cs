@@ -122,7 +122,7 @@ internal sealed class ControlDocument(uint id, string name)
             return new ControlReply(ControlVerdict.Stale, Strict.Last);
         }
 
-        if (!Strict.HasRoomFor(change.Events.Length, out int limit))
+        if (!Strict.HasSpaceFor(change.Events.Length, out int limit))
         {
             return new ControlReply(ControlVerdict.Full, (ulong)limit);
         }
@@ -208,7 +208,7 @@ internal sealed class ControlDocument(uint id, string name)
         SettleFences(index, seen, actors);
         SettleStrayed(index, members, actors);
         Strict.Drop(Vectors.At(minimum, 0));
-        if (!Strict.HasRoom)
+        if (!Strict.HasSpace)
         {
             // A cut is an operation too, so a member that has not applied the earlier ones blocks it.
             return;

@@ -42,15 +42,15 @@ internal sealed class StrictOperations(ulong last = 0)
     internal IReadOnlyList<StrictOperation> Kept => _kept;
 
     /// <summary>Whether the announcement of a cut fits.</summary>
-    internal bool HasRoom => _kept.Count < CountMax && _bytes < BytesMax;
+    internal bool HasSpace => _kept.Count < CountMax && _bytes < BytesMax;
 
     /// <summary>Whether an application's change fits.</summary>
     /// <param name="limit">If it does not, the limit that it would exceed.</param>
-    internal bool HasRoomFor(int length, out int limit)
+    internal bool HasSpaceFor(int length, out int limit)
     {
-        bool hasPlace = _kept.Count < CountMax - CutsMax;
-        limit = hasPlace ? BytesMax : CountMax - CutsMax;
-        return hasPlace && _bytes + length <= BytesMax;
+        bool hasSlot = _kept.Count < CountMax - CutsMax;
+        limit = hasSlot ? BytesMax : CountMax - CutsMax;
+        return hasSlot && _bytes + length <= BytesMax;
     }
 
     /// <summary>Appends an operation.</summary>

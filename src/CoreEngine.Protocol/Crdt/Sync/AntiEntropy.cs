@@ -183,7 +183,7 @@ internal sealed class AntiEntropy
             _sync.Body.Clear();
             DocumentLog.WriteConfirm(_sync.Body, bootId);
             bool isProposed = _sync.Port.TryPropose(_sync.Body.Written);
-            _sync.ConfirmAtNs = _sync.NowNs + (isProposed ? _sync.Options.ApplyNs : _sync.Options.RoomNs);
+            _sync.ConfirmAtNs = _sync.NowNs + (isProposed ? _sync.Options.ApplyNs : _sync.Options.RetryNs);
         }
 
         _sync.Wake(_sync.ConfirmAtNs);

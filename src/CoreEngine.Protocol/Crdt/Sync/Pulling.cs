@@ -118,9 +118,9 @@ internal static class Pulling
         }
     }
 
-    private static void Serve(SyncState sync, SyncPeer peer, int actor, ulong first, ulong last, int room)
+    private static void Serve(SyncState sync, SyncPeer peer, int actor, ulong first, ulong last, int budget)
     {
-        while (first <= last && room > 0)
+        while (first <= last && budget > 0)
         {
             sync.Body.Clear();
             int count = sync.Document.WriteInterval(actor, first, sync.Options.MessageBytesMax, sync.Body);
@@ -136,7 +136,7 @@ internal static class Pulling
                 return;
             }
 
-            room -= sync.Body.Length;
+            budget -= sync.Body.Length;
             first += (ulong)count;
         }
     }

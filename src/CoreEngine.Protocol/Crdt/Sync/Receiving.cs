@@ -136,7 +136,7 @@ internal static class Receiving
 
         if (!sync.Port.TryPropose(command.Written))
         {
-            sync.Wake(sync.NowNs + sync.Options.RoomNs);
+            sync.Wake(sync.NowNs + sync.Options.RetryNs);
             return false;
         }
 

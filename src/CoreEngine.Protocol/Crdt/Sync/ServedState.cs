@@ -82,7 +82,7 @@ internal sealed class ServedState
     internal int RetiredBefore { get; }
 
     /// <summary>The flow-control credit in bytes.</summary>
-    internal long Room { get; set; }
+    internal long Credit { get; set; }
 
     /// <summary>The earliest time for the next chunk under the rate limit.</summary>
     internal long NextAtNs { get; set; }

@@ -333,7 +333,7 @@ internal static class StateFetching
             BinaryPrimitives.WriteUInt64LittleEndian(sync.Body.Take(sizeof(ulong)), fetch.Transfer);
             sync.Body.Byte((byte)fetch.Use);
             fetch.IsJoining = TryPropose(sync);
-            fetch.RetryAtNs = sync.NowNs + (fetch.IsJoining ? sync.Options.ApplyNs : sync.Options.RoomNs);
+            fetch.RetryAtNs = sync.NowNs + (fetch.IsJoining ? sync.Options.ApplyNs : sync.Options.RetryNs);
         }
     }
 
@@ -451,7 +451,7 @@ internal static class StateFetching
         FetchState fetch = sync.Fetch;
         if (!sync.Port.TryPropose(sync.Body.Written))
         {
-            fetch.RetryAtNs = sync.NowNs + sync.Options.RoomNs;
+            fetch.RetryAtNs = sync.NowNs + sync.Options.RetryNs;
             sync.Wake(fetch.RetryAtNs);
             return false;
         }

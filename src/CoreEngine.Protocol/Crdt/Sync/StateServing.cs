@@ -69,7 +69,7 @@ internal static class StateServing
 
         var state = new ServedState(peer, served, sync.Document, covered, orders, isInRanges: wish == InRanges)
         {
-            Room = sync.Options.StateBytesMax,
+            Credit = sync.Options.StateBytesMax,
             EndsAtNs = sync.NowNs + sync.Options.ViewNs,
         };
         sync.Served.Add(state);
@@ -101,11 +101,11 @@ internal static class StateServing
         switch (body[sizeof(ulong)])
         {
             case MoreEntries:
-                served.Room += sync.Options.StateBytesMax / 2;
+                served.Credit += sync.Options.StateBytesMax / 2;
                 break;
             case EntriesAgain:
                 served.Resume(from);
-                served.Room = sync.Options.StateBytesMax;
+                served.Credit = sync.Options.StateBytesMax;
                 break;
             case MoreSymbols when from < int.MaxValue:
                 SendSymbols(sync, served, (int)from);
@@ -148,7 +148,7 @@ internal static class StateServing
         served.EndsAtNs = sync.NowNs + sync.Options.ViewNs;
         if (served.TrySelect(ranges))
         {
-            served.Room = sync.Options.StateBytesMax;
+            served.Credit = sync.Options.StateBytesMax;
         }
         else
         {
@@ -187,7 +187,7 @@ internal static class StateServing
             }
 
             sync.Wake(served.EndsAtNs);
-            while (served.Peer.IsUp && served.IsSelected && !served.IsDone && served.Room > 0)
+            while (served.Peer.IsUp && served.IsSelected && !served.IsDone && served.Credit > 0)
             {
                 if (sync.NowNs < served.NextAtNs)
                 {
@@ -203,7 +203,7 @@ internal static class StateServing
                 }
 
                 served.Advance(end);
-                served.Room -= sync.Body.Length;
+                served.Credit -= sync.Body.Length;
                 served.NextAtNs = sync.NowNs + (sync.Body.Length * NsPerSecond / sync.Options.StateBytesPerSecond);
             }
         }

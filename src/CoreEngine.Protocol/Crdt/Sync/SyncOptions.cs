@@ -50,7 +50,7 @@ internal sealed class SyncOptions
     internal long DriftMs { get; init; } = 500;
 
     /// <summary>The retry delay after backpressure from the port.</summary>
-    internal long RoomNs { get; init; } = NsPerMs;
+    internal long RetryNs { get; init; } = NsPerMs;
 
     /// <summary>The time after which an unapplied proposal to the local log counts as lost.</summary>
     internal long ApplyNs { get; init; } = 10_000 * NsPerMs;

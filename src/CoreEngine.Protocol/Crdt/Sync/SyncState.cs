@@ -116,7 +116,7 @@ internal sealed class SyncState
             return true;
         }
 
-        Wake(NowNs + Options.RoomNs);
+        Wake(NowNs + Options.RetryNs);
         return false;
     }
 }

@@ -113,17 +113,17 @@ internal sealed class LeafIndex
     }
 
     /// <summary>Replaces a range of marks with room for others.</summary>
-    private uint[] Splice(ulong key, uint[] page, int first, int end, int room)
+    private uint[] Splice(ulong key, uint[] page, int first, int end, int space)
     {
         int tail = (int)page[0] + 1 - end;
-        if (first + room + tail > page.Length)
+        if (first + space + tail > page.Length)
         {
             Array.Resize(ref page, (2 * page.Length) + 2);
             _pages[key] = _recent = page;
         }
 
-        page.AsSpan(end, tail).CopyTo(page.AsSpan(first + room));
-        page[0] = (uint)(first + room + tail - 1);
+        page.AsSpan(end, tail).CopyTo(page.AsSpan(first + space));
+        page[0] = (uint)(first + space + tail - 1);
         return page;
     }
 

@@ -153,7 +153,7 @@ internal sealed class RunTree
     {
         if (spot.Rest > 1)
         {
-            spot = MakeRoom(spot);
+            spot = MakeSpace(spot);
             Split(spot.Leaf, spot.Index, spot.Offset + 1);
         }
 
@@ -176,7 +176,7 @@ internal sealed class RunTree
         }
         else
         {
-            spot = MakeRoom(gap);
+            spot = MakeSpace(gap);
             Open(spot.Leaf, spot.Index) = run;
         }
 
@@ -207,7 +207,7 @@ internal sealed class RunTree
     /// <summary>Turns some code points of one visible run into a tombstone.</summary>
     internal void Delete(RunSpot spot, int count)
     {
-        (RunNode leaf, int index, int offset) = MakeRoom(spot);
+        (RunNode leaf, int index, int offset) = MakeSpace(spot);
         if (offset > 0)
         {
             Split(leaf, index++, offset);
@@ -298,7 +298,7 @@ internal sealed class RunTree
     }
 
     /// <summary>Makes sure that the spot's leaf can take two more runs.</summary>
-    private RunSpot MakeRoom(RunSpot spot)
+    private RunSpot MakeSpace(RunSpot spot)
     {
         const int Half = RunNode.Capacity / 2;
         if (spot.Leaf.Count <= RunNode.Capacity - 2)

@@ -36,7 +36,7 @@ internal sealed class DocumentBacklog(DocumentReplication document)
 
     internal bool IsEmpty => !IsOffloaded && _frames.Count + _requests.Count + _links.Count + _effects.Count == 0;
 
-    internal bool HasRoomForRequest => _requests.Count < RequestsMax;
+    internal bool HasSpaceForRequest => _requests.Count < RequestsMax;
 
     /// <summary>Whether handling a frame takes time in proportion to the state.</summary>
     internal static bool ScansState(in FrameHeader header) =>

@@ -335,7 +335,7 @@ internal sealed class DocumentReplication : ISyncPort
             {
                 request();
             }
-            else if (refuse is null || Backlog.HasRoomForRequest)
+            else if (refuse is null || Backlog.HasSpaceForRequest)
             {
                 Backlog.Add(request, lost);
             }

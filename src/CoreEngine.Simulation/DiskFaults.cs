@@ -40,7 +40,7 @@ internal enum WriteFate
 }
 
 /// <summary>What is to go wrong on one disk, and what has.</summary>
-internal sealed class DiskMishaps
+internal sealed class DiskFaults
 {
     private WriteFate _fate;
     private int _writesBefore;

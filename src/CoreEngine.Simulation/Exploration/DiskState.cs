@@ -10,7 +10,7 @@ namespace CoreEngine.Simulation.Exploration;
 
 /// <summary>A replica's medium: what is durable, and the writes on their way to it, which complete in order or are
 /// lost.</summary>
-internal sealed class Medium
+internal sealed class DiskState
 {
     private const int LogBytes = 64 * 1024;
 
@@ -91,9 +91,9 @@ internal sealed class Medium
 
     /// <summary>What is left after a crash.</summary>
     /// <param name="forgetsVote">Plants a fault: see <see cref="ExplorerBounds.ForgetsVotes"/>.</param>
-    internal Medium AfterCrash(bool forgetsVote = false)
+    internal DiskState AfterCrash(bool forgetsVote = false)
     {
-        var medium = new Medium
+        var disk = new DiskState
         {
             Term = Term,
             Vote = forgetsVote ? 0 : Vote,
@@ -102,8 +102,8 @@ internal sealed class Medium
             BaseTerm = BaseTerm,
             Snapshot = Snapshot,
         };
-        medium._records.AddRange(_records);
-        return medium;
+        disk._records.AddRange(_records);
+        return disk;
     }
 
     /// <summary>A snapshot has its name.</summary>

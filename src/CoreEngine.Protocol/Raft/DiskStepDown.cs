@@ -6,7 +6,7 @@ namespace CoreEngine.Protocol.Raft;
 /// Makes a leader step down if its disk is stalled or full. Otherwise its heartbeats would prevent a healthy replica
 /// from taking over (Raft S20: hashicorp/raft#503, ravendb#13406).
 /// </summary>
-internal static class Abdication
+internal static class DiskStepDown
 {
     private const int PatienceFactorMax = 64;
 
@@ -16,23 +16,23 @@ internal static class Abdication
         Invariant.Holds(state.DurableTicket < state.NextTicket);
         if (state.DurableTicket + 1 == state.NextTicket)
         {
-            state.MediumMovedNs = state.NowNs;
+            state.DiskProgressNs = state.NowNs;
         }
     }
 
     /// <summary>Records whether the disk has space for more entries.</summary>
-    internal static void NoteRoom(RaftState state, bool hasRoom)
+    internal static void RecordSpace(RaftState state, bool hasSpace)
     {
-        if (hasRoom)
+        if (hasSpace)
         {
             state.FullPatienceNs = state.Options.StallNs;
         }
-        else if (state.HasRoom)
+        else if (state.HasSpace)
         {
             state.FullSinceNs = state.NowNs;
         }
 
-        state.HasRoom = hasRoom;
+        state.HasSpace = hasSpace;
     }
 
     /// <summary>Steps down, and returns true, if the disk has been stalled or full for too long.</summary>
@@ -52,7 +52,7 @@ internal static class Abdication
             return true;
         }
 
-        if (state.HasRoom || state.NowNs - state.FullSinceNs < state.FullPatienceNs)
+        if (state.HasSpace || state.NowNs - state.FullSinceNs < state.FullPatienceNs)
         {
             return false;
         }
@@ -75,9 +75,9 @@ internal static class Abdication
             return true;
         }
 
-        return !IsStalled(state) && (state.HasRoom || state.NowNs - state.LeaderHeardNs >= state.Options.StallNs);
+        return !IsStalled(state) && (state.HasSpace || state.NowNs - state.LeaderHeardNs >= state.Options.StallNs);
     }
 
     private static bool IsStalled(RaftState state) =>
-        state.NowNs - state.MediumMovedNs >= state.Options.StallNs;
+        state.NowNs - state.DiskProgressNs >= state.Options.StallNs;
 }

@@ -7,7 +7,7 @@ using CoreEngine.Model;
 namespace CoreEngine.Simulation.Scripting;
 
 /// <summary>Reads and damages the bytes of a replica's disk while the replica is down.</summary>
-internal static class Medium
+internal static class OfflineDisk
 {
     private const int DataStart = LogFormat.HeaderPages * LogFormat.PageBytes;
 

@@ -81,13 +81,13 @@ internal sealed class DiskFaults
     internal (ulong Segment, long Offset, long Length) Lost { get; set; }
 
     /// <summary>Recovery has seen that a write is missing, and names what it held.</summary>
-    internal bool IsLossFound(IReadOnlyList<LogDamage> damages)
+    internal bool IsLossFound(IReadOnlyList<LogCorruption> damages)
     {
-        foreach (LogDamage damage in damages)
+        foreach (LogCorruption corruption in damages)
         {
-            long bytes = (long)((damage.EndLsn - damage.Lsn) / LogFormat.StreamBytes) * LogFormat.PageBytes;
-            bool covers = damage.Segment == Lost.Segment && Lost.Length > 0 && damage.Offset <= Lost.Offset
-                && Lost.Offset + Lost.Length <= damage.Offset + bytes;
+            long bytes = (long)((corruption.EndLsn - corruption.Lsn) / LogFormat.StreamBytes) * LogFormat.PageBytes;
+            bool covers = corruption.Segment == Lost.Segment && Lost.Length > 0 && corruption.Offset <= Lost.Offset
+                && Lost.Offset + Lost.Length <= corruption.Offset + bytes;
             if (covers)
             {
                 return true;

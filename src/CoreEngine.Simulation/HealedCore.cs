@@ -347,7 +347,7 @@ internal sealed class HealedCore
     /// not lead (Raft S18), and a witness holds no data.</summary>
     private bool MayBecomeWhole(SimulatedReplica replica)
     {
-        if (!IsDamaged(replica))
+        if (!IsCorrupt(replica))
         {
             return true;
         }
@@ -356,7 +356,7 @@ internal sealed class HealedCore
         foreach (SimulatedReplica other in _world.Replicas)
         {
             bool hasData = newest.Find(other.Id) is { Kind: not MemberKind.Witness };
-            if (other != replica && _core[other.Id] && hasData && !IsDamaged(other))
+            if (other != replica && _core[other.Id] && hasData && !IsCorrupt(other))
             {
                 return true;
             }
@@ -365,8 +365,8 @@ internal sealed class HealedCore
         return false;
     }
 
-    private bool IsDamaged(SimulatedReplica replica) =>
-        replica.IsSound ? Claims.IsDamaged(replica.Core) : DiskOf(replica).IsDamaged;
+    private bool IsCorrupt(SimulatedReplica replica) =>
+        replica.IsSound ? CorruptionRules.NeedsRepair(replica.Core) : DiskOf(replica).IsCorrupt;
 
     private ulong PlacesOf(Configuration configuration, ulong term, ulong index) =>
         _world.Monitors.Configurations.PlacesOf(configuration, (replica, row) =>

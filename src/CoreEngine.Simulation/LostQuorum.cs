@@ -163,11 +163,11 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
 
     private static bool IsFit(SimulatedReplica replica, Configuration newest)
     {
-        bool isDamaged = replica.IsSound ? Claims.IsDamaged(replica.Core) : replica.ReadDisk().IsDamaged;
+        bool isCorrupt = replica.IsSound ? CorruptionRules.NeedsRepair(replica.Core) : replica.ReadDisk().IsCorrupt;
         Configuration own = replica.IsSound
             ? replica.Core.Configuration
             : replica.ReadDisk().Suffix.Configurations.Latest;
-        bool isFit = !isDamaged;
+        bool isFit = !isCorrupt;
         foreach (Configuration configuration in new[] { newest, own })
         {
             int place = configuration.IndexOf(replica.Id);

@@ -33,7 +33,7 @@ internal sealed partial class SimulatedReplica
     /// <summary>It could open what the medium alone holds, and would find no damage in it.</summary>
     internal bool IsDiskIntact => RecoverDisk(out LogOpenResult result) is var recovery
         && result.Log is not null
-        && !recovery.Find(1).IsDamaged;
+        && !recovery.Find(1).IsCorrupt;
 
     /// <summary>
     /// The medium holds the entry's record, voided by a truncation or not: in the turn that truncated it nobody noted
@@ -116,7 +116,7 @@ internal sealed partial class SimulatedReplica
             IsFound |= header.Type == RecordType.Entry && header.Group == 1
                 && header.Index == index && header.Term == term;
 
-        public void OnDamage(LogDamage damage)
+        public void OnCorruption(LogCorruption corruption)
         {
             // What cannot be read bears nothing out.
         }

@@ -100,7 +100,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
     internal bool IsSound => Loop is not null && Loop.Fault is null && Runtime.Fault is null;
 
     /// <summary>Up, and something of its log cannot be read.</summary>
-    internal bool IsDamaged => IsRunning && Claims.IsDamaged(Core);
+    internal bool IsCorrupt => IsRunning && CorruptionRules.NeedsRepair(Core);
 
     /// <summary>When the replica has something to do next; <see cref="long.MaxValue"/> when it is down.</summary>
     internal long NextInstant => Loop is null || Loop.Fault is not null ? long.MaxValue
@@ -184,7 +184,7 @@ internal sealed partial class SimulatedReplica(World world, uint id, Prng chance
         }
 
         _log = result.Log;
-        if ((Disk.Faults.Harm & DiskHarm.LostWrite) != 0 && !Disk.Faults.IsLossFound(result.Damages))
+        if ((Disk.Faults.Harm & DiskHarm.LostWrite) != 0 && !Disk.Faults.IsLossFound(result.Corruptions))
         {
             // Nothing in the log may tell: it is not let in, so that nobody is blamed for what the disk forgot.
             _ring.Dispose();

@@ -334,7 +334,7 @@ public sealed record GroupOptions
 
     /// <summary>
     /// Discards a local group's stored state, so that it can be fetched from other replicas. Used after opening failed
-    /// with <see cref="EngineOpenException.IsDamage"/>.
+    /// with <see cref="EngineOpenException.IsCorruption"/>.
     /// </summary>
     internal bool BeginsAnew { get; init; }
 

@@ -216,5 +216,5 @@ public sealed class EngineOpenException : System.Exception
     }
 
     /// <summary>The group's log is corrupt, and no other member can repair it.</summary>
-    internal bool IsDamage { get; init; }
+    internal bool IsCorruption { get; init; }
 }

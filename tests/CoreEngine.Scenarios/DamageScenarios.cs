@@ -68,16 +68,16 @@ internal static class DamageScenarios
             segment.FlipBit(bit);
             LogOpenResult opened = rotten.Recover();
             script.Holds(opened.Log is not null, $"bit {bit} is refused: {opened.Message}");
-            bool isInDoubt = rotten.Core.Repair.Doubt != StateLoss.None;
+            bool isInDoubt = rotten.Core.Repair.PossibleLoss != StateLoss.None;
             script.Holds(
                 rotten.Core.LastIndex >= durable || isInDoubt,
                 $"bit {bit}: D was {durable}, recovered {rotten.Core.LastIndex}");
             script.Holds(
-                !rotten.IsDamaged || rotten.Runtime.Core.Status.Mode == Mode.Recovery,
+                !rotten.IsCorrupt || rotten.Runtime.Core.Status.Mode == Mode.Recovery,
                 $"a damaged replica is in mode {rotten.Runtime.Core.Status.Mode}");
             claims += rotten.Core.Log.Holes.Count > 0 ? 1 : 0;
             doubts += isInDoubt ? 1 : 0;
-            script.Until(() => !rotten.IsDamaged, "what was lost is fetched");
+            script.Until(() => !rotten.IsCorrupt, "what was lost is fetched");
             script.Append(1, 8);
             script.UntilEqual();
         }
@@ -120,8 +120,8 @@ internal static class DamageScenarios
         segment.FlipBit(chance.Between(end / 4, end / 2) * 8);
         script.Free();
         script[3].Start();
-        script.Until(() => rotten.IsDamaged, "the damage is met");
-        script.Until(() => rotten.Core.Repair.Repaired > 0 && !rotten.IsDamaged, "what was lost is fetched");
+        script.Until(() => rotten.IsCorrupt, "the damage is met");
+        script.Until(() => rotten.Core.Repair.Repaired > 0 && !rotten.IsCorrupt, "what was lost is fetched");
         script.UntilEqual();
         script.Holds(rotten.Runtime.Fault is null, $"the group stopped: {rotten.Runtime.Fault?.Reason}");
         script.Restart(1);
@@ -151,7 +151,7 @@ internal static class DamageScenarios
             script[1].Kill();
             damaged.Start();
             script.Holds(
-                damaged.IsDamaged && isNamed == (damaged.Core.LastIndex == committed),
+                damaged.IsCorrupt && isNamed == (damaged.Core.LastIndex == committed),
                 $"committed {committed}, recovered {damaged.Core.LastIndex}");
             script.OnlyCandidate(3);
             script.Throughout(
@@ -163,7 +163,7 @@ internal static class DamageScenarios
             script[1].Start();
             script.Free();
             script.UntilEqual();
-            script.Until(() => !damaged.IsDamaged, "replica 2 is whole again");
+            script.Until(() => !damaged.IsCorrupt, "replica 2 is whole again");
         }
     }
 
@@ -181,13 +181,13 @@ internal static class DamageScenarios
         }
 
         Rot(script, rotten, OfflineDisk.EndOfData(OfflineDisk.NewestSegment(rotten)) / LogFormat.PageBytes - 1, pages: 1);
-        script.Until(() => !rotten.IsDamaged, "a leader has confirmed what there is");
+        script.Until(() => !rotten.IsCorrupt, "a leader has confirmed what there is");
         _ = script.Commit(1);
         script.UntilEqual();
 
         // Two batches beside each other: each is the one that would name the other's records.
         Rot(script, rotten, LogFormat.HeaderPages + 6, pages: 2);
-        script.Until(() => !rotten.IsDamaged, "what was lost then is fetched too");
+        script.Until(() => !rotten.IsCorrupt, "what was lost then is fetched too");
         script.UntilEqual();
         script.Restart(2);
         script.UntilEqual();
@@ -205,7 +205,7 @@ internal static class DamageScenarios
         LogOpenResult opened = rotten.Recover();
         script.Holds(opened.Log is not null, $"the damaged log is refused: {opened.Message}");
         script.Holds(
-            (rotten.Core.Repair.Doubt & StateLoss.Log) != 0, $"page {first} rots, and replica 2 opens without a doubt");
+            (rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"page {first} rots, and replica 2 opens without a doubt");
     }
 
     /// <summary>The last entries reach replicas 1 and 2 only, and stand in one batch of several pages at 2: everything
@@ -270,7 +270,7 @@ internal static class DamageScenarios
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
             RepairStatus status = replica.Runtime.Core.Status.Repair;
-            bool isNamed = status.IsStuck && status.First <= index && index <= status.Last && status.Damaged == 2
+            bool isNamed = status.IsStuck && status.First <= index && index <= status.Last && status.Corrupt == 2
                 && status.ToString().Contains("no other replica can supply them", StringComparison.Ordinal);
             script.Holds(isNamed, $"replica {replica.Id} does not name index {index}: {status}");
         }
@@ -280,7 +280,7 @@ internal static class DamageScenarios
         script[1].Start();
         script.UntilEqual();
         script.Holds(
-            !script[2].IsDamaged && !script[3].IsDamaged, $"the others have not fetched what the first one holds");
+            !script[2].IsCorrupt && !script[3].IsCorrupt, $"the others have not fetched what the first one holds");
     }
 
     /// <summary>S22, foreign geometry: a log of another page or sector size, of another version, older or newer, or

@@ -64,18 +64,18 @@ internal static class LostStateScenarios
         FrameFilter noHelp = script.Rule(static (in FrameHeader header, ReadOnlySpan<byte> body) =>
             Frames.Is(header, MessageType.RepairReply) ? FrameFate.Drop : FrameFate.Pass);
         rotten.Start();
-        script.Holds((rotten.Core.Repair.Doubt & StateLoss.Log) != 0, $"replica 2 opens without a doubt");
+        script.Holds((rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"replica 2 opens without a doubt");
         GiveUpASegment(script, rotten, leader: 3);
 
-        script.Holds((rotten.Core.Repair.Doubt & StateLoss.Log) != 0, $"the doubt has ended without a leader's word");
+        script.Holds((rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"the doubt has ended without a leader's word");
         script.Restart(2);
-        script.Holds((rotten.Core.Repair.Doubt & StateLoss.Log) != 0, $"the doubt went with the segment");
+        script.Holds((rotten.Core.Repair.PossibleLoss & StateLoss.Log) != 0, $"the doubt went with the segment");
         script.Lift(noHelp);
-        script.Until(() => !rotten.IsDamaged, "a leader has confirmed what there is");
+        script.Until(() => !rotten.IsCorrupt, "a leader has confirmed what there is");
         _ = script.Commit(3);
         script.UntilEqual();
         script.Restart(2);
-        script.Holds(!rotten.IsDamaged, $"the doubt is back after a restart");
+        script.Holds(!rotten.IsCorrupt, $"the doubt is back after a restart");
         script.UntilEqual();
     }
 
@@ -109,7 +109,7 @@ internal static class LostStateScenarios
         {
             rotten.Start();
             script.Holds(
-                rotten.IsDamaged && rotten.Runtime.Core.Status.Mode == Mode.Recovery
+                rotten.IsCorrupt && rotten.Runtime.Core.Status.Mode == Mode.Recovery
                     && rotten.Runtime.Frontiers.Applied == 0,
                 $"life {life}: replica 2 takes a damaged snapshot for its state");
             script.OnlyCandidate(3);
@@ -129,13 +129,13 @@ internal static class LostStateScenarios
         script[1].Start();
         script.Free();
         script.UntilEqual();
-        script.Until(() => !rotten.IsDamaged, "replica 2 is whole again");
+        script.Until(() => !rotten.IsCorrupt, "replica 2 is whole again");
         script.Holds(rotten.Machine.Entries.Count > Many, $"replica 2 lacks what its snapshot held");
         _ = script.Commit(script.World.Leader!.Id);
         script.UntilEqual();
         script.Restart(2);
         script.UntilEqual();
-        script.Holds(!rotten.IsDamaged, $"replica 2 is damaged again after a restart");
+        script.Holds(!rotten.IsCorrupt, $"replica 2 is damaged again after a restart");
     }
 
     /// <summary>Three replicas that write small batches and keep no log behind a snapshot.</summary>

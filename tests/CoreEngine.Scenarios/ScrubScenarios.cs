@@ -89,8 +89,8 @@ internal static class ScrubScenarios
         long passes = replica.Loop!.Shard.Counters.ScrubPasses;
         script.Until(() => replica.Loop!.Shard.Counters.ScrubPasses >= passes + 2, "everything was looked at");
         script.Until(
-            () => replica.Loop!.Service<Scrubber>().Open == 0 && !replica.IsDamaged
-                && replica.Loop.Shard.Counters.DamageRepaired == replica.Loop.Shard.Counters.DamageFound,
+            () => replica.Loop!.Service<Scrubber>().Open == 0 && !replica.IsCorrupt
+                && replica.Loop.Shard.Counters.CorruptionsRepaired == replica.Loop.Shard.Counters.CorruptionsFound,
             $"what was lost at replica {replica.Id} is made good");
     }
 
@@ -101,7 +101,7 @@ internal static class ScrubScenarios
         LogOpenResult opened = replica.Recover();
         script.Holds(opened.Log is not null, $"replica {replica.Id} does not open: {opened.Message}");
         script.Holds(
-            replica.Core.Log.Holes.Count == 0 && replica.Core.Repair.Doubt == StateLoss.None,
+            replica.Core.Log.Holes.Count == 0 && replica.Core.Repair.PossibleLoss == StateLoss.None,
             $"replica {replica.Id} opens with {replica.Core.Log.Holes.Count} holes");
     }
 }

@@ -23,7 +23,7 @@ public sealed class DamageAtOpeningTests
     {
         var recovery = new GroupRecovery(ShardBuilder.Recoveries);
         Show(recovery, 1, 1);
-        recovery.OnDamage(Damage(new Run(1, RecordType.Snapshot, 1, First: 10, Term: 2)));
+        recovery.OnCorruption(Damage(new Run(1, RecordType.Snapshot, 1, First: 10, Term: 2)));
         Show(recovery, 11, 2);
         RecoveredGroup found = recovery.Find(1);
         Assert.Null(found.Complaint);
@@ -37,7 +37,7 @@ public sealed class DamageAtOpeningTests
         var recovery = new GroupRecovery(ShardBuilder.Recoveries);
         Show(recovery, 1, 1);
         Show(recovery, 2, 1);
-        recovery.OnDamage(Damage(new Run(1, RecordType.Trim, 1, First: 2, Term: 1)));
+        recovery.OnCorruption(Damage(new Run(1, RecordType.Trim, 1, First: 2, Term: 1)));
         Assert.Equal((2UL, 1UL), recovery.Find(1).Trimmed);
     }
 
@@ -47,12 +47,12 @@ public sealed class DamageAtOpeningTests
         var recovery = new GroupRecovery(ShardBuilder.Recoveries);
         recovery.Find(1).SetHardState(term: 2, vote: 1, commit: 0);
         Show(recovery, 1, 2);
-        recovery.OnDamage(Damage());
-        recovery.OnDamage(Damage(new Run(1, RecordType.Snapshot, 1, First: 10, Term: 3)));
+        recovery.OnCorruption(Damage());
+        recovery.OnCorruption(Damage(new Run(1, RecordType.Snapshot, 1, First: 10, Term: 3)));
         Show(recovery, 11, 3);
         RecoveredGroup found = recovery.Find(1);
         Assert.Null(found.Complaint);
-        Assert.True((found.Doubt & StateLoss.Vote) != 0);
+        Assert.True((found.PossibleLoss & StateLoss.Vote) != 0);
         Assert.Equal((3UL, 0U), found.Promise);
         found.SetHardState(term: 3, vote: 2, commit: 0);
         Assert.Equal((3UL, 2U), found.Promise);
@@ -78,7 +78,7 @@ public sealed class DamageAtOpeningTests
     public void DamagedEntriesWhoseCopiesStandElsewhere_KeepTheirSegment_UntilTheyAreTrimmed(bool isNamed)
     {
         var index = new LogIndex();
-        index.AddDamage(isNamed ? Damage(new Run(1, RecordType.Entry, 1, First: 1, Term: 1)) : Damage());
+        index.AddCorruption(isNamed ? Damage(new Run(1, RecordType.Entry, 1, First: 1, Term: 1)) : Damage());
         index.Add(Header(RecordType.Entry, 2, 1), NextAt, NextAt + 64);
         index.Add(Header(RecordType.Entry, 3, 1), 2 * NextAt, (2 * NextAt) + 64);
         index.Add(Header(RecordType.Repair, 1, 1, RepairFlags.Copies), 3 * NextAt, (3 * NextAt) + 64);
@@ -133,6 +133,6 @@ public sealed class DamageAtOpeningTests
     private static RecordHeader Header(RecordType type, ulong index, ulong term, ushort flags = 0) =>
         new(0, type, 0, flags, 1, 0, index, term);
 
-    private static LogDamage Damage(params Run[] lost) =>
+    private static LogCorruption Damage(params Run[] lost) =>
         new(1, 4096, DamagedAt, NextAt, PageFinding.Damaged, []) { Lost = lost.Length > 0 ? lost : null };
 }

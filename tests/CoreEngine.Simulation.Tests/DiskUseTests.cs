@@ -63,7 +63,7 @@ public sealed class DiskUseTests
 
         victim.Start();
         Assert.True(victim.Runtime.Suffix.Holes.Touches(5, 5));
-        script.Until(() => !victim.IsDamaged, "the entries are fetched");
+        script.Until(() => !victim.IsCorrupt, "the entries are fetched");
         ExpectEverythingAfterRestart(script);
         WriteUntil(script, () => victim.Loop!.Shard.Log.Segments.Oldest.Sequence > segment.Sequence);
         ExpectEverythingAfterRestart(script);
@@ -169,7 +169,7 @@ public sealed class DiskUseTests
                 replica.Start();
                 Assert.All(
                     replica.Others.Zip(durable), one => Assert.True(one.First.Group.Suffix.LastIndex >= one.Second));
-                Assert.All(replica.Others, static other => Assert.Equal(default, other.Group.Core.Status.Repair.Doubt));
+                Assert.All(replica.Others, static other => Assert.Equal(default, other.Group.Core.Status.Repair.PossibleLoss));
             }
             while (replica.Loop!.Find(OtherGroups.Neglected) is null);
         }

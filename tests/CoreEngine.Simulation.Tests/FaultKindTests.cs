@@ -56,9 +56,9 @@ public sealed class FaultKindTests
         Assert.True(world[2].Disk.TryRot(new Prng(1)));
         world[2].Kill();
         LogOpenResult opened = world[2].Recover();
-        Assert.NotEmpty(opened.Damages);
+        Assert.NotEmpty(opened.Corruptions);
         Assert.Contains("Opened with corruption", opened.Message, StringComparison.Ordinal);
-        world.RunUntil(() => !world[2].IsDamaged, "what was lost is fetched");
+        world.RunUntil(() => !world[2].IsCorrupt, "what was lost is fetched");
         Assert.Equal(DiskHarm.None, world[2].Disk.Faults.Harm);
         Propose(world, 3);
     }
@@ -71,8 +71,8 @@ public sealed class FaultKindTests
         Propose(world, 3);
         Propose(world, 3);
         world[3].Kill();
-        Assert.NotEmpty(world[3].Recover().Damages);
-        world.RunUntil(() => !world[3].IsDamaged, "what was lost is fetched");
+        Assert.NotEmpty(world[3].Recover().Corruptions);
+        world.RunUntil(() => !world[3].IsCorrupt, "what was lost is fetched");
         Propose(world, 3);
     }
 

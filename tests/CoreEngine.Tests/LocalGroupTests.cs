@@ -59,7 +59,7 @@ public sealed class LocalGroupTests
         cluster.GroupOptions = Local;
         EngineOpenException refused = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
         Assert.Contains("has the members [1, 2, 3]", refused.Message, StringComparison.Ordinal);
-        Assert.False(refused.IsDamage);
+        Assert.False(refused.IsCorruption);
     }
 
     [Theory]
@@ -73,7 +73,7 @@ public sealed class LocalGroupTests
         await cluster.StopAsync(1);
         Damage(cluster.Directory(1), isSnapshot ? "snap-*" : "seg-*");
         EngineOpenException refused = await Assert.ThrowsAsync<EngineOpenException>(() => cluster.StartAsync(1));
-        Assert.True(refused.IsDamage, refused.Message);
+        Assert.True(refused.IsCorruption, refused.Message);
 
         await cluster.Engine(1).DisposeAsync();
         cluster.GroupOptions = Local with { BeginsAnew = true };

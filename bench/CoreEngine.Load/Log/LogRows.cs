@@ -272,7 +272,7 @@ internal sealed class LogRows : IDisposable
         public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record) =>
             throw new InvariantException($"a fresh log holds a record: {header}");
 
-        public void OnDamage(LogDamage damage) =>
-            throw new InvariantException($"a fresh log is corrupt: {damage}");
+        public void OnCorruption(LogCorruption corruption) =>
+            throw new InvariantException($"a fresh log is corrupt: {corruption}");
     }
 }

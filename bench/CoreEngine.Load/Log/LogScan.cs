@@ -73,6 +73,6 @@ internal readonly record struct LogScan(long Bytes, double Seconds, double CpuSe
 
         public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record) => Records++;
 
-        public void OnDamage(LogDamage damage) => IsDamaged = true;
+        public void OnCorruption(LogCorruption corruption) => IsDamaged = true;
     }
 }

@@ -32,7 +32,7 @@ internal sealed class LogAudit : ILogScanObserver
         group.OnRecord(header, record);
     }
 
-    public void OnDamage(LogDamage damage)
+    public void OnCorruption(LogCorruption corruption)
     {
     }
 

@@ -38,8 +38,8 @@ internal static class VerifyCommand
         Console.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
             $"intact: {verdict.Report.Batches} batches, {verdict.Report.Records} records; "
-            + $"torn: {verdict.Torn}; corrupt: {verdict.Damages.Count}"));
-        foreach (LogDamage damage in verdict.Damages)
+            + $"torn: {verdict.Torn}; corrupt: {verdict.Corruptions.Count}"));
+        foreach (LogCorruption damage in verdict.Corruptions)
         {
             Console.WriteLine($"corrupt: {damage}");
         }

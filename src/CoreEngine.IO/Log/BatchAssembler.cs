@@ -150,13 +150,13 @@ internal sealed class BatchAssembler
     /// <summary>Torn overrides other results: an unwritten sector proves that the batch was not acknowledged.</summary>
     private void Merge(PageFinding finding)
     {
-        bool isUnreached = finding is PageFinding.Torn or PageFinding.Unwritten;
+        bool isUnwritten = finding is PageFinding.Torn or PageFinding.Unwritten;
         if (Finding == PageFinding.Sound)
         {
             // An unwritten page after an intact first page means a torn write.
             Finding = finding == PageFinding.Unwritten && _pages > 0 ? PageFinding.Torn : finding;
         }
-        else if (isUnreached)
+        else if (isUnwritten)
         {
             Finding = PageFinding.Torn;
         }

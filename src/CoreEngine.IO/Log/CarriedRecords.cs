@@ -19,7 +19,7 @@ internal sealed class CarriedRecords
     private const int SmallBodyBytes = 16;
 
     /// <summary>The bit in the index of a <see cref="RecordType.Doubt"/> record for possibly lost entries.</summary>
-    private const ulong DoubtOfEntries = 1;
+    private const ulong EntriesLostBit = 1;
 
     private readonly Dictionary<(uint Group, RecordType Type, ulong Key), Carried> _records = [];
 
@@ -49,7 +49,7 @@ internal sealed class CarriedRecords
         carried.Set(record[..RecordHeader.SizeOf(header.BodyLength)]);
         if (header.Type == RecordType.HardState)
         {
-            EndVoteDoubt(header.Group);
+            ClearVoteLoss(header.Group);
         }
     }
 
@@ -83,12 +83,12 @@ internal sealed class CarriedRecords
     /// A new hard state settles the vote. Clears the vote bit of the state-loss record, which may later be carried
     /// forward past that hard state.
     /// </summary>
-    private void EndVoteDoubt(uint group)
+    private void ClearVoteLoss(uint group)
     {
-        if (_records.TryGetValue((group, RecordType.Doubt, 0), out Carried? doubt))
+        if (_records.TryGetValue((group, RecordType.Doubt, 0), out Carried? stateLoss))
         {
-            ulong left = RecordHeader.Read(doubt.Bytes).Index & DoubtOfEntries;
-            RecordHeader.Seal(doubt.Bytes, 0, RecordType.Doubt, 0, group, left, 0);
+            ulong left = RecordHeader.Read(stateLoss.Bytes).Index & EntriesLostBit;
+            RecordHeader.Seal(stateLoss.Bytes, 0, RecordType.Doubt, 0, group, left, 0);
         }
     }
 
@@ -96,9 +96,9 @@ internal sealed class CarriedRecords
     /// Replaces remembered records with the lost ones that run lists describe. Otherwise an older hard state could be
     /// carried forward past the lost one and count as the newest.
     /// </summary>
-    internal void Lose(LogDamage damage)
+    internal void RecordLoss(LogCorruption corruption)
     {
-        if (damage.Lost is null)
+        if (corruption.Lost is null)
         {
             // Any group may have lost a newer hard state. Without one its vote counts as possibly lost, which is safe.
             foreach ((uint Group, RecordType Type, ulong Key) key in _records.Keys)
@@ -110,7 +110,7 @@ internal sealed class CarriedRecords
         }
 
         Span<byte> record = stackalloc byte[RecordHeader.SizeOf(SmallBodyBytes)];
-        foreach (Run run in damage.Lost)
+        foreach (Run run in corruption.Lost)
         {
             // A safety record cannot be rebuilt, and an older one would let the replica vote twice.
             _ = run.Type == RecordType.Safety && _records.Remove((run.Group, run.Type, 0));
@@ -121,7 +121,7 @@ internal sealed class CarriedRecords
                 Span<byte> named = record[..RecordHeader.SizeOf(length)];
                 WriteBody(record[RecordHeader.Bytes..], run);
                 RecordHeader.Seal(named, length, run.Type, 0, run.Group, run.First, run.Term);
-                Note(RecordHeader.Read(named), named, damage.Lsn);
+                Note(RecordHeader.Read(named), named, corruption.Lsn);
             }
         }
     }

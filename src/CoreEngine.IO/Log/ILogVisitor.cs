@@ -11,5 +11,5 @@ internal interface ILogVisitor
     void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record);
 
     /// <summary>Reports unreadable records at their position in the log.</summary>
-    void OnDamage(LogDamage damage);
+    void OnCorruption(LogCorruption corruption);
 }

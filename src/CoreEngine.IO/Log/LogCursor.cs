@@ -305,7 +305,7 @@ internal sealed class LogCursor : IDisposable
     {
         if (!_isBatchBegun)
         {
-            ulong passed = _log.Damaged.Pass(_batchLsn);
+            ulong passed = _log.Corrupt.Skip(_batchLsn);
             if (passed != _batchLsn)
             {
                 _batchLsn = passed;

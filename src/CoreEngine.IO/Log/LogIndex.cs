@@ -83,11 +83,11 @@ internal sealed partial class LogIndex
     /// The corrupt range stays needed until its entries are trimmed, even if they have been repaired: recovery reads in
     /// order, and learns there which entries the copies replace.
     /// </remarks>
-    internal void AddDamage(LogDamage damage)
+    internal void AddCorruption(LogCorruption corruption)
     {
-        if (damage.Lost is null)
+        if (corruption.Lost is null)
         {
-            _unknownAt = ulong.Min(_unknownAt, damage.Lsn);
+            _unknownAt = ulong.Min(_unknownAt, corruption.Lsn);
         }
 
         foreach (Line line in _lines.Values)
@@ -96,7 +96,7 @@ internal sealed partial class LogIndex
             line.Need(_unknownAt);
         }
 
-        foreach (Run run in damage.Lost ?? [])
+        foreach (Run run in corruption.Lost ?? [])
         {
             bool isCut = run.Type == RecordType.Repair && run.Term == ulong.MaxValue;
             if (run.Type == RecordType.Truncate || isCut)
@@ -106,12 +106,12 @@ internal sealed partial class LogIndex
             else if (run.Type == RecordType.Entry && run.First > 0)
             {
                 LineOf(run.Group).Lose(run.First, run.Last);
-                LineOf(run.Group).Need(damage.Lsn);
+                LineOf(run.Group).Need(corruption.Lsn);
             }
             else if (run.Type == RecordType.Repair && run.First > 0)
             {
                 LineOf(run.Group).Reach(run.Term);
-                LineOf(run.Group).Need(damage.Lsn);
+                LineOf(run.Group).Need(corruption.Lsn);
             }
             else if (run.Type == RecordType.Snapshot)
             {
@@ -197,7 +197,7 @@ internal sealed partial class LogIndex
 
     /// <summary>Whether an entry may be read from a corrupt range.</summary>
     /// <param name="until">The last index for which the result holds.</param>
-    internal bool MayStandWithin(uint group, ulong index, LogDamage damage, out ulong until)
+    internal bool MayBeWithin(uint group, ulong index, LogCorruption corruption, out ulong until)
     {
         until = ulong.MaxValue;
         if (!TryFind(group, index, out LogPiece piece))
@@ -208,7 +208,7 @@ internal sealed partial class LogIndex
         // An entry is unaffected if it was rewritten after the range, or is read from a copy outside it.
         until = piece.Until;
         bool isCopied = piece.CopiesFrom > 0;
-        return piece.BatchLsn < damage.EndLsn && (!isCopied || piece.BatchLsn >= damage.Lsn);
+        return piece.BatchLsn < corruption.EndLsn && (!isCopied || piece.BatchLsn >= corruption.Lsn);
     }
 
     /// <summary>Changes whenever some of a group's entries are repaired.</summary>

@@ -109,7 +109,7 @@ internal static class LogInspector
                 $"    {header.Type} group {header.Group} index {header.Index} term {header.Term}: ")
             + string.Create(CultureInfo.InvariantCulture, $"{header.BodyLength} bytes at lsn {lsn}"));
 
-        public void OnDamage(LogDamage damage) => Write(writer, $"  CORRUPT {damage}");
+        public void OnCorruption(LogCorruption corruption) => Write(writer, $"  CORRUPT {corruption}");
     }
 }
 
@@ -120,7 +120,7 @@ internal sealed record LogVerdict(
     LogOpenStatus Status,
     string Message,
     RecoveryReport Report,
-    IReadOnlyList<LogDamage> Damages,
+    IReadOnlyList<LogCorruption> Corruptions,
     IReadOnlyList<ulong> Spares)
 {
     /// <summary>No acknowledged data is corrupt. A torn tail is allowed: it was never acknowledged.</summary>
@@ -159,7 +159,7 @@ internal static class LogVerifier
         {
         }
 
-        public void OnDamage(LogDamage damage)
+        public void OnCorruption(LogCorruption corruption)
         {
         }
     }
@@ -189,7 +189,7 @@ internal static class LogWalk
         }
 
         (LogOpenStatus status, string message) = Judge(scanner, foreign);
-        return new LogVerdict(status, message, scanner.Report, scanner.Damages, map.Spares);
+        return new LogVerdict(status, message, scanner.Report, scanner.Corruptions, map.Spares);
     }
 
     private static (LogOpenStatus Status, string Message) Judge(LogScanner scanner, string foreign)
@@ -204,9 +204,9 @@ internal static class LogWalk
             return (LogOpenStatus.IoFailed, $"Cannot read {scanner.ErrorFile} ({Errno.Text(scanner.Error)}).");
         }
 
-        if (scanner.Damages.Count > 0)
+        if (scanner.Corruptions.Count > 0)
         {
-            return (LogOpenStatus.Damaged, $"{scanner.Damages.Count} corrupt: {string.Join("; ", scanner.Damages)}");
+            return (LogOpenStatus.Damaged, $"{scanner.Corruptions.Count} corrupt: {string.Join("; ", scanner.Corruptions)}");
         }
 
         return (LogOpenStatus.Opened, scanner.Report.IsTailTorn

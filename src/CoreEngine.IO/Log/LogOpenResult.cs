@@ -43,5 +43,5 @@ internal sealed record LogOpenResult(LogOpenStatus Status, string Message)
     internal RecoveryReport Report { get; init; } = new();
 
     /// <summary>Each corrupt range, with the records lost in it.</summary>
-    internal IReadOnlyList<LogDamage> Damages { get; init; } = [];
+    internal IReadOnlyList<LogCorruption> Corruptions { get; init; } = [];
 }

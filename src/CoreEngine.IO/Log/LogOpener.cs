@@ -102,7 +102,7 @@ internal sealed class LogOpener : IDisposable
     {
         Identity = _identity,
         Report = _scanner.Report,
-        Damages = _scanner.Damages,
+        Corruptions = _scanner.Corruptions,
     };
 
     private LogOpenResult? CheckIdentity(in Superblock superblock, uint replica, ClusterId? cluster)
@@ -229,12 +229,12 @@ internal sealed class LogOpener : IDisposable
             _scanner.PreviousLsn,
             _scanner.PreviousChecksum,
             _scanner.PreviousRuns,
-            _scanner.Damages);
+            _scanner.Corruptions);
         return new LogOpenResult(LogOpenStatus.Opened, OpenedText())
         {
             Identity = _identity,
             Report = _scanner.Report,
-            Damages = _scanner.Damages,
+            Corruptions = _scanner.Corruptions,
         };
     }
 
@@ -242,9 +242,9 @@ internal sealed class LogOpener : IDisposable
         $"The log cannot be prepared for writing ({Errno.Text(errno)})."
         + (Errno.IsOutOfSpace(errno) ? " Free 2 MiB on the volume and start again; nothing is lost." : string.Empty);
 
-    private string OpenedText() => _scanner.Damages.Count == 0
+    private string OpenedText() => _scanner.Corruptions.Count == 0
         ? "Opened."
-        : $"Opened with corruption: {string.Join("; ", _scanner.Damages)}. The affected entries "
+        : $"Opened with corruption: {string.Join("; ", _scanner.Corruptions)}. The affected entries "
             + "will be fetched from the other replicas.";
 
     /// <summary>Adds placeholders for missing segments, so that their sequence numbers are not reused.</summary>
@@ -476,11 +476,11 @@ internal sealed class LogOpener : IDisposable
             visitor.OnRecord(in header, record);
         }
 
-        public void OnDamage(LogDamage damage)
+        public void OnCorruption(LogCorruption corruption)
         {
-            Index.AddDamage(damage);
-            Carried.Lose(damage);
-            visitor.OnDamage(damage);
+            Index.AddCorruption(corruption);
+            Carried.RecordLoss(corruption);
+            visitor.OnCorruption(corruption);
         }
     }
 }

@@ -15,7 +15,7 @@ internal interface ILogScanObserver
     /// <param name="record">Valid during the call.</param>
     void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn);
 
-    void OnDamage(LogDamage damage);
+    void OnCorruption(LogCorruption corruption);
 }
 
 /// <summary>A segment's header, and the state of its two header pages.</summary>
@@ -48,7 +48,7 @@ internal sealed class LogScanner : IDisposable
     private readonly ILogScanObserver _observer;
     private readonly BatchAssembler _batch = new();
     private readonly RunList _previousRuns = new();
-    private readonly DamageNotes _notes = new();
+    private readonly LostRecordTracker _tracker = new();
     private LiveSegment _segment;
     private ulong _oldest;
 
@@ -61,7 +61,7 @@ internal sealed class LogScanner : IDisposable
 
     internal RecoveryReport Report { get; } = new();
 
-    internal List<LogDamage> Damages { get; } = [];
+    internal List<LogCorruption> Corruptions { get; } = [];
 
     /// <summary>The LSN of the last intact batch; zero if there is none.</summary>
     internal ulong PreviousLsn { get; private set; }
@@ -128,7 +128,7 @@ internal sealed class LogScanner : IDisposable
 
         for (int i = 0; i < map.Live.Count && Error == 0; i++)
         {
-            MeetGap(map, i);
+            ReportGap(map, i);
             _segment = map.Live[i];
             ulong? end = i + 1 < map.Live.Count ? Math.Min(map.Live[i + 1].Header.PreviousEnd, CapacityEnd()) : stop;
             if (!TryAttach(LogFormat.SegmentName(_segment.Header.Sequence), _segment.Header.SegmentBytes, out int file))
@@ -143,12 +143,12 @@ internal sealed class LogScanner : IDisposable
 
         if (map.Live.Count > 0 && map.Live[^1].Header.Sequence < Math.Max(NewestKnown, superblock.NewestSegment))
         {
-            MeetLostEnd(in superblock);
+            ReportLostEnd(in superblock);
         }
 
-        if (_notes.IsOpen)
+        if (_tracker.IsOpen)
         {
-            Settle(hasNext: false);
+            ReportCorruption(hasNext: false);
         }
     }
 
@@ -208,7 +208,7 @@ internal sealed class LogScanner : IDisposable
         {
             map.Spares.Add(sequence);
         }
-        else if (IsUnreached(first) || IsUnreached(second))
+        else if (IsUnwritten(first) || IsUnwritten(second))
         {
             map.Void.Add(sequence);
         }
@@ -273,10 +273,10 @@ internal sealed class LogScanner : IDisposable
         return new SegmentGeneration(use.Salt, use.HasEvenTags);
     }
 
-    private static bool IsUnreached(PageFinding finding) => finding is PageFinding.Torn or PageFinding.Unwritten;
+    private static bool IsUnwritten(PageFinding finding) => finding is PageFinding.Torn or PageFinding.Unwritten;
 
     /// <summary>Reports the segments that are missing before this one as corruption.</summary>
-    private void MeetGap(SegmentMap map, int index)
+    private void ReportGap(SegmentMap map, int index)
     {
         SegmentHeader header = map.Live[index].Header;
         ulong expected = index == 0 ? _oldest : map.Live[index - 1].Header.Sequence + 1;
@@ -291,27 +291,27 @@ internal sealed class LogScanner : IDisposable
             return;
         }
 
-        if (!_notes.IsOpen)
+        if (!_tracker.IsOpen)
         {
-            _notes.Begin(null, expected, 0, start, PageFinding.Unreadable);
+            _tracker.Begin(null, expected, 0, start, PageFinding.Unreadable);
         }
 
-        _notes.EndLsn = header.BaseLsn;
+        _tracker.EndLsn = header.BaseLsn;
         Report.EndLsn = header.BaseLsn;
         Report.IsTailTorn = false;
         Report.IsFreshSegment = false;
     }
 
     /// <summary>Reports that the newest segments are missing, so the end of the log is unknown.</summary>
-    private void MeetLostEnd(in Superblock superblock)
+    private void ReportLostEnd(in Superblock superblock)
     {
-        if (!_notes.IsOpen)
+        if (!_tracker.IsOpen)
         {
-            _notes.Begin(null, _segment.Header.Sequence + 1, 0, Report.EndLsn, PageFinding.Unreadable);
+            _tracker.Begin(null, _segment.Header.Sequence + 1, 0, Report.EndLsn, PageFinding.Unreadable);
         }
 
-        Report.EndLsn = Math.Max(Report.EndLsn, Math.Max(superblock.DurableLsn, _notes.EndLsn));
-        _notes.EndLsn = Report.EndLsn;
+        Report.EndLsn = Math.Max(Report.EndLsn, Math.Max(superblock.DurableLsn, _tracker.EndLsn));
+        _tracker.EndLsn = Report.EndLsn;
         Report.IsTailTorn = false;
         Report.IsFreshSegment = true;
         Report.IsSealed = false;
@@ -324,14 +324,14 @@ internal sealed class LogScanner : IDisposable
         while (end is null ? HasPage(lsn) : lsn < end)
         {
             PageFinding finding = ReadBatch(lsn);
-            if (_notes.IsOpen)
+            if (_tracker.IsOpen)
             {
-                Settle(_batch.HasHeader);
+                ReportCorruption(_batch.HasHeader);
             }
 
             if (finding == PageFinding.Sound)
             {
-                Accept(lsn, checkChain: !isFirst || Damages.Count == 0);
+                Accept(lsn, checkChain: !isFirst || Corruptions.Count == 0);
                 finding = _batch.Finding;
             }
 
@@ -343,7 +343,7 @@ internal sealed class LogScanner : IDisposable
             }
 
             isFirst = true;
-            if (!TryPass(ref lsn, end, finding))
+            if (!TrySkipBadBatch(ref lsn, end, finding))
             {
                 break;
             }
@@ -351,22 +351,22 @@ internal sealed class LogScanner : IDisposable
 
         Report.EndLsn = end ?? lsn;
         Report.IsFreshSegment &= end is null;
-        Report.IsSealed &= !Report.IsTailTorn && !_notes.IsOpen;
+        Report.IsSealed &= !Report.IsTailTorn && !_tracker.IsOpen;
         Report.DurableLsn = Math.Max(Report.DurableLsn, end ?? 0);
     }
 
     /// <summary>Handles a bad batch: either the end of the log, or corruption to skip.</summary>
     /// <returns>False if nothing more can be read from this segment.</returns>
-    private bool TryPass(ref ulong lsn, ulong? end, PageFinding finding)
+    private bool TrySkipBadBatch(ref ulong lsn, ulong? end, PageFinding finding)
     {
         ulong badLsn = _batch.Finding == PageFinding.Inconsistent ? lsn : _batch.BadLsn;
         long offset = LogFormat.FileOffset(_segment.Header.BaseLsn, badLsn);
-        _notes.Begin(_batch, _segment.Header.Sequence, offset, lsn, finding);
+        _tracker.Begin(_batch, _segment.Header.Sequence, offset, lsn, finding);
         ulong next = Resync(lsn, end, out ulong dirtyEnd);
         bool isAcknowledged = end is not null || Report.DurableLsn > lsn;
-        if (!isAcknowledged && IsUnreached(finding))
+        if (!isAcknowledged && IsUnwritten(finding))
         {
-            _notes.Drop();
+            _tracker.Drop();
             Report.IsTailTorn = finding == PageFinding.Torn || dirtyEnd != 0;
             Report.IsFreshSegment = Report.IsTailTorn || _reader.IsShort;
             return false;
@@ -375,13 +375,13 @@ internal sealed class LogScanner : IDisposable
         if (next == 0)
         {
             // The next segment may identify the lost records. Never append here: later scans must find this too.
-            lsn = end ?? Math.Max(_notes.EndLsn, dirtyEnd);
-            _notes.EndLsn = lsn;
+            lsn = end ?? Math.Max(_tracker.EndLsn, dirtyEnd);
+            _tracker.EndLsn = lsn;
             Report.IsFreshSegment = true;
             return false;
         }
 
-        _notes.EndLsn = next;
+        _tracker.EndLsn = next;
         lsn = next;
         return true;
     }
@@ -428,7 +428,7 @@ internal sealed class LogScanner : IDisposable
         while (_batch.TryNext(ref walked, out int position, out RecordHeader one, out ReadOnlySpan<byte> record))
         {
             _observer.OnRecord(in one, record, lsn, lsn + (ulong)position);
-            _notes.OnRecord(in one);
+            _tracker.OnRecord(in one);
             records++;
         }
 
@@ -486,10 +486,10 @@ internal sealed class LogScanner : IDisposable
         return next;
     }
 
-    private void Settle(bool hasNext)
+    private void ReportCorruption(bool hasNext)
     {
-        LogDamage damage = _notes.Take(_batch, hasNext);
-        Damages.Add(damage);
-        _observer.OnDamage(damage);
+        LogCorruption corruption = _tracker.Take(_batch, hasNext);
+        Corruptions.Add(corruption);
+        _observer.OnCorruption(corruption);
     }
 }

@@ -88,16 +88,16 @@ internal static class Page
                 : PageFinding.Misdirected;
         }
 
-        int unreached = 0;
+        int unwritten = 0;
         ushort staleTag = generation.StaleTagOf(lsn);
         for (int sector = 0; sector < LogFormat.SectorsPerPage; sector++)
         {
             ushort sectorTag = BinaryPrimitives.ReadUInt16LittleEndian(page[SectorEnd(sector)..]);
             bool isZero = IsZero(page.Slice(sector * LogFormat.SectorBytes, LogFormat.SectorBytes));
-            unreached += isZero || (staleTag != 0 && sectorTag == staleTag) ? 1 : 0;
+            unwritten += isZero || (staleTag != 0 && sectorTag == staleTag) ? 1 : 0;
         }
 
-        return unreached switch
+        return unwritten switch
         {
             0 => PageFinding.Damaged,
             LogFormat.SectorsPerPage => PageFinding.Unwritten,

@@ -55,6 +55,6 @@ internal sealed class PinnedLog(Superblock bounds)
             }
         }
 
-        public void OnDamage(LogDamage damage) => visitor.OnDamage(damage);
+        public void OnCorruption(LogCorruption corruption) => visitor.OnCorruption(corruption);
     }
 }

@@ -9,7 +9,7 @@ namespace CoreEngine.IO.Log;
 /// <param name="Type">Entry for both entries and configurations.</param>
 /// <param name="First">The first index; meaningful only for entries.</param>
 /// <param name="Last">The last index; <see cref="ulong.MaxValue"/> if unknown.</param>
-internal readonly record struct DamagedRange(uint Group, RecordType Type, ulong First, ulong Last)
+internal readonly record struct LostRange(uint Group, RecordType Type, ulong First, ulong Last)
 {
     public override string ToString()
     {
@@ -29,8 +29,8 @@ internal readonly record struct DamagedRange(uint Group, RecordType Type, ulong 
 /// <param name="Lsn">The LSN of the first bad batch.</param>
 /// <param name="EndLsn">The LSN at which readable data resumes.</param>
 /// <param name="Ranges">A summary of the lost records, for messages.</param>
-internal sealed record LogDamage(
-    ulong Segment, long Offset, ulong Lsn, ulong EndLsn, PageFinding Finding, IReadOnlyList<DamagedRange> Ranges)
+internal sealed record LogCorruption(
+    ulong Segment, long Offset, ulong Lsn, ulong EndLsn, PageFinding Finding, IReadOnlyList<LostRange> Ranges)
 {
     /// <summary>The lost records in log order; null unless run lists identify all of them.</summary>
     internal IReadOnlyList<Run>? Lost { get; init; }

@@ -90,5 +90,5 @@ internal sealed partial class SegmentedLog
         ulong PreviousLsn,
         uint PreviousChecksum,
         RunList PreviousRuns,
-        IReadOnlyList<LogDamage> Damages);
+        IReadOnlyList<LogCorruption> Corruptions);
 }

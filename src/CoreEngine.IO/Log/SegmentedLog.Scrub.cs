@@ -12,10 +12,10 @@ internal sealed partial class SegmentedLog
     /// Records corruption below <see cref="DurableEnd"/>. Cursors skip the range, and the hard states, descriptors and
     /// markers in it are appended again. Each group repairs its own entries.
     /// </summary>
-    internal void NoteDamage(LogDamage damage)
+    internal void RecordCorruption(LogCorruption corruption)
     {
-        Damaged.Add(damage.Lsn, damage.EndLsn);
-        _carried.AddWithin(damage.Lsn, damage.EndLsn, _toRewrite);
+        Corrupt.Add(corruption.Lsn, corruption.EndLsn);
+        _carried.AddWithin(corruption.Lsn, corruption.EndLsn, _toRewrite);
     }
 
     private void PumpRewrites()
@@ -23,8 +23,8 @@ internal sealed partial class SegmentedLog
         while (_toRewrite.TryPeek(out CarriedRecords.Carried? record))
         {
             // A newer record may have replaced it meanwhile.
-            bool isDamaged = Damaged.Pass(record.Lsn) != record.Lsn;
-            if (isDamaged && !TryAppend(record.Bytes))
+            bool isCorrupt = Corrupt.Skip(record.Lsn) != record.Lsn;
+            if (isCorrupt && !TryAppend(record.Bytes))
             {
                 return;
             }

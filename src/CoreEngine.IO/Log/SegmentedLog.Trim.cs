@@ -206,7 +206,7 @@ internal sealed partial class SegmentedLog
     private bool MayRecycle(in SegmentEntry old) =>
         _spares.HasSpace
         && old.IsRecyclable
-        && !Damaged.Touches(old.Base, old.End)
+        && !Corrupt.Overlaps(old.Base, old.End)
         && LogFormat.FileOffset(old.Base, old.End) <= _superblock.SegmentBytes;
 
     private void OnSegmentDeleted(ulong sequence, int result)

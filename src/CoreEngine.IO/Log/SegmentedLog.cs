@@ -99,9 +99,9 @@ internal sealed partial class SegmentedLog : IDisposable
         _previousLsn = state.PreviousLsn;
         _previousChecksum = state.PreviousChecksum;
         _previousRuns.CopyFrom(state.PreviousRuns);
-        foreach (LogDamage damage in state.Damages)
+        foreach (LogCorruption corruption in state.Corruptions)
         {
-            Damaged.Add(damage.Lsn, damage.EndLsn);
+            Corrupt.Add(corruption.Lsn, corruption.EndLsn);
         }
 
         DurableEnd = state.EndLsn;
@@ -160,7 +160,7 @@ internal sealed partial class SegmentedLog : IDisposable
     internal LogIndex Index => _index;
 
     /// <summary>The LSN ranges that are known to be corrupt.</summary>
-    internal DamagedSpans Damaged { get; } = new();
+    internal CorruptSpans Corrupt { get; } = new();
 
     internal SegmentTable Segments => _segments;
 

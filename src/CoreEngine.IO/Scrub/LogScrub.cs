@@ -12,7 +12,7 @@ namespace CoreEngine.IO.Scrub;
 internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
 {
     private readonly BatchAssembler _batch = new();
-    private DamageNotes _notes = new();
+    private LostRecordTracker _tracker = new();
     private SegmentEntry _segment;
     private ulong _lsn;
     private ulong _end;
@@ -47,7 +47,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
     }
 
     /// <summary>Checks the buffered pages and starts at most one read. Returns any corruption found.</summary>
-    internal LogDamage? Step()
+    internal LogCorruption? Step()
     {
         Invariant.Holds(IsRunning);
         while (!reader.IsBusy)
@@ -63,13 +63,13 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
                 GoTo(log.Segments.Oldest.Base);
             }
 
-            LogDamage? damage = null;
+            LogCorruption? corruption = null;
             if (_lsn >= _end)
             {
-                damage = _notes.IsOpen ? _notes.Take(_batch, hasNext: false) : null;
+                corruption = _tracker.IsOpen ? _tracker.Take(_batch, hasNext: false) : null;
                 IsRunning = false;
                 reader.Release();
-                return damage;
+                return corruption;
             }
 
             if (!_isBatchBegun && _resync == 0)
@@ -85,10 +85,10 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
                 return null;
             }
 
-            damage = _resync != 0 ? Resync(PageAt(next)) : Assemble(PageAt(next));
-            if (damage is not null)
+            corruption = _resync != 0 ? Resync(PageAt(next)) : Assemble(PageAt(next));
+            if (corruption is not null)
             {
-                return damage;
+                return corruption;
             }
         }
 
@@ -101,12 +101,12 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         _resync = 0;
         _isBatchBegun = false;
         (_from, _to) = (0, 0);
-        _notes = new DamageNotes();
+        _tracker = new LostRecordTracker();
     }
 
     private void BeginBatch()
     {
-        ulong passed = log.Damaged.Pass(_lsn);
+        ulong passed = log.Corrupt.Skip(_lsn);
         if (passed != _lsn)
         {
             _lsn = passed;
@@ -165,7 +165,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         return start + LogFormat.PageBytes <= reader.Length ? reader.Bytes.Slice(start, LogFormat.PageBytes) : default;
     }
 
-    private LogDamage? Assemble(ReadOnlySpan<byte> page)
+    private LogCorruption? Assemble(ReadOnlySpan<byte> page)
     {
         _batch.Add(page);
         if (!_batch.IsComplete)
@@ -174,22 +174,22 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         }
 
         _isBatchBegun = false;
-        LogDamage? damage = _notes.IsOpen ? _notes.Take(_batch, _batch.HasHeader) : null;
+        LogCorruption? corruption = _tracker.IsOpen ? _tracker.Take(_batch, _batch.HasHeader) : null;
         if (_batch.Finding == PageFinding.Sound)
         {
             _lsn = _batch.Header.EndLsn;
-            return damage;
+            return corruption;
         }
 
         long offset = LogFormat.FileOffset(_segment.Base, _lsn);
-        _notes.Begin(_batch, _segment.Sequence, offset, _lsn, _batch.Finding);
+        _tracker.Begin(_batch, _segment.Sequence, offset, _lsn, _batch.Finding);
         _resync = _lsn + LogFormat.StreamBytes;
         EndResyncAt(_resync);
-        return damage;
+        return corruption;
     }
 
     /// <summary>Checks whether a batch starts at this page.</summary>
-    private LogDamage? Resync(ReadOnlySpan<byte> page)
+    private LogCorruption? Resync(ReadOnlySpan<byte> page)
     {
         Span<byte> stream = stackalloc byte[BatchHeader.Bytes];
         ulong at = _resync;
@@ -220,7 +220,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
 
     private void GoOnAt(ulong lsn)
     {
-        _notes.EndLsn = lsn;
+        _tracker.EndLsn = lsn;
         _lsn = lsn;
         _resync = 0;
     }

@@ -14,7 +14,7 @@ internal enum SnapshotFinding : byte
     Sound,
 
     /// <summary>Corrupt or unreadable.</summary>
-    Damaged,
+    Corrupt,
 }
 
 /// <summary>Verifies a snapshot file's manifest, chunks and content hash without blocking.</summary>
@@ -70,7 +70,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
             // The error may be transient, so read once more.
             bool isSecond = _hasFailed;
             _hasFailed = true;
-            return isSecond ? SnapshotFinding.Damaged : SnapshotFinding.None;
+            return isSecond ? SnapshotFinding.Corrupt : SnapshotFinding.None;
         }
 
         _hasFailed = false;
@@ -78,7 +78,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
         {
             if (!SnapshotManifest.TryRead(bytes, out SnapshotManifest manifest) || manifest != file.Manifest)
             {
-                return SnapshotFinding.Damaged;
+                return SnapshotFinding.Corrupt;
             }
 
             _next = SnapshotFormat.FirstChunk;
@@ -103,7 +103,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
 
             if (!isWhole || !SnapshotChunk.TryRead(rest, out chunk, out _) || chunk.Ordinal != _ordinal)
             {
-                return SnapshotFinding.Damaged;
+                return SnapshotFinding.Corrupt;
             }
 
             _ordinal++;
@@ -112,6 +112,6 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
         }
 
         bool isAll = _content == file.Manifest.Content && _next == file.Manifest.FileBytes;
-        return isAll ? SnapshotFinding.Sound : SnapshotFinding.Damaged;
+        return isAll ? SnapshotFinding.Sound : SnapshotFinding.Corrupt;
     }
 }

@@ -80,7 +80,7 @@ internal sealed class SnapshotStore : IDisposable
     internal SlabPool? Slabs { get; }
 
     /// <summary>The readable parts of the corrupt snapshots found at opening, by group.</summary>
-    private readonly Dictionary<uint, SnapshotFile> _damaged = [];
+    private readonly Dictionary<uint, SnapshotFile> _corrupt = [];
 
     /// <summary>Describes the problems found at opening.</summary>
     internal List<string> Notes { get; } = [];
@@ -125,7 +125,7 @@ internal sealed class SnapshotStore : IDisposable
             else if (verdict is not null)
             {
                 store.Notes.Add($"{name}: {verdict.Complaint}; it is kept until a new snapshot replaces it");
-                store._damaged[group] = verdict.File ?? new SnapshotFile(default, name);
+                store._corrupt[group] = verdict.File ?? new SnapshotFile(default, name);
             }
 
             if (old is not null && !isReadOnly)
@@ -146,7 +146,7 @@ internal sealed class SnapshotStore : IDisposable
     internal SnapshotFile? Newest(uint group) => _newest.GetValueOrDefault(group);
 
     /// <summary>The readable parts of a group's corrupt snapshot, if any. Even its manifest may be default.</summary>
-    internal SnapshotFile? Remains(uint group) => _damaged.GetValueOrDefault(group);
+    internal SnapshotFile? CorruptOf(uint group) => _corrupt.GetValueOrDefault(group);
 
     /// <summary>Forgets a snapshot. Its file is queued for deletion, which this call does not start.</summary>
     internal void Discard(SnapshotFile file)
@@ -166,7 +166,7 @@ internal sealed class SnapshotStore : IDisposable
     /// <summary>Deletes all snapshots of a group. Returns true once the files are gone.</summary>
     internal bool TryDeleteAll(uint group)
     {
-        while (_newest.Remove(group, out SnapshotFile? file) || _damaged.Remove(group, out file))
+        while (_newest.Remove(group, out SnapshotFile? file) || _corrupt.Remove(group, out file))
         {
             _toDelete.Enqueue(file.Name);
         }
@@ -231,9 +231,9 @@ internal sealed class SnapshotStore : IDisposable
     private void Keep(SnapshotFile file, SnapshotFile? old)
     {
         _newest[file.Manifest.Group] = file;
-        if (_damaged.Remove(file.Manifest.Group, out SnapshotFile? damaged) && damaged.Name != file.Name)
+        if (_corrupt.Remove(file.Manifest.Group, out SnapshotFile? corrupt) && corrupt.Name != file.Name)
         {
-            _toDelete.Enqueue(damaged.Name);
+            _toDelete.Enqueue(corrupt.Name);
         }
 
         for (int i = _toDelete.Count; i > 0; i--)

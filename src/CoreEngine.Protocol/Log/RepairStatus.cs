@@ -5,29 +5,29 @@ namespace CoreEngine.Protocol.Log;
 /// <summary>The progress of log repair, for status reports.</summary>
 /// <param name="First">The first index of the hole being repaired; 0 if there is none.</param>
 /// <param name="Holes">The number of unreadable ranges.</param>
-/// <param name="Doubt">The state that may have been lost without a trace.</param>
-/// <param name="Damaged">The number of peers whose copy of the hole is corrupt too.</param>
+/// <param name="PossibleLoss">The state that may have been lost without a trace.</param>
+/// <param name="Corrupt">The number of peers whose copy of the hole is corrupt too.</param>
 /// <param name="NeverHad">The number of peers with other entries, or none, at those indexes.</param>
 /// <param name="Trimmed">The number of peers that have trimmed those entries.</param>
 /// <param name="IsStuck">Whether every peer has replied that it cannot supply them.</param>
-/// <param name="IsGivenUp">Like <paramref name="IsStuck"/>, but ignoring peers that do not reply.</param>
+/// <param name="IsUnavailable">Like <paramref name="IsStuck"/>, but ignoring peers that do not reply.</param>
 internal readonly record struct RepairStatus(
     ulong First,
     ulong Last,
     ulong Term,
     int Holes,
-    StateLoss Doubt,
-    int Damaged,
+    StateLoss PossibleLoss,
+    int Corrupt,
     int NeverHad,
     int Trimmed,
     bool IsStuck,
-    bool IsGivenUp)
+    bool IsUnavailable)
 {
-    internal bool IsWhole => First == 0 && Doubt == StateLoss.None;
+    internal bool IsIntact => First == 0 && PossibleLoss == StateLoss.None;
 
     public override string ToString()
     {
-        if (IsWhole)
+        if (IsIntact)
         {
             return "the log is intact";
         }
@@ -36,11 +36,11 @@ internal readonly record struct RepairStatus(
             CultureInfo.InvariantCulture, $"entries {First}..{Last} of term {Term} are corrupt here");
         string peers = !IsStuck ? "requesting them from peers" : string.Create(
             CultureInfo.InvariantCulture,
-            $"no other replica can supply them ({Damaged} lost them too, {NeverHad} never had them, {Trimmed} keep "
+            $"no other replica can supply them ({Corrupt} lost them too, {NeverHad} never had them, {Trimmed} keep "
             + $"them in a snapshot only)");
-        string doubt = (Doubt & StateLoss.Vote) != 0 ? "; follows no leader until every voter has reported its term"
-            : Doubt != StateLoss.None ? "; does not vote until a leader has confirmed the end of the log"
+        string stateLoss = (PossibleLoss & StateLoss.Vote) != 0 ? "; follows no leader until every voter has reported its term"
+            : PossibleLoss != StateLoss.None ? "; does not vote until a leader has confirmed the end of the log"
             : string.Empty;
-        return $"{lost}; {peers}{doubt}; this replica votes as if its log were intact and cannot lead";
+        return $"{lost}; {peers}{stateLoss}; this replica votes as if its log were intact and cannot lead";
     }
 }

@@ -32,7 +32,7 @@ internal static class Bootstrap
     /// <param name="mayBegin">Whether an empty replica that was waiting to be added becomes an initial member.</param>
     internal static void Replan(RaftState state, ReadOnlySpan<uint> voters, int level, bool mayBegin)
     {
-        bool isEmpty = state is { ConfigEpoch: 0, Term: 0, LastIndex: 0, Repair.Doubt: StateLoss.None };
+        bool isEmpty = state is { ConfigEpoch: 0, Term: 0, LastIndex: 0, Repair.PossibleLoss: StateLoss.None };
         if (state.Options.InitialMembers is { } plan
             ? IsPending(state) && !state.HasPeerBootstrapped && IdDigest(plan) != IdDigest(Configuration.OfVoters(voters))
             : mayBegin && isEmpty)

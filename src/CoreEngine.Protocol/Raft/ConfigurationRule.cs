@@ -26,7 +26,7 @@ internal static class ConfigurationRule
 
         // Votes collected under the previous configuration no longer count.
         state.Grants = 0;
-        RepairAsking.ResetPeerState(state);
+        RepairClient.ResetPeerState(state);
         Invariant.Holds(state.ConfigEpoch <= ulong.Max(state.LastIndex, state.Log.Configurations.Base.Epoch));
     }
 

@@ -81,8 +81,8 @@ internal static class Durability
         state.Flush.End(ticket, state.NowNs);
         state.DiskProgressNs = state.NowNs;
         state.Frontiers.Persist(new SyncCompletion(state.Appends.Complete(ticket)));
-        RepairAsking.OnPersisted(state);
-        RepairAsking.SettleIfWhole(state, outputs);
+        RepairClient.OnPersisted(state);
+        RepairClient.CompleteIfCaughtUp(state, outputs);
         switch (state.Role)
         {
             case Role.Candidate:

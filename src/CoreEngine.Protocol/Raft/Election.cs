@@ -249,7 +249,7 @@ internal static class Election
     // Term first: a shorter log with a newer last term wins (Raft paper, 5.4.1).
     private static bool IsUpToDate(RaftState state, in VoteRequestBody candidate)
     {
-        if (!Claims.MayVote(state))
+        if (!CorruptionRules.MayVote(state))
         {
             return false;
         }

@@ -267,7 +267,7 @@ internal static class Following
 
     // The index that may be acknowledged: fsynced, readable and matching the leader's log.
     private static ulong Claim(RaftState state) =>
-        ulong.Min(ulong.Min(state.Frontiers.Durable, state.Matched), Claims.Readable(state));
+        ulong.Min(ulong.Min(state.Frontiers.Durable, state.Matched), CorruptionRules.Readable(state));
 
     private static void Reply(
         RaftState state,

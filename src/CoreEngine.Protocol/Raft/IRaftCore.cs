@@ -53,7 +53,7 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <inheritdoc cref="ForcedRecovery"/>
     ChangeResult ForceRecovery(Outputs outputs);
 
-    /// <inheritdoc cref="LateDamage.Rewrite"/>
+    /// <inheritdoc cref="RuntimeCorruption.Rewrite"/>
     ulong Rewrite(ulong first, ulong last, Outputs outputs);
 
     /// <summary>

@@ -161,7 +161,7 @@ internal static class LeaderTransfer
             && header.From == state.Leader
             && body.Incarnation == state.Incarnation;
         bool isUpToDate = body.LastIndex == state.LastIndex && state.Matched == state.LastIndex;
-        bool mayLead = MayLead(state, state.Self) && Claims.MayLead(state);
+        bool mayLead = MayLead(state, state.Self) && CorruptionRules.MayLead(state);
         if (!isTold || !isUpToDate || !mayLead || !DiskStepDown.MayCampaign(state))
         {
             return ReceiveResult.Stale;

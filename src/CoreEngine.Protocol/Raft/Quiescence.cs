@@ -254,7 +254,7 @@ internal static class Quiescence
         bool hasAll = header.Sequence == state.LastIndex
             && state.CommitIndex == state.LastIndex
             && state.Matched == state.LastIndex
-            && !Claims.IsDamaged(state)
+            && !CorruptionRules.NeedsRepair(state)
             && state.Frontiers.Durable == state.LastIndex;
 
         // Ignore a delayed request from a node that is already silent: no liveness change would wake us.
@@ -373,7 +373,7 @@ internal static class Quiescence
     }
 
     /// <summary>Whether repair, a transfer, a lease or closed timestamps need ticks.</summary>
-    private static bool IsTimed(RaftState state) => Claims.IsDamaged(state)
+    private static bool IsTimed(RaftState state) => CorruptionRules.NeedsRepair(state)
         || LeaderTransfer.Deadline(state) != long.MaxValue
         || Lease.Deadline(state) != long.MaxValue
         || ClosedTime.Deadline(state) != long.MaxValue;

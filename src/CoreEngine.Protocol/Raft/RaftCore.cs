@@ -60,7 +60,7 @@ internal sealed class RaftCore : IRaftCore
             long deadline = _state.Role == Role.Leader ? SlowHeartbeats.DeadlineNs(_state) : _state.ElectionDeadlineNs;
             deadline = _state.IsQuiescent ? long.MaxValue : deadline;
             deadline = long.Min(deadline, LeaderTransfer.Deadline(_state));
-            deadline = Claims.IsDamaged(_state) ? long.Min(deadline, _state.Repair.DeadlineNs) : deadline;
+            deadline = CorruptionRules.NeedsRepair(_state) ? long.Min(deadline, _state.Repair.DeadlineNs) : deadline;
             deadline = _state.IsNoticeOwed ? long.Min(deadline, _state.NoticeDeadlineNs) : deadline;
             deadline = long.Min(deadline, long.Min(Lease.Deadline(_state), ClosedTime.Deadline(_state)));
             deadline = long.Min(deadline, LeaderReads.KeyDeadline(_state));
@@ -89,7 +89,7 @@ internal sealed class RaftCore : IRaftCore
         }
 
         LeaderTransfer.Tick(_state, outputs);
-        RepairAsking.Tick(_state, outputs);
+        RepairClient.Tick(_state, outputs);
         if (_state.Role == Role.Leader)
         {
             TickLeader(outputs);
@@ -165,7 +165,7 @@ internal sealed class RaftCore : IRaftCore
 
         // A replica that may have lost its vote handles only repair until it has an upper bound on that term.
         bool isRepair = message.Header.Type is MessageType.RepairRequest or MessageType.RepairReply;
-        if ((_state.Repair.Doubt & StateLoss.Vote) != 0 && !isRepair)
+        if ((_state.Repair.PossibleLoss & StateLoss.Vote) != 0 && !isRepair)
         {
             return ReceiveResult.Stale;
         }
@@ -173,8 +173,8 @@ internal sealed class RaftCore : IRaftCore
         Quiescence.Hear(_state, member, message.Header);
         return message.Header.Type switch
         {
-            MessageType.RepairRequest => RepairServing.OnRequest(_state, member, message, outputs),
-            MessageType.RepairReply => RepairAsking.OnReply(_state, member, message, outputs),
+            MessageType.RepairRequest => RepairServer.OnRequest(_state, member, message, outputs),
+            MessageType.RepairReply => RepairClient.OnReply(_state, member, message, outputs),
             MessageType.PreVoteRequest => Election.OnPreVoteRequest(_state, message, outputs),
             MessageType.PreVoteReply => Election.OnPreVoteReply(_state, member, message, outputs),
             MessageType.VoteRequest => Election.OnVoteRequest(_state, message, outputs),
@@ -187,7 +187,7 @@ internal sealed class RaftCore : IRaftCore
             MessageType.ReadIndexRequest => LeaderReads.OnRequest(_state, message, outputs),
             MessageType.ReadIndexReply => FollowerReads.OnReply(_state, message, outputs),
             MessageType.Removed => Removal.OnNotice(_state, message),
-            MessageType.Forgotten => Forgetting.OnNotice(_state, message),
+            MessageType.Forgotten => RollbackDetection.OnNotice(_state, message),
             MessageType.FoundRequest => Bootstrap.OnRequest(_state, message, outputs),
             MessageType.FoundReply => Bootstrap.OnReply(_state, message, outputs),
             MessageType.TimeoutNow => LeaderTransfer.OnTimeoutNow(_state, message, outputs),
@@ -256,7 +256,7 @@ internal sealed class RaftCore : IRaftCore
         int member = _state.Quorum.IndexOf(peer);
         if (member >= 0 && member == _state.Self)
         {
-            RepairServing.OnLoaded(_state, first, last, outputs);
+            RepairServer.OnLoaded(_state, first, last, outputs);
         }
         else if (member >= 0)
         {
@@ -270,7 +270,7 @@ internal sealed class RaftCore : IRaftCore
     public bool Unreadable(ulong first, ulong last, Outputs outputs)
     {
         Quiescence.Touch(_state);
-        return LateDamage.TryNote(_state, first, last, outputs);
+        return RuntimeCorruption.TryRecord(_state, first, last, outputs);
     }
 
     /// <inheritdoc/>
@@ -278,7 +278,7 @@ internal sealed class RaftCore : IRaftCore
 
     /// <inheritdoc/>
     public ulong Rewrite(ulong first, ulong last, Outputs outputs) =>
-        LateDamage.Rewrite(_state, first, last, outputs);
+        RuntimeCorruption.Rewrite(_state, first, last, outputs);
 
     /// <inheritdoc/>
     public ulong SnapshotPeers => SnapshotRule.Waiting(_state);
@@ -396,7 +396,7 @@ internal sealed class RaftCore : IRaftCore
             return;
         }
 
-        bool mayLead = ConfigurationRule.MayCampaign(_state) && Claims.MayLead(_state);
+        bool mayLead = ConfigurationRule.MayCampaign(_state) && CorruptionRules.MayLead(_state);
         if (mayLead && DiskStepDown.MayCampaign(_state))
         {
             Election.StartPreVote(_state, outputs);
@@ -410,7 +410,7 @@ internal sealed class RaftCore : IRaftCore
     private Mode ModeNow()
     {
         RaftOptions options = _state.Options;
-        if (Claims.IsDamaged(_state))
+        if (CorruptionRules.NeedsRepair(_state))
         {
             return Mode.Recovery;
         }

@@ -125,9 +125,9 @@ internal sealed record RaftOptions
 /// <param name="Vote">The vote in that term; 0 for none.</param>
 /// <param name="Commit">The commit index in that record. No leader may truncate entries up to it.</param>
 /// <param name="Log">Every entry on disk, with truncations applied.</param>
-/// <param name="Doubt">The state that corruption may have destroyed.</param>
+/// <param name="PossibleLoss">The state that corruption may have destroyed.</param>
 internal readonly record struct RaftRecovery(
-    ulong Term, uint Vote, ulong Commit, LogSuffix Log, StateLoss Doubt = StateLoss.None)
+    ulong Term, uint Vote, ulong Commit, LogSuffix Log, StateLoss PossibleLoss = StateLoss.None)
 {
     /// <summary>The certificate of the snapshot at the log's base; default if there is none.</summary>
     internal TrimCertificate Base { get; init; }

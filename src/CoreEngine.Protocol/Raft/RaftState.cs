@@ -207,8 +207,8 @@ internal sealed class RaftState
         Log = recovered.Log;
         Term = recovered.Term;
         Vote = recovered.Vote;
-        bool isDoubted = (recovered.Doubt & StateLoss.Log) != 0;
-        CommitFloor = isDoubted ? 0 : ulong.Min(recovered.Commit, Log.LastIndex);
+        bool mayHaveLostLog = (recovered.PossibleLoss & StateLoss.Log) != 0;
+        CommitFloor = mayHaveLostLog ? 0 : ulong.Min(recovered.Commit, Log.LastIndex);
         if (Log.Configurations.Base.Epoch == 0)
         {
             Log.Configurations.SetBase(options.First);
@@ -217,7 +217,7 @@ internal sealed class RaftState
         Request = Chance.Next() >> 1;
 
         // Derived from Request: another draw from the main generator would change every seeded timeout.
-        Repair = new RepairState(recovered.Doubt, new Prng(Request).Next() >> 1);
+        Repair = new RepairState(recovered.PossibleLoss, new Prng(Request).Next() >> 1);
         Configuration = Configuration.None;
         Quorum = new QuorumSystem(Configuration);
         Peers = [];

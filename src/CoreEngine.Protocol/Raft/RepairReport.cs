@@ -8,7 +8,7 @@ internal static class RepairReport
 {
     internal static RepairStatus Of(RaftState state)
     {
-        if (!Claims.IsDamaged(state))
+        if (!CorruptionRules.NeedsRepair(state))
         {
             return default;
         }
@@ -23,12 +23,12 @@ internal static class RepairReport
             hole.Last,
             hole.Term,
             state.Log.Holes.Count,
-            repair.Doubt,
-            Count(state, RepairVerdict.Damaged),
+            repair.PossibleLoss,
+            Count(state, RepairVerdict.Corrupt),
             Count(state, RepairVerdict.NeverHad),
             Count(state, RepairVerdict.Trimmed),
-            isAsked && RepairAsking.IsExhausted(state),
-            isAsked && RepairAsking.IsGivenUp(state));
+            isAsked && RepairClient.IsExhausted(state),
+            isAsked && RepairClient.IsUnavailable(state));
     }
 
     private static int Count(RaftState state, RepairVerdict wanted)

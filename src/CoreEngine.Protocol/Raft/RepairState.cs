@@ -8,8 +8,8 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>The state of log repair. Arrays and bit masks use member indexes.</summary>
 internal sealed class RepairState
 {
-    /// <summary>The state that may have been lost. Set by recovery or <see cref="Forgetting"/>.</summary>
-    internal StateLoss Doubt { get; set; }
+    /// <summary>The state that may have been lost. Set by recovery or <see cref="RollbackDetection"/>.</summary>
+    internal StateLoss PossibleLoss { get; set; }
 
     /// <summary>
     /// The latest request round. Starts at random, so that replies from before a restart do not match.
@@ -49,9 +49,9 @@ internal sealed class RepairState
     /// <summary>
     /// The term of the leader that reported its last index, and that index. Reaching it ends log loss.
     /// </summary>
-    internal ulong SettleTerm { get; set; }
+    internal ulong CatchUpTerm { get; set; }
 
-    internal ulong SettleAt { get; set; }
+    internal ulong CatchUpIndex { get; set; }
 
     /// <summary>The ticket of the write of copies in flight; 0 for none.</summary>
     internal ulong CopiesTicket { get; set; }
@@ -89,9 +89,9 @@ internal sealed class RepairState
         Silent &= ~(1UL << member);
     }
 
-    internal RepairState(StateLoss doubt, ulong firstRound)
+    internal RepairState(StateLoss stateLoss, ulong firstRound)
     {
-        Doubt = doubt;
+        PossibleLoss = stateLoss;
         FirstRound = firstRound;
         Round = firstRound;
     }

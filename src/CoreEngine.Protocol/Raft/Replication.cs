@@ -212,7 +212,7 @@ internal static class Replication
 
         if (body.Verdict == AppendVerdict.Rejected)
         {
-            Forgetting.TellIfForgotten(state, member, body, outputs);
+            RollbackDetection.NotifyIfRolledBack(state, member, body, outputs);
             Repair(state, peer, body);
         }
         else

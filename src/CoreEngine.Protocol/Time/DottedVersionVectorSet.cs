@@ -88,9 +88,9 @@ public sealed class DottedVersionVectorSet<TValue>
         }
 
         int kept = 0;
-        foreach (ulong standing in _dots)
+        foreach (ulong current in _dots)
         {
-            kept += Covers(context, standing) ? 0 : 1;
+            kept += Covers(context, current) ? 0 : 1;
         }
 
         if (kept >= SiblingsMax)
@@ -127,8 +127,8 @@ public sealed class DottedVersionVectorSet<TValue>
             bool isTheirs = j < dots.Length && (i == _dots.Length || dots[j] <= _dots[i]);
             joinedDots[count] = isOurs ? _dots[i] : dots[j];
             joinedValues[count] = isOurs ? _values[i] : values[j];
-            bool stands = isOurs == isTheirs || !Covers(isOurs ? context : _context, joinedDots[count]);
-            count += stands ? 1 : 0;
+            bool survives = isOurs == isTheirs || !Covers(isOurs ? context : _context, joinedDots[count]);
+            count += survives ? 1 : 0;
             i += isOurs ? 1 : 0;
             j += isTheirs ? 1 : 0;
         }

@@ -14,7 +14,7 @@ internal enum RepairVerdict : byte
     Have = 1,
 
     /// <summary>The peer's copy is corrupt too.</summary>
-    Damaged = 2,
+    Corrupt = 2,
 
     /// <summary>The peer has other entries, or none, at those indexes.</summary>
     NeverHad = 3,
@@ -76,7 +76,7 @@ internal readonly record struct RepairRequestBody(ulong First, ulong Last, ulong
 /// <param name="LastIndex">The sender's last log index.</param>
 /// <param name="Count">The number of records that follow.</param>
 internal readonly record struct RepairReplyBody(
-    ulong First, ulong LastIndex, RepairVerdict Verdict, int Count, RepairStanding Standing, ulong ConfigEpoch)
+    ulong First, ulong LastIndex, RepairVerdict Verdict, int Count, RepairPeerStatus Status, ulong ConfigEpoch)
 {
     internal const int Bytes = 40;
 
@@ -86,7 +86,7 @@ internal readonly record struct RepairReplyBody(
         BinaryPrimitives.WriteUInt64LittleEndian(target[8..], LastIndex);
         BinaryPrimitives.WriteUInt32LittleEndian(target[16..], (uint)Verdict);
         BinaryPrimitives.WriteInt32LittleEndian(target[20..], Count);
-        BinaryPrimitives.WriteUInt32LittleEndian(target[24..], (uint)Standing);
+        BinaryPrimitives.WriteUInt32LittleEndian(target[24..], (uint)Status);
         BinaryPrimitives.WriteUInt32LittleEndian(target[28..], 0);
         BinaryPrimitives.WriteUInt64LittleEndian(target[32..], ConfigEpoch);
     }
@@ -102,9 +102,9 @@ internal readonly record struct RepairReplyBody(
         }
 
         uint verdict = BinaryPrimitives.ReadUInt32LittleEndian(source[16..]);
-        uint standing = BinaryPrimitives.ReadUInt32LittleEndian(source[24..]);
+        uint status = BinaryPrimitives.ReadUInt32LittleEndian(source[24..]);
         if (verdict > (uint)RepairVerdict.Busy
-            || standing > (uint)(RepairStanding.Leads | RepairStanding.KnowsItsTerm))
+            || status > (uint)(RepairPeerStatus.Leads | RepairPeerStatus.KnowsItsTerm))
         {
             return false;
         }
@@ -114,7 +114,7 @@ internal readonly record struct RepairReplyBody(
             BinaryPrimitives.ReadUInt64LittleEndian(source[8..]),
             (RepairVerdict)verdict,
             BinaryPrimitives.ReadInt32LittleEndian(source[20..]),
-            (RepairStanding)standing,
+            (RepairPeerStatus)status,
             BinaryPrimitives.ReadUInt64LittleEndian(source[32..]));
         records = source[Bytes..];
         return body.Count >= 0
@@ -126,7 +126,7 @@ internal readonly record struct RepairReplyBody(
 
 /// <summary>The sender's status in a repair reply.</summary>
 [Flags]
-internal enum RepairStanding : uint
+internal enum RepairPeerStatus : uint
 {
     None = 0,
 

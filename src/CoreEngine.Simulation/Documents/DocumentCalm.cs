@@ -105,7 +105,7 @@ internal static class DocumentCalm
     /// <summary>Its log of the control group is damaged in a place that only the others know: it obeys nobody until
     /// every one of them has spoken, and some may be lost.</summary>
     private static bool IsInDoubt(World world, ConfigurationMember row) =>
-        world[row.Replica].Document?.ControlLog.Core.Status.Repair.Doubt is not (null or StateLoss.None);
+        world[row.Replica].Document?.ControlLog.Core.Status.Repair.PossibleLoss is not (null or StateLoss.None);
 
     /// <summary>Of the healed ones those who have the document.</summary>
     private static bool[] Members(World world, bool[] core)

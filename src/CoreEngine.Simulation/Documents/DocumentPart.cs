@@ -141,13 +141,13 @@ internal sealed class DocumentPart
         {
             return GroupOpening.Create(loop, recovered, request, membership);
         }
-        catch (EngineOpenException damage) when (damage.IsDamage)
+        catch (EngineOpenException corruption) when (corruption.IsCorruption)
         {
             DiskFaults mishaps = world[loop.Shard.Replica].Disk.Faults;
             world.Check(
                 Monitor.Recovery,
                 mishaps.WasHarmed || mishaps.HasFailedReads,
-                $"replica {loop.Shard.Replica} discards a document on an intact disk: {damage.Message}");
+                $"replica {loop.Shard.Replica} discards a document on an intact disk: {corruption.Message}");
             return GroupOpening.Create(
                 loop, recovered, request with { Options = local with { BeginsAnew = true } }, membership);
         }

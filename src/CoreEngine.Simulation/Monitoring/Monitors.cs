@@ -162,7 +162,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         _passed[replica.Id] = (0, replica.Disk.Names.Count);
         Rare.Sometimes(RareState.CommittedTailTorn, replica.Report!.IsTailTorn && recovered < Prefix.Length);
         _led[replica.Id] = false;
-        Frontiers.Restarted(replica, recovered, (found.Doubt & StateLoss.Log) != 0, found.IsBehindSnapshot);
+        Frontiers.Restarted(replica, recovered, (found.PossibleLoss & StateLoss.Log) != 0, found.IsBehindSnapshot);
         Repairs.Restarted(replica, found);
         Prefix.Restarted(replica);
         Rest.Restarted(replica);

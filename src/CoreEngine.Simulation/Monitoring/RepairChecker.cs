@@ -11,7 +11,7 @@ namespace CoreEngine.Simulation.Monitoring;
 /// </summary>
 internal sealed class RepairChecker(World world)
 {
-    private readonly bool[] _damaged = new bool[world.Options.Replicas + 1];
+    private readonly bool[] _corrupt = new bool[world.Options.Replicas + 1];
     private readonly int[] _bootIds = new int[world.Options.Replicas + 1];
 
     /// <summary>Entries that were fetched from peers, by all replicas in all lives.</summary>
@@ -28,8 +28,8 @@ internal sealed class RepairChecker(World world)
     internal void Observe(SimulatedReplica replica)
     {
         RaftState core = replica.Core;
-        bool isDamaged = Claims.IsDamaged(core);
-        ref bool was = ref _damaged[replica.Id];
+        bool isCorrupt = CorruptionRules.NeedsRepair(core);
+        ref bool was = ref _corrupt[replica.Id];
         if (_bootIds[replica.Id] != replica.BootId)
         {
             _bootIds[replica.Id] = replica.BootId;
@@ -44,7 +44,7 @@ internal sealed class RepairChecker(World world)
         _repaired[replica.Id] = core.Repair.Repaired;
         world.Check(
             Monitor.LeadsWhole,
-            !isDamaged || core.Role != Role.Leader,
+            !isCorrupt || core.Role != Role.Leader,
             $"replica {replica.Id} leads term {core.Term}: {replica.Core.Log.Holes.Count} holes");
         ref ulong applied = ref _applied[replica.Id];
         ulong before = applied;
@@ -53,16 +53,16 @@ internal sealed class RepairChecker(World world)
             Monitor.ReadableApplied,
             core.Frontiers.Applied <= before || !core.Log.Holes.Touches(before + 1, core.Frontiers.Applied),
             $"replica {replica.Id} applied {core.Frontiers.Applied}, it can read {core.Log.Holes.ReadableLast}");
-        if (was && !isDamaged)
+        if (was && !isCorrupt)
         {
             MadeWhole++;
             world.Monitors.Rare.Sometimes(RareState.MadeWhole);
             ForgiveRot(replica);
         }
 
-        was = isDamaged;
+        was = isCorrupt;
         CheckFound(replica);
-        long scrubbed = replica.Loop!.Shard.Counters.DamageRepaired;
+        long scrubbed = replica.Loop!.Shard.Counters.CorruptionsRepaired;
         if (scrubbed != _scrubbed[replica.Id])
         {
             _scrubbed[replica.Id] = scrubbed;
@@ -74,7 +74,7 @@ internal sealed class RepairChecker(World world)
     /// <summary>Who looks for rot finds it where there is some, and nowhere else.</summary>
     private void CheckFound(SimulatedReplica replica)
     {
-        long found = replica.Loop!.Shard.Counters.DamageFound;
+        long found = replica.Loop!.Shard.Counters.CorruptionsFound;
         if (found != _found[replica.Id])
         {
             _found[replica.Id] = found;
@@ -91,7 +91,7 @@ internal sealed class RepairChecker(World world)
     {
         RareStates rare = world.Monitors.Rare;
         rare.Sometimes(RareState.OpenedWithClaims, found.Suffix.Holes.Count > 0);
-        rare.Sometimes(RareState.OpenedInDoubt, found.Doubt != StateLoss.None);
+        rare.Sometimes(RareState.OpenedInDoubt, found.PossibleLoss != StateLoss.None);
         rare.Sometimes(RareState.OpenedWithoutItsSnapshot, found.LostBase > 0);
     }
 

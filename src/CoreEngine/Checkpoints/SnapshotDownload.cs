@@ -114,6 +114,6 @@ internal sealed class SnapshotDownload(GroupContext group, CheckpointCertificate
     private void Reject(string error)
     {
         Error = error;
-        group.Shard.Counters.SnapshotPiecesDamaged++;
+        group.Shard.Counters.SnapshotChunksCorrupt++;
     }
 }

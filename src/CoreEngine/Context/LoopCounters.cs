@@ -21,13 +21,13 @@ internal sealed class LoopCounters
     internal long Elections;
     internal long ReadRounds;
     internal long Superseded;
-    internal long SnapshotPiecesDamaged;
+    internal long SnapshotChunksCorrupt;
     internal long SnapshotBytesCaptured;
     internal long SnapshotBytesWritten;
     internal long ScrubbedBytes;
     internal long ScrubPasses;
-    internal long DamageFound;
-    internal long DamageRepaired;
+    internal long CorruptionsFound;
+    internal long CorruptionsRepaired;
     internal long DigestDivergences;
     internal long DigestTies;
 

@@ -180,8 +180,8 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
             () => counters.SnapshotBytesWritten);
         Count("coreengine.scrub.bytes", "Bytes checked for corruption.", () => counters.ScrubbedBytes);
         Count("coreengine.scrub.passes", "Completed scrub passes.", () => counters.ScrubPasses);
-        Count("coreengine.damage.found", "Corrupt ranges that the scrubber found.", () => counters.DamageFound);
-        Count("coreengine.damage.repaired", "Corrupt ranges repaired.", () => counters.DamageRepaired);
+        Count("coreengine.damage.found", "Corrupt ranges that the scrubber found.", () => counters.CorruptionsFound);
+        Count("coreengine.damage.repaired", "Corrupt ranges repaired.", () => counters.CorruptionsRepaired);
         Count(
             "coreengine.digest.divergences",
             "Indexes after which replicas held different states.",

@@ -193,11 +193,11 @@ internal sealed class DocumentOpening(
             return await host.OpenGroupAsync(name, CreateMachine(), local, CancellationToken.None)
                 .ConfigureAwait(false);
         }
-        catch (EngineOpenException damage) when (damage.IsDamage && host.ConfiguredReplicas().Length > 1)
+        catch (EngineOpenException corruption) when (corruption.IsCorruption && host.ConfiguredReplicas().Length > 1)
         {
             host.Options.Report(
                 LogEvent.CorruptionFound,
-                $"{Identity} is corrupt here and will be downloaded from the other replicas: {damage.Message}");
+                $"{Identity} is corrupt here and will be downloaded from the other replicas: {corruption.Message}");
             return await host.OpenGroupAsync(
                 name, CreateMachine(), local with { BeginsAnew = true }, CancellationToken.None).ConfigureAwait(false);
         }

@@ -94,6 +94,6 @@ internal sealed class HotStuffFactory : IProtocolFactory
     }
 
     private static bool HasLostVotes(RecoveredGroup group, VoteStore votes) =>
-        votes.Epoch == 0 && (votes.IsLost || votes.HasBlocks || group.IsDamaged
+        votes.Epoch == 0 && (votes.IsLost || votes.HasBlocks || group.IsCorrupt
             || group.Suffix.LastIndex > (RestorePoint.Of(group.Snapshot) is null ? 0 : group.Base.SnapshotIndex));
 }

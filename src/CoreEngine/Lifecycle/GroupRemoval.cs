@@ -53,7 +53,7 @@ internal sealed class GroupRemoval(EngineLoop loop, GroupRecovery recovery, uint
     {
         if (!recovery.Deleted.Contains(id))
         {
-            if (!loop.Doubts.TryStage(loop.Shard.Log) || !loop.Shard.Log.TryAppendTombstone(id))
+            if (!loop.StateLosses.TryStage(loop.Shard.Log) || !loop.Shard.Log.TryAppendTombstone(id))
             {
                 return false;
             }

@@ -46,7 +46,7 @@ internal sealed class EngineLoop
     /// <summary>Whether the log was full in the previous turn.</summary>
     private bool _wasLogFull;
 
-    internal EngineLoop(LoopSetup setup, LostRanges unknown, StateLossRecords doubts)
+    internal EngineLoop(LoopSetup setup, LostRanges unknown, StateLossRecords stateLosses)
     {
         Parking = new ShardParking(this);
         Shard = new ShardContext(setup, new Completions(setup.Workers, Parking.CallFromHosts), Stop);
@@ -58,12 +58,12 @@ internal sealed class EngineLoop
         Peers = setup.Peers;
         PeerConnections = new PeerConnections(Shard, Peers, Services);
         Identities = new IdentityCheck(Shard);
-        Unknown = unknown;
-        Doubts = doubts;
+        UnknownRanges = unknown;
+        StateLosses = stateLosses;
         Campaigns = new CampaignPace(ShardContext.Nanoseconds(setup.Options.Heartbeat));
 
         // This must precede the log's first turn, which may delete the corrupt segment.
-        _ = Doubts.TryStage(Shard.Log);
+        _ = StateLosses.TryStage(Shard.Log);
     }
 
     internal ShardContext Shard { get; }
@@ -101,10 +101,10 @@ internal sealed class EngineLoop
     internal PeerIncarnations Peers { get; }
 
     /// <summary>The corrupt ranges of the log whose records recovery could not identify.</summary>
-    internal LostRanges Unknown { get; }
+    internal LostRanges UnknownRanges { get; }
 
     /// <summary>Possible state loss that is not in the log yet. No segment is deleted while any is pending.</summary>
-    internal StateLossRecords Doubts { get; }
+    internal StateLossRecords StateLosses { get; }
 
     /// <summary>All open groups, and those that have work in this turn.</summary>
     internal GroupSchedule Schedule { get; } = new();

@@ -250,11 +250,11 @@ internal sealed class GroupRuntime : IGroupControl
         }
 
         RepairStatus last = _lastStatus.Repair;
-        bool isNews = status.Repair.IsWhole != last.IsWhole || status.Repair.IsStuck != last.IsStuck
-            || status.Repair.Doubt != last.Doubt;
+        bool isNews = status.Repair.IsIntact != last.IsIntact || status.Repair.IsStuck != last.IsStuck
+            || status.Repair.PossibleLoss != last.PossibleLoss;
         if (isNews)
         {
-            LogEvent kind = status.Repair.IsWhole ? LogEvent.RepairCompleted : LogEvent.RepairPending;
+            LogEvent kind = status.Repair.IsIntact ? LogEvent.RepairCompleted : LogEvent.RepairPending;
             Context.Report(kind, $"{status.Repair}");
         }
 

@@ -219,7 +219,7 @@ internal sealed class TurnStages(EngineLoop loop)
 
     private void StageShardRecords()
     {
-        _ = loop.Doubts.TryStage(loop.Shard.Log);
+        _ = loop.StateLosses.TryStage(loop.Shard.Log);
         loop.Peers.Stage(loop.Shard.Log);
     }
 

@@ -146,7 +146,7 @@ internal sealed class ReclaimJob(
     /// snapshot.</summary>
     private bool RetainsFirstEntry(GroupRuntime group) =>
         group is { Suffix.BaseIndex: 1, Snapshots.Retention.Expired: 0 }
-        && loop.Shard.Log is { IsFull: false, Damaged.Count: 0 };
+        && loop.Shard.Log is { IsFull: false, Corrupt.Count: 0 };
 
     private bool TryMarkBase(LogSuffix suffix)
     {
@@ -161,11 +161,11 @@ internal sealed class ReclaimJob(
 
     /// <summary>In place of a corrupt entry, the log can return a truncated one with the same index.</summary>
     private bool IsIntact(GroupRuntime group) =>
-        loop.Shard.Log.Damaged.Count == 0
+        loop.Shard.Log.Corrupt.Count == 0
             || (IsIntact(group.Suffix) && !group.Driver.IsRewriting && !IsPersisting(group));
 
     private bool IsIntact(RecoveredGroup? closed) =>
-        closed is { Complaint: null, IsCut: false } && (loop.Shard.Log.Damaged.Count == 0 || IsIntact(closed.Suffix));
+        closed is { Complaint: null, IsDisconnected: false } && (loop.Shard.Log.Corrupt.Count == 0 || IsIntact(closed.Suffix));
 
     private bool IsIntact(LogSuffix suffix) =>
         suffix.Holes.Count == 0 && suffix.LastIndex == line.Last && suffix.BaseIndex <= line.Trimmed;

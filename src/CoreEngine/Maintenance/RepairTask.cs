@@ -7,13 +7,13 @@ using CoreEngine.Protocol.Log;
 namespace CoreEngine.Maintenance;
 
 /// <summary>Repairs a group's entries or snapshot that the scrubber found corrupt. Shard's thread only.</summary>
-/// <param name="damage">The corrupt range of the log; null for a snapshot.</param>
+/// <param name="corruption">The corrupt range of the log; null for a snapshot.</param>
 /// <param name="first">The first index that may be in that range.</param>
 /// <param name="last">The last such index.</param>
 /// <remarks>
 /// Cached entries are rewritten, and the others fetched from peers. Without peers, a snapshot replaces them.
 /// </remarks>
-internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong first, ulong last)
+internal sealed class RepairTask(GroupRuntime group, LogCorruption? corruption, ulong first, ulong last)
 {
     /// <summary>The entries before this index have been handled.</summary>
     private ulong _next;
@@ -33,7 +33,7 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
         }
 
         SnapshotFile? snapshot = loop.Shard.Snapshots.Newest(group.Id);
-        if (damage is null)
+        if (corruption is null)
         {
             return snapshot is not null;
         }
@@ -49,7 +49,7 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
         while (_next <= last)
         {
             ulong before = _next;
-            Advance(loop, damage);
+            Advance(loop, corruption);
             if (_next == before)
             {
                 return false;
@@ -62,7 +62,7 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
 
     private void Forget() => _next = last + 1;
 
-    private void Advance(EngineLoop loop, LogDamage damaged)
+    private void Advance(EngineLoop loop, LogCorruption range)
     {
         LogSuffix suffix = group.Suffix;
         if (_next <= suffix.BaseIndex)
@@ -73,7 +73,7 @@ internal sealed class RepairTask(GroupRuntime group, LogDamage? damage, ulong fi
         {
             Forget();
         }
-        else if (!loop.Shard.Log.Index.MayStandWithin(group.Id, _next, damaged, out ulong until))
+        else if (!loop.Shard.Log.Index.MayBeWithin(group.Id, _next, range, out ulong until))
         {
             _next = ulong.Min(until, last) + 1;
         }

@@ -111,7 +111,7 @@ internal sealed class Scrubber : IShardService
             if (_tasks[i].Step(_loop))
             {
                 _tasks.RemoveAt(i);
-                _loop.Shard.Counters.DamageRepaired++;
+                _loop.Shard.Counters.CorruptionsRepaired++;
                 any = true;
             }
         }
@@ -127,13 +127,13 @@ internal sealed class Scrubber : IShardService
             return false;
         }
 
-        LogDamage? damage = _log.Step();
-        if (damage is not null)
+        LogCorruption? corruption = _log.Step();
+        if (corruption is not null)
         {
-            Note(damage);
+            OnCorruption(corruption);
         }
 
-        return _log.IsRunning || damage is not null;
+        return _log.IsRunning || corruption is not null;
     }
 
     private bool StepSnapshots()
@@ -171,17 +171,17 @@ internal sealed class Scrubber : IShardService
             _snapshot = null;
         }
 
-        if (finding == SnapshotFinding.Damaged)
+        if (finding == SnapshotFinding.Corrupt)
         {
-            Note(file);
+            OnCorruption(file);
         }
 
         return true;
     }
 
-    private void Note(SnapshotFile file)
+    private void OnCorruption(SnapshotFile file)
     {
-        _loop.Shard.Counters.DamageFound++;
+        _loop.Shard.Counters.CorruptionsFound++;
         GroupRuntime? group = _loop.Find(file.Manifest.Group);
         if (group is null || group.Fault is not null)
         {
@@ -190,48 +190,48 @@ internal sealed class Scrubber : IShardService
         }
 
         _loop.Activate(group);
-        group.Snapshots.NoteDamage(file);
+        group.Snapshots.ReplaceCorrupt(file);
         _tasks.Add(new RepairTask(group, null, 0, 0));
     }
 
-    private void Note(LogDamage damage)
+    private void OnCorruption(LogCorruption corruption)
     {
-        _loop.Shard.Options.Report(LogEvent.CorruptionFound, $"repairing corruption: {damage}");
-        _loop.Shard.Log.NoteDamage(damage);
+        _loop.Shard.Options.Report(LogEvent.CorruptionFound, $"repairing corruption: {corruption}");
+        _loop.Shard.Log.RecordCorruption(corruption);
         int before = _tasks.Count;
-        if (damage.Lost is null)
+        if (corruption.Lost is null)
         {
             // The lost records could not be identified, so repair every entry that may be in the range.
             _near.Clear();
-            _loop.Shard.Log.Index.AddWithin(damage.Lsn, damage.EndLsn, _near);
+            _loop.Shard.Log.Index.AddWithin(corruption.Lsn, corruption.EndLsn, _near);
             foreach ((uint group, ulong first, ulong last) in _near)
             {
-                Add(group, damage, first, last, 0);
+                Add(group, corruption, first, last, 0);
             }
         }
 
-        foreach (Run run in damage.Lost ?? [])
+        foreach (Run run in corruption.Lost ?? [])
         {
             if (run.Type == RecordType.Entry && run.First > 0)
             {
-                Add(run.Group, damage, run.First, run.Last, run.Term);
+                Add(run.Group, corruption, run.First, run.Last, run.Term);
             }
             else if (run.Type == RecordType.Repair && run.First > 0 && run.Term != ulong.MaxValue)
             {
-                Add(run.Group, damage, run.First, run.Term, 0);
+                Add(run.Group, corruption, run.First, run.Term, 0);
             }
         }
 
-        _loop.Shard.Counters.DamageFound += int.Max(1, _tasks.Count - before);
+        _loop.Shard.Counters.CorruptionsFound += int.Max(1, _tasks.Count - before);
         if (_tasks.Count == before)
         {
             // The range held only markers, which are rewritten, or records that are no longer needed.
-            _loop.Shard.Counters.DamageRepaired++;
+            _loop.Shard.Counters.CorruptionsRepaired++;
         }
     }
 
     /// <param name="term">The term of the corrupt entries; 0 matches any.</param>
-    private void Add(uint id, LogDamage damage, ulong first, ulong last, ulong term)
+    private void Add(uint id, LogCorruption corruption, ulong first, ulong last, ulong term)
     {
         GroupRuntime? group = _loop.Find(id);
         if (group is null)
@@ -254,7 +254,7 @@ internal sealed class Scrubber : IShardService
 
         if (from <= to)
         {
-            _tasks.Add(new RepairTask(group, damage, from, to));
+            _tasks.Add(new RepairTask(group, corruption, from, to));
         }
     }
 }

@@ -68,7 +68,7 @@ internal sealed class RaftFactory : IProtocolFactory
             AppendBytesMax = options.Windows.AppendBytesMax,
         };
         (ulong term, uint vote) = recovered.Promise;
-        var found = new RaftRecovery(term, vote, recovered.Commit, recovered.Suffix, recovered.Doubt)
+        var found = new RaftRecovery(term, vote, recovered.Commit, recovered.Suffix, recovered.PossibleLoss)
         {
             Base = recovered.Base,
         };

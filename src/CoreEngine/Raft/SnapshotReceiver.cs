@@ -79,7 +79,7 @@ internal sealed class SnapshotReceiver
             && chunk.Size == piece.Length;
         if (!isSound)
         {
-            _shard.Counters.SnapshotPiecesDamaged++;
+            _shard.Counters.SnapshotChunksCorrupt++;
             return;
         }
 
@@ -130,7 +130,7 @@ internal sealed class SnapshotReceiver
         }
         else
         {
-            _shard.Counters.SnapshotPiecesDamaged++;
+            _shard.Counters.SnapshotChunksCorrupt++;
             GiveUp();
         }
     }

@@ -64,7 +64,7 @@ internal sealed class SnapshotSender
     internal SnapshotFile File => _source.File;
 
     /// <summary>The local file is corrupt or unreadable.</summary>
-    internal bool IsDamaged { get; private set; }
+    internal bool IsCorrupt { get; private set; }
 
     /// <summary>The member is making progress, so the log after this snapshot is kept for it.</summary>
     internal bool IsMoving => _shard.Now - _mostSinceNs < _patienceNs;
@@ -78,7 +78,7 @@ internal sealed class SnapshotSender
     // A disk read needs no deadline, because its completion wakes the shard.
     private bool IsReading => _reached != 0 && !_source.IsReady && _source.Errno == 0;
 
-    private bool MaySend => !IsDamaged
+    private bool MaySend => !IsCorrupt
         && (_reached == 0 ? !_isProbeSent : _next < _identity.FileBytes)
         && _next - _reached < SnapshotReceiver.WindowBytes;
 
@@ -137,7 +137,7 @@ internal sealed class SnapshotSender
 
         if (_source.Errno != 0)
         {
-            IsDamaged = true;
+            IsCorrupt = true;
             return false;
         }
 
@@ -155,7 +155,7 @@ internal sealed class SnapshotSender
 
         if (!SnapshotChunk.TryRead(_source.Bytes, out SnapshotChunk chunk, out _))
         {
-            IsDamaged = true;
+            IsCorrupt = true;
             return false;
         }
 

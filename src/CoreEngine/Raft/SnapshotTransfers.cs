@@ -123,14 +123,14 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
 
             // A deposed leader must stop: chunks carry the current term, which another replica leads.
             any |= isWanted && sending.Step();
-            if (sending.IsDamaged)
+            if (sending.IsCorrupt)
             {
                 corrupt = sending.File;
             }
 
             // If the log was trimmed beyond this snapshot, only a newer one can help the member.
             bool isOutdated = sending.File.Manifest.Index < group.Suffix.BaseIndex;
-            if (!isWanted || isOutdated || sending.IsDamaged)
+            if (!isWanted || isOutdated || sending.IsCorrupt)
             {
                 sending.Close();
                 _sending.RemoveAt(i);
@@ -139,7 +139,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
 
         if (corrupt is not null)
         {
-            group.Snapshots.NoteDamage(corrupt);
+            group.Snapshots.ReplaceCorrupt(corrupt);
         }
 
         return any;

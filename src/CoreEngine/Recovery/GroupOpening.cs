@@ -64,7 +64,7 @@ internal static class GroupOpening
         GroupMembership membership,
         ref OpeningStep step)
     {
-        if (!loop.Doubts.TryStage(loop.Shard.Log))
+        if (!loop.StateLosses.TryStage(loop.Shard.Log))
         {
             return false;
         }
@@ -83,7 +83,7 @@ internal static class GroupOpening
             }
 
             bool hasBegun = !request.Options.BeginsAnew || FreshStart.TryStage(loop.Shard, recovered, group);
-            step = hasBegun && TryGoOn(loop.Shard.Log, recovered, group) ? OpeningStep.Joined : step;
+            step = hasBegun && TryStageContinuation(loop.Shard.Log, recovered, group) ? OpeningStep.Joined : step;
         }
 
         if (step == OpeningStep.Joined)
@@ -171,7 +171,7 @@ internal static class GroupOpening
         Invariant.Holds(options.IsLocal || !options.BeginsAnew);
         if (!options.BeginsAnew)
         {
-            CheckDamage(recovered, wanted, options);
+            CheckCorruption(recovered, wanted, options);
         }
 
         GroupDescriptor? found = recovered.Descriptor;
@@ -220,7 +220,7 @@ internal static class GroupOpening
     }
 
     /// <summary>Refuses a contradictory log, and corruption that no other replica could repair.</summary>
-    private static void CheckDamage(RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options)
+    private static void CheckCorruption(RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options)
     {
         if (recovered.Complaint is not null)
         {
@@ -228,7 +228,7 @@ internal static class GroupOpening
                 $"the log of group {options.Group} contradicts itself: {recovered.Complaint}; "
                 + "restore this replica from its peers")
             {
-                IsDamage = true,
+                IsCorruption = true,
             };
         }
 
@@ -242,17 +242,17 @@ internal static class GroupOpening
                 + "what came before is missing or corrupt, and there is no other replica to ask for one; restore the "
                 + "directory from a copy")
             {
-                IsDamage = true,
+                IsCorruption = true,
             };
         }
 
-        if (recovered.IsDamaged && isAlone)
+        if (recovered.IsCorrupt && isAlone)
         {
             throw new EngineOpenException(
-                $"acknowledged entries of group '{wanted.Name}' are corrupt ({WhatIsLost(recovered)}), and there is no "
+                $"acknowledged entries of group '{wanted.Name}' are corrupt ({DescribeLoss(recovered)}), and there is no "
                 + "other replica to ask for them; restore the directory from a copy")
             {
-                IsDamage = true,
+                IsCorruption = true,
             };
         }
     }
@@ -299,23 +299,23 @@ internal static class GroupOpening
     }
 
     /// <summary>Records where the log continues after a gap, or that a new group has lost nothing.</summary>
-    private static bool TryGoOn(SegmentedLog log, RecoveredGroup recovered, uint group)
+    private static bool TryStageContinuation(SegmentedLog log, RecoveredGroup recovered, uint group)
     {
         if (recovered.LostBase > 0)
         {
             return LostState.TryStage(log, group);
         }
 
-        if (recovered.IsGap || recovered.IsCut)
+        if (recovered.IsGap || recovered.IsDisconnected)
         {
             return RepairRecords.TryAppendCut(log, group, recovered.Suffix.LastIndex);
         }
 
-        bool isNew = recovered.IsUntouched && !recovered.IsDamaged && log.Damaged.Count > 0;
+        bool isNew = recovered.IsUntouched && !recovered.IsCorrupt && log.Corrupt.Count > 0;
         return !isNew || RepairRecords.TryAppend(log, group, RepairFlags.Begun, 0, 0);
     }
 
-    private static string WhatIsLost(RecoveredGroup recovered)
+    private static string DescribeLoss(RecoveredGroup recovered)
     {
         var text = new System.Text.StringBuilder();
         foreach (Hole hole in recovered.Suffix.Holes.All)
@@ -324,7 +324,7 @@ internal static class GroupOpening
                 System.Globalization.CultureInfo.InvariantCulture, $"index {hole.First}..{hole.Last}");
         }
 
-        return recovered.Doubt == StateLoss.None
+        return recovered.PossibleLoss == StateLoss.None
             ? text.ToString()
             : text.Append(text.Length == 0 ? "" : ", ").Append(
                 System.Globalization.CultureInfo.InvariantCulture,

@@ -39,7 +39,7 @@ internal sealed class GroupRecovery(
         {
             // All of the group's records may have been lost.
             found = Make(group);
-            Doubts.Add(group, found.Doubt);
+            StateLosses.Add(group, found.PossibleLoss);
         }
 
         return found;
@@ -63,13 +63,13 @@ internal sealed class GroupRecovery(
     internal HashSet<uint> Deleted { get; } = [];
 
     /// <summary>The corrupt ranges whose records are unidentified.</summary>
-    internal LostRanges Unknown { get; } = new();
+    internal LostRanges UnknownRanges { get; } = new();
 
     /// <summary>Possible state loss that has yet to be recorded in the log.</summary>
-    internal StateLossRecords Doubts { get; } = new();
+    internal StateLossRecords StateLosses { get; } = new();
 
     /// <summary>All corrupt ranges of the log.</summary>
-    internal List<LogDamage> Damages { get; } = [];
+    internal List<LogCorruption> Corruptions { get; } = [];
 
     /// <summary>Matches each group's log with its newest snapshot, which decides where the log begins.</summary>
     /// <param name="index">The same log's index; null if no entries will be read back.</param>
@@ -120,7 +120,7 @@ internal sealed class GroupRecovery(
     {
         foreach ((uint id, RecoveredGroup group) in groups)
         {
-            group.Remains = snapshots.Remains(id)?.Configuration ?? default;
+            group.SalvagedConfiguration = snapshots.CorruptOf(id)?.Configuration ?? default;
             group.Copies?.Prepend();
             group.Copies = null;
             SnapshotJoin.Join(group);
@@ -130,7 +130,7 @@ internal sealed class GroupRecovery(
                 index?.Untrim(id, group.Suffix.BaseIndex);
             }
 
-            Doubts.Add(id, group.Doubt);
+            StateLosses.Add(id, group.PossibleLoss);
         }
     }
 
@@ -166,7 +166,7 @@ internal sealed class GroupRecovery(
                 Truncate(group, header.Index);
                 break;
             case RecordType.Repair when header.Flags == RepairFlags.Settled:
-                LostRecords.OnSettled(group, Unknown.AreAllIn(record.Slice(RecordHeader.Bytes, header.BodyLength)));
+                LostRecords.OnRepairComplete(group, UnknownRanges.AreAllIn(record.Slice(RecordHeader.Bytes, header.BodyLength)));
                 break;
             case RecordType.Repair:
                 LostRecords.OnRepair(group, header.Flags, header.Index, header.Term);
@@ -181,7 +181,7 @@ internal sealed class GroupRecovery(
                 Delete(header.Group);
                 break;
             case RecordType.Doubt:
-                group.Doubt |= (StateLoss)header.Index & StateLoss.All;
+                group.PossibleLoss |= (StateLoss)header.Index & StateLoss.All;
                 break;
             case RecordType.Configuration:
                 group.Descriptor = GroupDescriptor.Read(header, record);
@@ -193,12 +193,12 @@ internal sealed class GroupRecovery(
         }
     }
 
-    public void OnDamage(LogDamage damage)
+    public void OnCorruption(LogCorruption corruption)
     {
-        Damages.Add(damage);
-        if (damage.Lost is null)
+        Corruptions.Add(corruption);
+        if (corruption.Lost is null)
         {
-            Unknown.Add(damage);
+            UnknownRanges.Add(corruption);
             _isUnknown = true;
             foreach (RecoveredGroup group in _groups.Values)
             {
@@ -212,7 +212,7 @@ internal sealed class GroupRecovery(
             return;
         }
 
-        foreach (Run run in damage.Lost)
+        foreach (Run run in corruption.Lost)
         {
             if (run.Type == RecordType.Peer)
             {
@@ -286,14 +286,14 @@ internal sealed class GroupRecovery(
     /// <summary>Discards the entries above an index.</summary>
     internal static void Truncate(RecoveredGroup group, ulong index)
     {
-        if (group.IsCut || TryTruncate(group, index))
+        if (group.IsDisconnected || TryTruncate(group, index))
         {
             return;
         }
 
         if (group.IsGap)
         {
-            group.IsCut = true;
+            group.IsDisconnected = true;
             return;
         }
 

@@ -28,7 +28,7 @@ internal static class LostRecords
                 group.NoteTrim(run.First, run.Term);
                 break;
             case RecordType.Doubt:
-                group.Doubt |= (StateLoss)run.First & StateLoss.All;
+                group.PossibleLoss |= (StateLoss)run.First & StateLoss.All;
                 break;
             case RecordType.Repair when run.Term == ulong.MaxValue:
                 OnRepair(group, RepairFlags.Cut, run.First, run.Term);
@@ -45,18 +45,18 @@ internal static class LostRecords
     /// <summary>Handles a corrupt range that could have held any record.</summary>
     internal static void OnUnknown(RecoveredGroup group)
     {
-        group.Doubt = StateLoss.All;
+        group.PossibleLoss = StateLoss.All;
         group.IsGap = true;
         group.Copies?.NoteGap();
     }
 
     /// <summary>Replays the record that a leader had confirmed this replica's log.</summary>
     /// <param name="isAll">The record covers every unidentified range found so far.</param>
-    internal static void OnSettled(RecoveredGroup group, bool isAll)
+    internal static void OnRepairComplete(RecoveredGroup group, bool isAll)
     {
         if (isAll)
         {
-            group.Doubt = StateLoss.None;
+            group.PossibleLoss = StateLoss.None;
             group.IsGap = false;
         }
     }
@@ -66,13 +66,13 @@ internal static class LostRecords
     {
         if (flags == RepairFlags.Begun && group.IsUntouched)
         {
-            group.Doubt = StateLoss.None;
+            group.PossibleLoss = StateLoss.None;
             group.IsGap = false;
         }
         else if (flags == RepairFlags.Cut && GroupRecovery.TryTruncate(group, index))
         {
             group.IsGap = false;
-            group.IsCut = false;
+            group.IsDisconnected = false;
         }
         else if (flags == RepairFlags.Copies)
         {
@@ -83,11 +83,11 @@ internal static class LostRecords
 
     /// <summary>Whether the next entry on disk can be attached to the group's log.</summary>
     internal static bool MayTake(RecoveredGroup group, ulong index, ulong term) =>
-        !group.IsCut && (!group.IsGap || TryJoin(group, index, term));
+        !group.IsDisconnected && (!group.IsGap || TryJoin(group, index, term));
 
     private static void Lose(RecoveredGroup group, in Run run)
     {
-        if (group.IsCut || (group.IsGap && !TryJoin(group, run.First, run.Term)))
+        if (group.IsDisconnected || (group.IsGap && !TryJoin(group, run.First, run.Term)))
         {
             return;
         }
@@ -112,7 +112,7 @@ internal static class LostRecords
         LogSuffix suffix = group.Suffix;
         bool joins = term == suffix.LastTerm && index > suffix.LastIndex;
         group.IsGap = false;
-        group.IsCut = !joins;
+        group.IsDisconnected = !joins;
         if (!joins)
         {
             return false;
@@ -123,7 +123,7 @@ internal static class LostRecords
             suffix.AppendLost(new Hole(suffix.LastIndex + 1, index - 1, term, 0, IsChecked: false));
         }
 
-        group.Doubt &= ~StateLoss.Log;
+        group.PossibleLoss &= ~StateLoss.Log;
         return true;
     }
 }

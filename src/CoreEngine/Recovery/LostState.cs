@@ -17,7 +17,7 @@ namespace CoreEngine.Recovery;
 internal static class LostState
 {
     /// <summary>Discards the unusable log, but keeps the members, from which the state is fetched.</summary>
-    internal static void Doubt(RecoveredGroup group)
+    internal static void DiscardLog(RecoveredGroup group)
     {
         LogSuffix suffix = group.Suffix;
         ulong known = ulong.Clamp(group.Commit, suffix.BaseIndex, suffix.LastIndex);
@@ -25,10 +25,10 @@ internal static class LostState
         group.LostBase = suffix.BaseIndex;
         suffix.Reset(0, 0);
         group.Commit = 0;
-        group.Doubt |= StateLoss.Log;
+        group.PossibleLoss |= StateLoss.Log;
         group.IsGap = false;
-        group.IsCut = false;
-        if (ConfigurationSection.TryRead(group.Remains.Span, out Configuration? read) && read is not null
+        group.IsDisconnected = false;
+        if (ConfigurationSection.TryRead(group.SalvagedConfiguration.Span, out Configuration? read) && read is not null
             && read.Epoch > members.Epoch)
         {
             members = read;
@@ -55,17 +55,17 @@ internal static class LostState
     /// <summary>Stages the records that end the state loss.</summary>
     /// <param name="unknown">The unidentified ranges that this covers. Later corruption is not covered.</param>
     /// <returns>False if the log has no space now.</returns>
-    internal static bool TryStageSettled(SegmentedLog log, uint group, LostRanges unknown)
+    internal static bool TryStageRepairComplete(SegmentedLog log, uint group, LostRanges unknown)
     {
         int bodyBytes = unknown.BodyBytes;
-        int settledBytes = RecordHeader.SizeOf(bodyBytes);
+        int completeBytes = RecordHeader.SizeOf(bodyBytes);
         Span<byte> marks = stackalloc byte[RecordHeader.SizeOf(LostRanges.BodyBytesMax) + RecordHeader.Bytes];
-        Span<byte> settled = marks[..settledBytes];
-        settled.Clear();
-        unknown.Write(settled.Slice(RecordHeader.Bytes, bodyBytes));
-        RecordHeader.Seal(settled, bodyBytes, RecordType.Repair, RepairFlags.Settled, group, 0, 0);
+        Span<byte> complete = marks[..completeBytes];
+        complete.Clear();
+        unknown.Write(complete.Slice(RecordHeader.Bytes, bodyBytes));
+        RecordHeader.Seal(complete, bodyBytes, RecordType.Repair, RepairFlags.Settled, group, 0, 0);
         RecordHeader.Seal(
-            marks.Slice(settledBytes, RecordHeader.Bytes), 0, RecordType.Doubt, 0, group, 0, 0);
-        return log.TryAppend(marks[..(settledBytes + RecordHeader.Bytes)]);
+            marks.Slice(completeBytes, RecordHeader.Bytes), 0, RecordType.Doubt, 0, group, 0, 0);
+        return log.TryAppend(marks[..(completeBytes + RecordHeader.Bytes)]);
     }
 }

@@ -35,7 +35,7 @@ internal sealed class RecoveredCopies(RecoveredGroup group)
     private bool IsLogEmpty => group.Suffix.LastIndex == group.Suffix.BaseIndex;
 
     /// <summary>A gap may hide a truncation, so entries from both sides of it must not be combined.</summary>
-    private bool CanJoin => !group.IsCut && (!group.IsGap || (IsLogEmpty && !_hasCopiesBeforeGap));
+    private bool CanJoin => !group.IsDisconnected && (!group.IsGap || (IsLogEmpty && !_hasCopiesBeforeGap));
 
     /// <summary>Records a readable copy.</summary>
     internal void Add(in RecordHeader header, ReadOnlySpan<byte> record, bool endsChunk)
@@ -88,7 +88,7 @@ internal sealed class RecoveredCopies(RecoveredGroup group)
     internal void Prepend()
     {
         LogSuffix suffix = group.Suffix;
-        group.Doubt |= _skippedThrough > suffix.LastIndex ? StateLoss.Log : StateLoss.None;
+        group.PossibleLoss |= _skippedThrough > suffix.LastIndex ? StateLoss.Log : StateLoss.None;
         TruncateTo(suffix.BaseIndex);
         ReadOnlySpan<RangeMap<ulong>.Item> terms = _terms.All;
         for (int i = terms.Length - 1; i >= 0 && terms[i].Last == suffix.BaseIndex; i--)

@@ -19,7 +19,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     /// The term and vote to continue with. If corruption hid the last hard state, the log may have entries of a newer
     /// term. That term was reached, and the vote in it is unknown.
     /// </summary>
-    internal (ulong Term, uint Vote) Promise => (Doubt & StateLoss.Vote) != 0 && Suffix.LastTerm > Term
+    internal (ulong Term, uint Vote) Promise => (PossibleLoss & StateLoss.Vote) != 0 && Suffix.LastTerm > Term
         ? (Suffix.LastTerm, 0)
         : (Term, Vote);
 
@@ -37,7 +37,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     internal TrimCertificate Base { get; set; }
 
     /// <summary>The configuration section salvaged from a corrupt snapshot; empty if there is none.</summary>
-    internal ReadOnlyMemory<byte> Remains { get; set; }
+    internal ReadOnlyMemory<byte> SalvagedConfiguration { get; set; }
 
     /// <summary>The log's base index if the snapshot that it depends on is lost; otherwise 0.</summary>
     internal ulong LostBase { get; set; }
@@ -49,13 +49,13 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     internal string? Complaint { get; set; }
 
     /// <summary>The state that corruption may have destroyed.</summary>
-    internal StateLoss Doubt { get; set; }
+    internal StateLoss PossibleLoss { get; set; }
 
     /// <summary>Records may be missing at this point of the replay. The next entry may prove which.</summary>
     internal bool IsGap { get; set; }
 
     /// <summary>Later entries do not fit the log, and are skipped until a marker says where it continues.</summary>
-    internal bool IsCut { get; set; }
+    internal bool IsDisconnected { get; set; }
 
     /// <summary>The number of entry copies still expected after their marker.</summary>
     internal ulong CopiesLeft { get; set; }
@@ -64,13 +64,13 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     internal RecoveredCopies? Copies { get; set; }
 
     /// <summary>Some acknowledged state is, or may be, unreadable.</summary>
-    internal bool IsDamaged => Doubt != StateLoss.None || Suffix.Holes.Count > 0;
+    internal bool IsCorrupt => PossibleLoss != StateLoss.None || Suffix.Holes.Count > 0;
 
     /// <summary>Neither the log nor a snapshot holds anything of the group.</summary>
     internal bool IsUntouched => Descriptor is null && IsBlank;
 
     /// <summary>It was opened but never formed, so it holds no data and has promised nothing.</summary>
-    internal bool IsUnused => IsBlank && !IsDamaged;
+    internal bool IsUnused => IsBlank && !IsCorrupt;
 
     private bool IsBlank => First is null && Snapshot is null && Term == 0
         && Suffix.LastIndex == 0 && Trimmed.Index == 0 && LostBase == 0 && !IsRestarted && ProtocolState is null;
@@ -87,7 +87,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
 
         IsRestarted = true;
         IsGap = false;
-        IsCut = false;
+        IsDisconnected = false;
         Suffix.Reset(index, term);
     }
 
@@ -97,14 +97,14 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     {
         IsRestarted = true;
         IsGap = false;
-        IsCut = false;
+        IsDisconnected = false;
         IsBehindSnapshot = false;
         CopiesLeft = 0;
         Suffix.Reset(0, 0);
         Suffix.Configurations.Forget();
         (Term, Vote) = term > Term ? (term, 0) : (Term, Vote);
         Commit = 0;
-        Doubt = StateLoss.None;
+        PossibleLoss = StateLoss.None;
         Complaint = null;
         Trimmed = default;
         LostBase = 0;
@@ -153,6 +153,6 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
         Term = term;
         Vote = vote;
         Commit = commit;
-        Doubt &= ~StateLoss.Vote;
+        PossibleLoss &= ~StateLoss.Vote;
     }
 }

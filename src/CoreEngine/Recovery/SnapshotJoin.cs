@@ -15,7 +15,7 @@ internal static class SnapshotJoin
         {
             if (suffix.BaseIndex > 0)
             {
-                LostState.Doubt(group);
+                LostState.DiscardLog(group);
             }
 
             return;
@@ -32,7 +32,7 @@ internal static class SnapshotJoin
         {
             // The log continues from a newer snapshot that is corrupt, and the entries in between are gone.
             group.Snapshot = null;
-            LostState.Doubt(group);
+            LostState.DiscardLog(group);
             return;
         }
 

@@ -108,8 +108,8 @@ internal sealed class EngineHost : IEngineHost
                 LoopCounters counters = shard.Loop.Shard.Counters;
                 bytes += counters.ScrubbedBytes;
                 passes += counters.ScrubPasses;
-                found += counters.DamageFound;
-                repaired += counters.DamageRepaired;
+                found += counters.CorruptionsFound;
+                repaired += counters.CorruptionsRepaired;
             }
 
             return Options.ScrubBytesPerSecond == 0

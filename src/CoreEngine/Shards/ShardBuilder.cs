@@ -16,7 +16,7 @@ internal static class ShardBuilder
 
     internal static EngineLoop Create(LoopSetup setup)
     {
-        var loop = new EngineLoop(setup, setup.Recovery.Unknown, setup.Recovery.Doubts);
+        var loop = new EngineLoop(setup, setup.Recovery.UnknownRanges, setup.Recovery.StateLosses);
         loop.Services.Add(new NodeLiveness(loop));
         if (loop.Shard.Options.Advertise is { } advertised)
         {

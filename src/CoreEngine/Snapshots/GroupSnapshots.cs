@@ -181,10 +181,10 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private LoopBell Bell() => _bell ??= new LoopBell(shard.Ring);
 
     /// <summary>Discards a corrupt snapshot and requests a new one. The group must be active in this turn.</summary>
-    internal void NoteDamage(SnapshotFile damaged)
+    internal void ReplaceCorrupt(SnapshotFile corrupt)
     {
-        group.Report(LogEvent.CorruptionFound, $"{damaged.Name} is corrupt on this disk; taking a new snapshot");
-        shard.Snapshots.Discard(damaged);
+        group.Report(LogEvent.CorruptionFound, $"{corrupt.Name} is corrupt on this disk; taking a new snapshot");
+        shard.Snapshots.Discard(corrupt);
         _isAsked = true;
     }
 
@@ -327,7 +327,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     {
         LogHoles holes = group.Suffix.Holes;
         ulong applied = group.Frontiers.Applied;
-        if (_hasNone || holes.Count == 0 || !group.Core.Status.Repair.IsGivenUp)
+        if (_hasNone || holes.Count == 0 || !group.Core.Status.Repair.IsUnavailable)
         {
             return;
         }

@@ -27,7 +27,7 @@ internal sealed class LostRanges
     /// <summary>Bytes that <see cref="Write"/> needs.</summary>
     internal int BodyBytes => _ranges.Count > RangesMax ? 0 : _ranges.Count * RangeBytes;
 
-    internal void Add(LogDamage damage) => _ranges.Add((damage.Lsn, damage.EndLsn));
+    internal void Add(LogCorruption corruption) => _ranges.Add((corruption.Lsn, corruption.EndLsn));
 
     /// <summary>Writes each range as <c>u64 lsn | u64 endLsn</c>, little endian.</summary>
     internal void Write(Span<byte> body)

@@ -16,11 +16,11 @@ internal sealed class StateLossRecords
 {
     private readonly Queue<(uint Group, StateLoss Doubt)> _unwritten = new();
 
-    internal void Add(uint group, StateLoss doubt)
+    internal void Add(uint group, StateLoss loss)
     {
-        if (doubt != StateLoss.None)
+        if (loss != StateLoss.None)
         {
-            _unwritten.Enqueue((group, doubt));
+            _unwritten.Enqueue((group, loss));
         }
     }
 
@@ -31,9 +31,9 @@ internal sealed class StateLossRecords
     internal bool TryStage(SegmentedLog log)
     {
         Span<byte> record = stackalloc byte[RecordHeader.Bytes];
-        while (_unwritten.TryPeek(out (uint Group, StateLoss Doubt) note))
+        while (_unwritten.TryPeek(out (uint Group, StateLoss Doubt) pending))
         {
-            RecordHeader.Seal(record, 0, RecordType.Doubt, 0, note.Group, (ulong)note.Doubt, 0);
+            RecordHeader.Seal(record, 0, RecordType.Doubt, 0, pending.Group, (ulong)pending.Doubt, 0);
             if (!log.TryAppend(record))
             {
                 log.IsTrimSuspended = true;

@@ -187,6 +187,6 @@ public sealed class SignedServerTests : IDisposable
         {
         }
 
-        public void OnDamage(LogDamage damage) => Assert.Fail($"{damage}");
+        public void OnCorruption(LogCorruption corruption) => Assert.Fail($"{corruption}");
     }
 }

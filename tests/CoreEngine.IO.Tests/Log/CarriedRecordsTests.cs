@@ -22,7 +22,7 @@ public class CarriedRecordsTests
     {
         Show(RecordType.HardState, index: 3, term: 1, detail: 0, lsn: 4096);
         Show(RecordType.Peer, index: 2, term: 0xABCD, detail: 2, lsn: 4096);
-        _records.Lose(Damage(
+        _records.RecordLoss(Damage(
             new Run(Group, RecordType.HardState, 1, First: 5, Term: 1, Detail: 4),
             new Run(Group, RecordType.Peer, 1, First: 2, Term: 0xEF01, Detail: 2),
             new Run(Group, RecordType.Trim, 1, First: 9, Term: 1)));
@@ -38,7 +38,7 @@ public class CarriedRecordsTests
     {
         Show(RecordType.HardState, index: 3, term: 1, detail: 0, lsn: 4096);
         Show(RecordType.Peer, index: 2, term: 0xABCD, detail: 2, lsn: 4096);
-        _records.Lose(Damage());
+        _records.RecordLoss(Damage());
         Assert.Equal([RecordType.Peer], Carried().Keys);
         Show(RecordType.HardState, index: 6, term: 2, detail: 1, lsn: 65536);
         Assert.Equal((1U, 6UL), BodyOf(Carried()[RecordType.HardState]));
@@ -66,6 +66,6 @@ public class CarriedRecordsTests
         BinaryPrimitives.ReadUInt32LittleEndian(record.AsSpan(RecordHeader.Bytes)),
         BinaryPrimitives.ReadUInt64LittleEndian(record.AsSpan(RecordHeader.Bytes + 8)));
 
-    private static LogDamage Damage(params Run[] lost) =>
+    private static LogCorruption Damage(params Run[] lost) =>
         new(1, 4096, 8192, 12288, PageFinding.Damaged, []) { Lost = lost.Length > 0 ? lost : null };
 }

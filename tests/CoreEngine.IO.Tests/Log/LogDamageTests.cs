@@ -29,7 +29,7 @@ public class LogDamageTests
             ring.Change(First, file => file[page + place] ^= (byte)(1 << bit));
             LogOpenResult opened = LogHarness.Open(ring, new RecordCollector());
             Assert.True(IsOpenWithDamage(opened), $"byte {place}: {opened.Status}");
-            LogDamage damage = Assert.Single(opened.Damages);
+            LogCorruption damage = Assert.Single(opened.Corruptions);
             Run lost = Assert.Single(damage.Lost!);
             Assert.Equal((7UL, 8UL, 1UL), (lost.First, lost.Last, lost.Term));
             Assert.Equal((1UL, (long)page), (damage.Segment, damage.Offset));
@@ -53,7 +53,7 @@ public class LogDamageTests
                 ring.Change(First, file => file[at] ^= 0x10);
                 LogOpenResult opened = LogHarness.Open(ring, new RecordCollector());
                 Assert.True(IsOpenWithDamage(opened));
-                Assert.Equal([Range(batch)], Assert.Single(opened.Damages).Ranges);
+                Assert.Equal([Range(batch)], Assert.Single(opened.Corruptions).Ranges);
             }
         }
     }
@@ -70,7 +70,7 @@ public class LogDamageTests
             byte[] before = ring.Medium(First);
             LogOpenResult opened = LogHarness.Open(ring, new RecordCollector());
             Assert.True(IsOpenWithDamage(opened));
-            DamagedRange range = Assert.Single(Assert.Single(opened.Damages).Ranges);
+            LostRange range = Assert.Single(Assert.Single(opened.Corruptions).Ranges);
             Assert.Equal(((Written.Batches - 1) * 2UL) + 1, range.First);
             Assert.Equal(before, ring.Medium(First));
         }
@@ -96,7 +96,7 @@ public class LogDamageTests
         written.Ring.Change(First, file => file.AsSpan(start, length).Clear());
         LogOpenResult opened = LogHarness.Open(written.Ring, new RecordCollector());
         Assert.True(IsOpenWithDamage(opened));
-        LogDamage damage = Assert.Single(opened.Damages);
+        LogCorruption damage = Assert.Single(opened.Corruptions);
         Assert.Equal(PageFinding.Unwritten, damage.Finding);
         Assert.Equal([Range(Middle)], damage.Ranges);
     }
@@ -107,7 +107,7 @@ public class LogDamageTests
         Written written = Written.Create(isSealed: false);
         written.Ring.Change(First, file => file.AsSpan(written.Offsets[Middle] + 1024, 512).Clear());
         LogOpenResult opened = LogHarness.Open(written.Ring, new RecordCollector());
-        Assert.Equal(PageFinding.Torn, Assert.Single(opened.Damages).Finding);
+        Assert.Equal(PageFinding.Torn, Assert.Single(opened.Corruptions).Finding);
     }
 
     [Theory]
@@ -120,7 +120,7 @@ public class LogDamageTests
             First, file => file.AsSpan(written.Offsets[1], 4096).CopyTo(file.AsSpan(written.Offsets[target])));
         LogOpenResult opened = LogHarness.Open(written.Ring, new RecordCollector());
         Assert.True(IsOpenWithDamage(opened));
-        Assert.Equal(PageFinding.Misdirected, Assert.Single(opened.Damages).Finding);
+        Assert.Equal(PageFinding.Misdirected, Assert.Single(opened.Corruptions).Finding);
     }
 
     [Fact]
@@ -135,8 +135,8 @@ public class LogDamageTests
             }
         });
         LogOpenResult opened = LogHarness.Open(written.Ring, new RecordCollector());
-        var expected = new DamagedRange(LogHarness.Group, RecordType.Entry, 3, 10);
-        Assert.Equal([expected], Assert.Single(opened.Damages).Ranges);
+        var expected = new LostRange(LogHarness.Group, RecordType.Entry, 3, 10);
+        Assert.Equal([expected], Assert.Single(opened.Corruptions).Ranges);
     }
 
     [Fact]
@@ -152,7 +152,7 @@ public class LogDamageTests
                 ? (FaultKind.Fail, Errno.Io)
                 : null;
         LogOpenResult opened = LogHarness.Open(written.Ring, new RecordCollector());
-        LogDamage damage = Assert.Single(opened.Damages);
+        LogCorruption damage = Assert.Single(opened.Corruptions);
         Assert.Equal((PageFinding.Unreadable, (long)bad), (damage.Finding, damage.Offset));
         Assert.Equal([Range(Middle)], damage.Ranges);
     }
@@ -179,7 +179,7 @@ public class LogDamageTests
             both.Change(First, file => file[4096 + place] ^= 4);
             var collector = new RecordCollector();
             LogOpenResult rebuilt = LogHarness.Open(both, collector);
-            Assert.Equal((LogOpenStatus.Opened, 0), (rebuilt.Status, rebuilt.Damages.Count));
+            Assert.Equal((LogOpenStatus.Opened, 0), (rebuilt.Status, rebuilt.Corruptions.Count));
             Assert.Equal(Written.Batches * 2, collector.Records.Count);
             rebuilt.Log!.Dispose();
         }
@@ -249,7 +249,7 @@ public class LogDamageTests
         Assert.Contains("CORRUPT seg-0000000000000001", dump, StringComparison.Ordinal);
         Assert.Contains("Seal", dump, StringComparison.Ordinal);
         LogVerdict verdict = LogVerifier.Verify(written.Ring);
-        Assert.Equal((LogOpenStatus.Damaged, 1, 0), (verdict.Status, verdict.Damages.Count, verdict.Torn));
+        Assert.Equal((LogOpenStatus.Damaged, 1, 0), (verdict.Status, verdict.Corruptions.Count, verdict.Torn));
         Assert.Equal(before, written.Ring.Medium(First));
         Assert.Empty(written.Ring.Syncing);
     }
@@ -272,10 +272,10 @@ public class LogDamageTests
     private static bool IsOpenWithDamage(LogOpenResult opened)
     {
         opened.Log?.Dispose();
-        return opened.Status == LogOpenStatus.Opened && opened.Log is not null && opened.Damages.Count > 0;
+        return opened.Status == LogOpenStatus.Opened && opened.Log is not null && opened.Corruptions.Count > 0;
     }
 
-    private static DamagedRange Range(int batch) =>
+    private static LostRange Range(int batch) =>
         new(LogHarness.Group, RecordType.Entry, (ulong)(batch * 2) + 1, (ulong)(batch * 2) + 2);
 
     private static void Flip(byte[] file, int copies, int place)

@@ -144,7 +144,7 @@ public class LogRecycleTests
             int at = (int)last + place;
             ring.Change(LogFormat.SegmentName(newest.Sequence), file => file[at] ^= 0x10);
             LogOpenResult opened = LogHarness.Open(ring, new RecordCollector());
-            Assert.True(opened.Damages.Count == 1, $"byte {place}: {opened.Message}");
+            Assert.True(opened.Corruptions.Count == 1, $"byte {place}: {opened.Message}");
             opened.Log!.Dispose();
         }
     }
@@ -270,7 +270,7 @@ public class LogRecycleTests
             var collector = new RecordCollector();
             LogOpenResult opened = LogHarness.Open(ring, collector);
             Assert.True(opened.Status == LogOpenStatus.Opened, $"{what}: {opened.Message}");
-            Assert.True(opened.Damages.Count == 0, $"{what}: {opened.Message}");
+            Assert.True(opened.Corruptions.Count == 0, $"{what}: {opened.Message}");
             ulong next = 0;
             foreach (byte[] record in collector.Records)
             {

@@ -121,7 +121,7 @@ public class SegmentCompressionTests
             Assert.True(files == 1 + log.SpareSegmentCount, $"step {steps}: {string.Join(' ', run.Ring.ListFiles())}");
             run.Fill(log, segments: 3);
             LogOpenResult opened = LogHarness.Open(run.Ring.Copy(), new RecordCollector());
-            Assert.True(opened.Status == LogOpenStatus.Opened && opened.Damages.Count == 0, opened.Message);
+            Assert.True(opened.Status == LogOpenStatus.Opened && opened.Corruptions.Count == 0, opened.Message);
         }
     }
 
@@ -181,7 +181,7 @@ public class SegmentCompressionTests
         run.Compress(log);
         Assert.Equal(1UL, log.Compression.Segments);
         Assert.True(log.Segments.Oldest.IsRecyclable);
-        Assert.Single(LogHarness.Open(run.Ring.Copy(), new RecordCollector()).Damages);
+        Assert.Single(LogHarness.Open(run.Ring.Copy(), new RecordCollector()).Corruptions);
     }
 
     [Fact]
@@ -204,7 +204,7 @@ public class SegmentCompressionTests
             LogOpenResult opened = LogHarness.Open(ring, collector);
             Assert.Equal(LogOpenStatus.Opened, opened.Status);
             Assert.All(collector.Records, record => Assert.Equal(run.Entries[Index(record)], record));
-            if (opened.Damages.Count == 0)
+            if (opened.Corruptions.Count == 0)
             {
                 // Another distance may lead to the same bytes.
                 Assert.Equal(run.Entries.Count, collector.Records.Count);
@@ -213,8 +213,8 @@ public class SegmentCompressionTests
             }
 
             damaged++;
-            long first = LogFormat.FileOffset(LogFormat.FirstLsn, opened.Damages[0].Lsn);
-            long end = LogFormat.FileOffset(LogFormat.FirstLsn, opened.Damages[^1].EndLsn);
+            long first = LogFormat.FileOffset(LogFormat.FirstLsn, opened.Corruptions[0].Lsn);
+            long end = LogFormat.FileOffset(LogFormat.FirstLsn, opened.Corruptions[^1].EndLsn);
 
             // A batch may begin before the block, and end behind it.
             Assert.InRange(first, 2 * CompressedBlock.Bytes, 4 * CompressedBlock.Bytes);
@@ -406,7 +406,7 @@ public class SegmentCompressionTests
             var collector = new RecordCollector();
             LogOpenResult opened = LogHarness.Open(ring, collector);
             Assert.True(opened.Status == LogOpenStatus.Opened, $"{what}: {opened.Message}");
-            Assert.True(opened.Damages.Count == 0, $"{what}: {opened.Message}");
+            Assert.True(opened.Corruptions.Count == 0, $"{what}: {opened.Message}");
             LogHarness.AssertSame(Entries.Values, collector.Records, what);
             Assert.DoesNotContain(LogFormat.CompressionTemporary, ring.ListFiles());
             CheckCursor(opened.Log!, ring, 1);

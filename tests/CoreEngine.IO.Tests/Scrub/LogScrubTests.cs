@@ -50,9 +50,9 @@ public sealed class LogScrubTests : IDisposable
             (string Name, int Byte, byte Mask)[] flips = [.. Enumerable.Range(0, random.Next(1, 5)).Select(
                 _ => DrawFlip(random))];
             Flip(flips);
-            List<LogDamage> damages = Look();
+            List<LogCorruption> damages = Look();
             using MemoryIoRing copy = _ring.Copy();
-            IReadOnlyList<LogDamage> expected = LogVerifier.Verify(copy).Damages;
+            IReadOnlyList<LogCorruption> expected = LogVerifier.Verify(copy).Corruptions;
             Assert.Equal(expected.Select(Text), damages.Select(Text));
             found += damages.Count;
             Flip(flips);
@@ -68,9 +68,9 @@ public sealed class LogScrubTests : IDisposable
         // The hard states stand in the last batch of the first segment's beginning.
         string name = LogFormat.SegmentName(1);
         _ring.Change(name, static file => file[(LogFormat.HeaderPages * LogFormat.PageBytes) + 700] ^= 1);
-        LogDamage damage = Assert.Single(Look());
+        LogCorruption damage = Assert.Single(Look());
         ulong end = _log.StagedEnd;
-        _log.NoteDamage(damage);
+        _log.RecordCorruption(damage);
         _ = _log.TrySubmit();
         LogHarness.Flush(_log, _ring);
         Assert.True(_log.DurableEnd > end, "nothing was written again");
@@ -94,7 +94,7 @@ public sealed class LogScrubTests : IDisposable
         _ring.Fault = static op => op.Kind == IoKind.Read && op.Offset <= Bad && op.Offset + op.Length > Bad
             ? (FaultKind.Fail, 5)
             : null;
-        List<LogDamage> damages = Look();
+        List<LogCorruption> damages = Look();
         Assert.Equal(_log.Segments.Count, damages.Count);
         Assert.All(damages, static damage => Assert.Equal(PageFinding.Unreadable, damage.Finding));
     }
@@ -144,7 +144,7 @@ public sealed class LogScrubTests : IDisposable
         LogHarness.AppendDurably(log, ring, record);
     }
 
-    private static string Text(LogDamage damage) =>
+    private static string Text(LogCorruption damage) =>
         $"{damage.Lsn}..{damage.EndLsn} {damage.Finding}: {string.Join(", ", damage.Lost ?? [])}";
 
     private static void Poll(SegmentedLog log, SnapshotStore store, MemoryIoRing ring)
@@ -202,9 +202,9 @@ public sealed class LogScrubTests : IDisposable
         }
     }
 
-    private List<LogDamage> Look()
+    private List<LogCorruption> Look()
     {
-        var damages = new List<LogDamage>();
+        var damages = new List<LogCorruption>();
         _scrub.Begin();
         while (_scrub.IsRunning || _reader.IsBusy)
         {

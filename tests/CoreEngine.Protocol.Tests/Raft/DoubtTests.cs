@@ -20,7 +20,7 @@ public sealed class DoubtTests
         cluster.Plant(2, 3, whole);
         cluster.Plant(3, 3, whole);
         cluster.Rot(3, commit: 3, 1, 1, 2);
-        Assert.Equal(StateLoss.Log, cluster[3].State.Repair.Doubt);
+        Assert.Equal(StateLoss.Log, cluster[3].State.Repair.PossibleLoss);
         cluster.Elect(1);
         cluster.Settle();
         cluster.CheckLogMatching();
@@ -49,7 +49,7 @@ public sealed class DoubtTests
         LogSuffix log = cluster[3].State.Log;
         log.ReleaseThrough(log.LastIndex);
         log.Rest();
-        cluster[3].Turn((core, outputs) => Assert.True(LateDamage.TryNote(cluster[3].State, 3, 4, outputs)));
+        cluster[3].Turn((core, outputs) => Assert.True(RuntimeCorruption.TryRecord(cluster[3].State, 3, 4, outputs)));
         Assert.Equal(1, log.Holes.Count);
         cluster.Block(2, 3);
         cluster.Run(4 * leader.Options.HeartbeatNs / 1_000_000);

@@ -97,7 +97,7 @@ public sealed class LyingSnapshotTests : IDisposable
             body[ChunkAddress.Bytes + SnapshotChunk.HeaderBytes] ^= 1;
             return body;
         },
-        counters => counters.SnapshotPiecesDamaged);
+        counters => counters.SnapshotChunksCorrupt);
 
     private void CommitUntilTrimmed()
     {
@@ -124,7 +124,7 @@ public sealed class LyingSnapshotTests : IDisposable
                 SnapshotChunk.Seal(bytes, chunk.Section, chunk.Codec, chunk.Ordinal, raw.Length, raw.Length).Size;
             return [.. body[..ChunkAddress.Bytes], .. bytes[..size]];
         },
-        counters => counters.SnapshotPiecesDamaged);
+        counters => counters.SnapshotChunksCorrupt);
 
     /// <summary>The victim rejects the transfer, can still restart from its own snapshot, and then catches up.
     /// </summary>

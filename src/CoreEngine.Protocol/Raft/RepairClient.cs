@@ -9,12 +9,12 @@ namespace CoreEngine.Protocol.Raft;
 /// Fetches corrupt entries from any peer by index and term, and recovers from state loss (Protocol-Aware Recovery,
 /// FAST'18, section 3.4). Entries need no leader: two corrupt replicas can repair each other, then hold an election.
 /// </summary>
-internal static class RepairAsking
+internal static class RepairClient
 {
     /// <summary>Sends the repair requests that are due. Each retry for entries goes to the next peer.</summary>
     internal static void Tick(RaftState state, Outputs outputs)
     {
-        if (!Claims.IsDamaged(state) || state.NowNs < state.Repair.DeadlineNs)
+        if (!CorruptionRules.NeedsRepair(state) || state.NowNs < state.Repair.DeadlineNs)
         {
             return;
         }
@@ -22,7 +22,7 @@ internal static class RepairAsking
         RepairState repair = state.Repair;
         repair.DeadlineNs = state.NowNs + state.Options.HeartbeatNs;
         repair.Round++;
-        if (repair.Doubt != StateLoss.None)
+        if (repair.PossibleLoss != StateLoss.None)
         {
             for (int member = 0; member < state.Quorum.Count; member++)
             {
@@ -53,7 +53,7 @@ internal static class RepairAsking
             return ReceiveResult.Stale;
         }
 
-        NoteStanding(state, member, header, body, outputs);
+        RecordPeerStatus(state, member, header, body, outputs);
         bool isAnswer = body.First != 0 && state.Log.Holes.Count > 0 && repair.CopiesTicket == 0
             && body.First == state.Log.Holes.Wanted(state.Frontiers.Applied).First;
         if (!isAnswer)
@@ -66,7 +66,7 @@ internal static class RepairAsking
         if (verdict == RepairVerdict.Have && !TryTake(state, records, body.Count, outputs))
         {
             // The peer's records do not match the lost entries. Whichever side is wrong, reject them.
-            verdict = RepairVerdict.Damaged;
+            verdict = RepairVerdict.Corrupt;
             result = ReceiveResult.Malformed;
         }
 
@@ -114,18 +114,18 @@ internal static class RepairAsking
     /// elected without our vote, or while our log was intact), and every entry that we acknowledged to it. So nothing
     /// that we lost is still missing.
     /// </remarks>
-    internal static void SettleIfWhole(RaftState state, Outputs outputs)
+    internal static void CompleteIfCaughtUp(RaftState state, Outputs outputs)
     {
         RepairState repair = state.Repair;
-        bool isWhole = repair.Doubt == StateLoss.Log
-            && repair.SettleTerm == state.Term
+        bool isCaughtUp = repair.PossibleLoss == StateLoss.Log
+            && repair.CatchUpTerm == state.Term
             && state.Role == Role.Follower
             && state.Leader != 0
             && state.Log.Holes.Count == 0
-            && ulong.Min(state.Frontiers.Durable, state.Matched) >= repair.SettleAt;
-        if (isWhole)
+            && ulong.Min(state.Frontiers.Durable, state.Matched) >= repair.CatchUpIndex;
+        if (isCaughtUp)
         {
-            repair.Doubt = StateLoss.None;
+            repair.PossibleLoss = StateLoss.None;
             outputs.Write(new PersistItem(PersistKind.Settled, state.NextTicket++, state.Term, 0, 0, 0, 0));
         }
     }
@@ -155,7 +155,7 @@ internal static class RepairAsking
     }
 
     /// <summary>Whether some peer cannot supply the hole and all the others either cannot or do not reply.</summary>
-    internal static bool IsGivenUp(RaftState state)
+    internal static bool IsUnavailable(RaftState state)
     {
         bool isRefused = false;
         for (int member = 0; member < state.Quorum.Count; member++)
@@ -208,33 +208,33 @@ internal static class RepairAsking
         message.BodyLength = RepairRequestBody.Bytes;
     }
 
-    private static void NoteStanding(
+    private static void RecordPeerStatus(
         RaftState state, int member, in MessageHeader header, in RepairReplyBody body, Outputs outputs)
     {
         RepairState repair = state.Repair;
-        bool knows = (body.Standing & RepairStanding.KnowsItsTerm) != 0 && body.ConfigEpoch <= state.ConfigEpoch;
-        if ((repair.Doubt & StateLoss.Vote) != 0 && knows)
+        bool knows = (body.Status & RepairPeerStatus.KnowsItsTerm) != 0 && body.ConfigEpoch <= state.ConfigEpoch;
+        if ((repair.PossibleLoss & StateLoss.Vote) != 0 && knows)
         {
             repair.TermsHeard |= 1UL << member;
             repair.TermMax = ulong.Max(repair.TermMax, header.Term);
-            EndVoteDoubt(state, outputs);
+            EndVoteLoss(state, outputs);
         }
 
-        bool isLeader = (body.Standing & RepairStanding.Leads) != 0 && header.Term == state.Term;
-        if (repair.Doubt == StateLoss.Log && isLeader && repair.SettleTerm != state.Term)
+        bool isLeader = (body.Status & RepairPeerStatus.Leads) != 0 && header.Term == state.Term;
+        if (repair.PossibleLoss == StateLoss.Log && isLeader && repair.CatchUpTerm != state.Term)
         {
-            repair.SettleTerm = state.Term;
-            repair.SettleAt = body.LastIndex;
+            repair.CatchUpTerm = state.Term;
+            repair.CatchUpIndex = body.LastIndex;
         }
 
-        SettleIfWhole(state, outputs);
+        CompleteIfCaughtUp(state, outputs);
     }
 
     /// <summary>
     /// Ends possible vote loss. A candidate fsyncs its term before requesting votes, so the highest term of all other
     /// members bounds the term of the lost vote. This replica grants no new vote in that term.
     /// </summary>
-    private static void EndVoteDoubt(RaftState state, Outputs outputs)
+    private static void EndVoteLoss(RaftState state, Outputs outputs)
     {
         RepairState repair = state.Repair;
         ulong all = state.Quorum.Count == 64 ? ulong.MaxValue : (1UL << state.Quorum.Count) - 1;
@@ -243,7 +243,7 @@ internal static class RepairAsking
             return;
         }
 
-        repair.Doubt &= ~StateLoss.Vote;
+        repair.PossibleLoss &= ~StateLoss.Vote;
         if (repair.TermMax > state.Term)
         {
             Election.AdoptTerm(state, repair.TermMax, state.Options.Replica, outputs);

@@ -8,17 +8,17 @@ namespace CoreEngine.IO.Log;
 /// Identifies the records of corrupt batches during a scan: from the batch's own run list, from the next batch's copy
 /// of it, or from index gaps (CTRL, FAST'18: store an entry's identity apart from the entry).
 /// </summary>
-internal sealed class DamageNotes
+internal sealed class LostRecordTracker
 {
     private readonly SortedDictionary<uint, ulong> _last = [];
     private readonly SortedDictionary<(uint Group, RecordType Type), (ulong First, ulong Last)> _ranges = [];
     private List<Run> _lost = [];
 
     /// <summary>The records from the corrupt batch up to this LSN are identified.</summary>
-    private ulong _namedTo;
+    private ulong _identifiedTo;
 
     /// <summary>The LSN of the last identified batch; zero if there is none.</summary>
-    private ulong _namedBatch;
+    private ulong _identifiedBatch;
     private ulong _badFrom;
 
     /// <summary>A corrupt range has begun and has not been reported yet.</summary>
@@ -50,36 +50,36 @@ internal sealed class DamageNotes
         _ranges.Clear();
         _lost = [];
         _badFrom = lsn;
-        _namedTo = lsn;
-        _namedBatch = 0;
+        _identifiedTo = lsn;
+        _identifiedBatch = 0;
         EndLsn = lsn + LogFormat.StreamBytes;
         (Segment, Offset, Finding) = (segment, offset, finding);
         if (batch is { HasHeader: true } && batch.Finding != PageFinding.Inconsistent
             && batch.Runs.Count == batch.Header.Runs)
         {
-            Name(batch.Runs);
-            _namedTo = batch.Header.EndLsn;
-            _namedBatch = lsn;
+            AddLost(batch.Runs);
+            _identifiedTo = batch.Header.EndLsn;
+            _identifiedBatch = lsn;
             EndLsn = batch.Header.EndLsn;
         }
     }
 
     /// <summary>Ends the corrupt range and reports what was lost.</summary>
     /// <param name="next">The next batch with a readable header, if any.</param>
-    internal LogDamage Take(BatchAssembler next, bool hasNext)
+    internal LogCorruption Take(BatchAssembler next, bool hasNext)
     {
         Invariant.Holds(IsOpen);
         IsOpen = false;
-        bool isExact = _namedBatch != 0;
+        bool isExact = _identifiedBatch != 0;
         if (hasNext && next.HasHeader)
         {
             isExact = OnNext(next);
         }
 
-        var ranges = new List<DamagedRange>();
+        var ranges = new List<LostRange>();
         foreach (((uint group, RecordType type), (ulong first, ulong last)) in _ranges)
         {
-            ranges.Add(new DamagedRange(group, type, first, last));
+            ranges.Add(new LostRange(group, type, first, last));
         }
 
         // The contents are unknown, so any entry after the last one read may be missing.
@@ -87,7 +87,7 @@ internal sealed class DamageNotes
         {
             foreach ((uint group, ulong last) in _last)
             {
-                ranges.Add(new DamagedRange(group, RecordType.Entry, last + 1, ulong.MaxValue));
+                ranges.Add(new LostRange(group, RecordType.Entry, last + 1, ulong.MaxValue));
             }
         }
 
@@ -96,7 +96,7 @@ internal sealed class DamageNotes
             FollowLost();
         }
 
-        return new LogDamage(Segment, Offset, _badFrom, EndLsn, Finding, ranges) { Lost = isExact ? _lost : null };
+        return new LogCorruption(Segment, Offset, _badFrom, EndLsn, Finding, ranges) { Lost = isExact ? _lost : null };
     }
 
     /// <summary>Discards the range, which turned out to be the end of the log.</summary>
@@ -107,23 +107,23 @@ internal sealed class DamageNotes
     {
         ulong previous = next.Header.PreviousLsn;
         bool hasCopy = next.PreviousRuns.Count == next.Header.PreviousRuns;
-        bool isNamed = _namedBatch != 0 && previous == _namedBatch;
-        if (previous >= _namedTo && hasCopy)
+        bool isIdentified = _identifiedBatch != 0 && previous == _identifiedBatch;
+        if (previous >= _identifiedTo && hasCopy)
         {
-            isNamed = previous == _namedTo;
-            Name(next.PreviousRuns);
+            isIdentified = previous == _identifiedTo;
+            AddLost(next.PreviousRuns);
         }
 
-        if (!isNamed)
+        if (!isIdentified)
         {
             AddGaps(next.PreviousRuns);
             AddGaps(next.Runs);
         }
 
-        return isNamed;
+        return isIdentified;
     }
 
-    private void Name(RunList runs)
+    private void AddLost(RunList runs)
     {
         foreach (Run run in runs.Runs)
         {

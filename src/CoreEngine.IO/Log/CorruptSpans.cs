@@ -5,7 +5,7 @@ namespace CoreEngine.IO.Log;
 
 /// <summary>The corrupt LSN ranges. Cursors skip them: their records are repaired or not requested.</summary>
 /// <remarks>Shard's thread only. Grows by one element per corruption found.</remarks>
-internal sealed class DamagedSpans
+internal sealed class CorruptSpans
 {
     private readonly List<(ulong From, ulong To)> _spans = [];
 
@@ -18,7 +18,7 @@ internal sealed class DamagedSpans
     }
 
     /// <summary>Whether any part of [from, to) is corrupt.</summary>
-    internal bool Touches(ulong from, ulong to)
+    internal bool Overlaps(ulong from, ulong to)
     {
         foreach ((ulong start, ulong end) in _spans)
         {
@@ -32,7 +32,7 @@ internal sealed class DamagedSpans
     }
 
     /// <summary>Returns the first LSN at or after this one that is outside all corrupt ranges.</summary>
-    internal ulong Pass(ulong lsn)
+    internal ulong Skip(ulong lsn)
     {
         // Ranges are unsorted and may be adjacent; one round per range is enough to skip them all.
         for (int round = 0; round < _spans.Count; round++)

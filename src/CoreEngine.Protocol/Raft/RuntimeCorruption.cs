@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Raft;
 /// (Protocol-Aware Recovery for Consensus-Based Storage, FAST'18), still identified by index and term.
 /// </summary>
 /// <remarks>The entries still count in votes. A leader steps down, because it could not send them.</remarks>
-internal static class LateDamage
+internal static class RuntimeCorruption
 {
     /// <summary>
     /// The most entries that one failed read marks as lost. Neighbours are usually corrupt together, but intact ones
@@ -18,7 +18,7 @@ internal static class LateDamage
 
     /// <summary>Records that <paramref name="first"/> is unreadable, in a read up to <paramref name="last"/>.</summary>
     /// <returns>False if no other replica can supply it, so the group must stop.</returns>
-    internal static bool TryNote(RaftState state, ulong first, ulong last, Outputs outputs)
+    internal static bool TryRecord(RaftState state, ulong first, ulong last, Outputs outputs)
     {
         Invariant.Holds(first <= last);
         if (state.IsAlone || state.Self < 0)
@@ -70,7 +70,7 @@ internal static class LateDamage
 
         // A batch of copies never spans terms.
         high = log.LastAtMost(high, log.TermAt(first));
-        int bytesMax = RepairAsking.CopyBytesMax(state);
+        int bytesMax = RepairClient.CopyBytesMax(state);
         if (!log.TryRange(first, high, state.Options.AppendEntriesMax, bytesMax, out SuffixRange range))
         {
             return first - 1;

@@ -9,11 +9,11 @@ namespace CoreEngine.Protocol.Raft;
 /// replica cannot notice this itself, so its leader notifies it.
 /// </summary>
 /// <remarks>
-/// The replica then assumes state loss (see <see cref="Claims"/>): it does not vote until it has learned the other
+/// The replica then assumes state loss (see <see cref="CorruptionRules"/>): it does not vote until it has learned the other
 /// members' terms and caught up with a leader. If the leader has changed since the rollback, the replica merely appears
 /// to lag. So never restore one replica's directory from a copy; add a new replica instead.
 /// </remarks>
-internal static class Forgetting
+internal static class RollbackDetection
 {
     private const int NoticeBytes = 8;
 
@@ -21,7 +21,7 @@ internal static class Forgetting
     /// Sends a follower its match index if it rejects an append directly after that index. A delayed rejection only
     /// causes a needless notice.
     /// </summary>
-    internal static void TellIfForgotten(RaftState state, int member, in AppendReplyBody body, Outputs outputs)
+    internal static void NotifyIfRolledBack(RaftState state, int member, in AppendReplyBody body, Outputs outputs)
     {
         Progress peer = state.Peers[member];
         bool isAsked = peer.State == ProgressState.Probe && peer.Match > 0 && peer.Next == peer.Match + 1;
@@ -49,13 +49,13 @@ internal static class Forgetting
         bool isOurs = BinaryPrimitives.ReadUInt64LittleEndian(message.Body) == state.Options.Incarnation;
         bool isNews = isOurs && header.Term == state.Term && header.From == state.Leader
             && state.Role == Role.Follower && header.Sequence > state.LastIndex
-            && state.Repair.Doubt == StateLoss.None;
+            && state.Repair.PossibleLoss == StateLoss.None;
         if (isNews)
         {
-            state.Repair.Doubt = StateLoss.Log | StateLoss.Vote;
+            state.Repair.PossibleLoss = StateLoss.Log | StateLoss.Vote;
             state.Repair.TermsHeard = 0;
             state.Repair.TermMax = 0;
-            state.Repair.SettleTerm = 0;
+            state.Repair.CatchUpTerm = 0;
             state.Repair.DeadlineNs = state.NowNs;
         }
 

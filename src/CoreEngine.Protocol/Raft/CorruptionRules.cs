@@ -11,17 +11,17 @@ namespace CoreEngine.Protocol.Raft;
 /// committed. If those are lost too, the replica does not vote until it has caught up with a leader elected without it.
 /// For a wiped disk, see <see cref="Bootstrap"/>.
 /// </remarks>
-internal static class Claims
+internal static class CorruptionRules
 {
     /// <summary>Whether entries are corrupt or state may have been lost.</summary>
-    internal static bool IsDamaged(RaftState state) =>
-        state.Log.Holes.Count > 0 || state.Repair.Doubt != StateLoss.None;
+    internal static bool NeedsRepair(RaftState state) =>
+        state.Log.Holes.Count > 0 || state.Repair.PossibleLoss != StateLoss.None;
 
     /// <summary>A leader must be able to send every entry of its log.</summary>
-    internal static bool MayLead(RaftState state) => !IsDamaged(state);
+    internal static bool MayLead(RaftState state) => !NeedsRepair(state);
 
     /// <summary>A vote asserts that the voter's log is not newer. After state loss the voter cannot know.</summary>
-    internal static bool MayVote(RaftState state) => state.Repair.Doubt == StateLoss.None;
+    internal static bool MayVote(RaftState state) => state.Repair.PossibleLoss == StateLoss.None;
 
     /// <summary>The highest index that may be acknowledged: all entries up to it are readable.</summary>
     internal static ulong Readable(RaftState state) => state.Log.Holes.ReadableLast;

@@ -4,7 +4,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Raft;
 
 /// <summary>Sends entries to a replica that lost them. Any peer can, since index and term identify an entry.</summary>
-internal static class RepairServing
+internal static class RepairServer
 {
     /// <summary>Handles a request for entries or, if its first index is 0, for this replica's term and role.</summary>
     internal static ReceiveResult OnRequest(RaftState state, int member, in Message message, Outputs outputs)
@@ -90,7 +90,7 @@ internal static class RepairServing
             return RepairVerdict.NeverHad;
         }
 
-        return state.Log.Holes.Touches(first, last) ? RepairVerdict.Damaged : RepairVerdict.Have;
+        return state.Log.Holes.Touches(first, last) ? RepairVerdict.Corrupt : RepairVerdict.Have;
     }
 
     private static void Answer(
@@ -117,15 +117,15 @@ internal static class RepairServing
         RepairVerdict verdict,
         int count)
     {
-        RepairStanding standing = RepairStanding.None;
+        RepairPeerStatus status = RepairPeerStatus.None;
         if (verdict != RepairVerdict.Have)
         {
-            standing |= state.Role == Role.Leader ? RepairStanding.Leads : RepairStanding.None;
-            standing |= (state.Repair.Doubt & StateLoss.Vote) == 0 ? RepairStanding.KnowsItsTerm : RepairStanding.None;
+            status |= state.Role == Role.Leader ? RepairPeerStatus.Leads : RepairPeerStatus.None;
+            status |= (state.Repair.PossibleLoss & StateLoss.Vote) == 0 ? RepairPeerStatus.KnowsItsTerm : RepairPeerStatus.None;
         }
 
-        message.Header = RepairAsking.HeaderTo(state, MessageType.RepairReply, member, round);
-        new RepairReplyBody(first, state.LastIndex, verdict, count, standing, state.ConfigEpoch).Write(message.Body);
+        message.Header = RepairClient.HeaderTo(state, MessageType.RepairReply, member, round);
+        new RepairReplyBody(first, state.LastIndex, verdict, count, status, state.ConfigEpoch).Write(message.Body);
         message.BodyLength = RepairReplyBody.Bytes;
     }
 }

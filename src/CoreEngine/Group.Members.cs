@@ -149,8 +149,8 @@ public sealed partial class Group
         if (Status.Leader == replica)
         {
             long ticks = long.Min(2 * _runtime.EngineOptions.ElectionMax.Ticks, TimeSpan.TicksPerHour);
-            var patience = TimeSpan.FromTicks(ticks);
-            _ = await TransferLeadershipAsync(null, patience, cancellationToken).ConfigureAwait(false);
+            var timeout = TimeSpan.FromTicks(ticks);
+            _ = await TransferLeadershipAsync(null, timeout, cancellationToken).ConfigureAwait(false);
         }
 
         var change = new MembershipChange { Remove = [replica] };

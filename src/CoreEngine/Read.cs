@@ -68,7 +68,7 @@ public readonly record struct Read
     internal uint Group { get; init; }
 
     /// <summary>The timeout; 0 uses the engine's default.</summary>
-    internal long PatienceNs { get; init; }
+    internal long TimeoutNs { get; init; }
 
     /// <summary>The key passed to <see cref="ForKey"/>.</summary>
     internal ulong Key { get; init; }
@@ -122,7 +122,7 @@ public readonly record struct Read
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(patience, TimeSpan.Zero);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(patience, TimeSpan.FromDays(1));
-        return this with { PatienceNs = patience.Ticks * 100 };
+        return this with { TimeoutNs = patience.Ticks * 100 };
     }
 
     /// <summary>Restricts a Linearizable or Lease read to one key, so that a new leader can serve it if no undecided

@@ -133,7 +133,7 @@ public sealed class StallExplainerTests
     [Fact]
     public void Apply_IsNamedAlsoWhileTheShardItselfIsInTheMachine()
     {
-        var patience = new StallPatience(300, 600, 1000);
+        var patience = new StallTimeouts(300, 600, 1000);
         var status = new CoreStatus(Role.Leader, 3, 1, Mode.Target);
         var notes = new ProgressSample(5000, 0, 0, 0, false, new CoreProgress(5000, 0, 0, 0, 0));
         Assert.Equal((ProgressCondition.None, 0), StallExplainer.Find(status, notes, 5000, patience, 5200));

@@ -102,7 +102,7 @@ public sealed class PendingEntriesTests
         pending.Add(new PendingEntry(3, Term + 1, 5, Deadline: 50));
         Assert.Equal(5, undecided.InLog);
         Assert.True(pending.Peek(2).IsEmpty);
-        Assert.False(pending.TryGiveUp(9, out _));
+        Assert.False(pending.TryExpire(9, out _));
         Assert.Equal([1, 2, 3], GivenUp(pending, 30));
         Assert.Equal([5, 4], GivenUp(pending, long.MaxValue));
         Assert.Equal(0, undecided.InLog);
@@ -152,7 +152,7 @@ public sealed class PendingEntriesTests
     private static List<ulong> GivenUp(PendingEntries pending, long now)
     {
         var all = new List<ulong>();
-        while (pending.TryGiveUp(now, out ulong correlation))
+        while (pending.TryExpire(now, out ulong correlation))
         {
             all.Add(correlation);
         }

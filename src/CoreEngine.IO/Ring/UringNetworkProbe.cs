@@ -10,7 +10,7 @@ internal static class UringNetworkProbe
 {
     private const uint Entries = 8;
     private const int BufferBytes = 64;
-    private const long PatienceNs = 5_000_000_000;
+    private const long TimeoutNs = 5_000_000_000;
 
     private static readonly Lazy<string> Tried = new(Try);
 
@@ -92,7 +92,7 @@ internal static class UringNetworkProbe
 
     private static int Await(UringQueues queues, out uint flags)
     {
-        int entered = queues.Enter(wait: 1, look: true, PatienceNs);
+        int entered = queues.Enter(wait: 1, look: true, TimeoutNs);
         return queues.TryPop(out _, out int result, out flags) ? result : int.Min(entered, -Errno.TimedOut);
     }
 }

@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Raft;
 /// </summary>
 internal static class DiskStepDown
 {
-    private const int PatienceFactorMax = 64;
+    private const int TimeoutFactorMax = 64;
 
     /// <summary>Restarts the stall timer if no write is pending.</summary>
     internal static void BeginTurn(RaftState state)
@@ -25,7 +25,7 @@ internal static class DiskStepDown
     {
         if (hasSpace)
         {
-            state.FullPatienceNs = state.Options.StallNs;
+            state.FullTimeoutNs = state.Options.StallNs;
         }
         else if (state.HasSpace)
         {
@@ -52,13 +52,13 @@ internal static class DiskStepDown
             return true;
         }
 
-        if (state.HasSpace || state.NowNs - state.FullSinceNs < state.FullPatienceNs)
+        if (state.HasSpace || state.NowNs - state.FullSinceNs < state.FullTimeoutNs)
         {
             return false;
         }
 
         // If every disk is full, some replica must still lead to serve reads, so stay longer each time.
-        state.FullPatienceNs = long.Min(2 * state.FullPatienceNs, PatienceFactorMax * state.Options.StallNs);
+        state.FullTimeoutNs = long.Min(2 * state.FullTimeoutNs, TimeoutFactorMax * state.Options.StallNs);
         Election.LeaveLeadership(state, new Refusal(RefusalCode.LogFull), outputs);
         return true;
     }

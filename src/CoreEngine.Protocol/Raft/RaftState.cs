@@ -147,7 +147,7 @@ internal sealed class RaftState
     internal long FullSinceNs;
 
     /// <summary>How long a leader with a full disk stays. Doubles with each such step-down.</summary>
-    internal long FullPatienceNs;
+    internal long FullTimeoutNs;
 
     /// <summary>The leadership transfer in progress, if any.</summary>
     internal readonly TransferState Transfer = new();
@@ -161,7 +161,7 @@ internal sealed class RaftState
     /// </summary>
     internal long SlowSinceNs;
     internal long SlowSinceCount;
-    internal long SlowPatienceNs;
+    internal long SlowTimeoutNs;
 
     /// <summary>
     /// Leader: followers may not know the new commit index. The next tick notifies those with waiting callers; the
@@ -233,8 +233,8 @@ internal sealed class RaftState
         Asked = new ReadQueue(options.ReadsMax);
         bool isTimed = options.LeaseNs > 0 || options.CloseTargetNs > 0;
         Lease = isTimed ? new LeaseState(options.ReadsMax) : LeaseState.None;
-        FullPatienceNs = options.StallNs;
-        SlowPatienceNs = options.StallNs;
+        FullTimeoutNs = options.StallNs;
+        SlowTimeoutNs = options.StallNs;
         if (recovered.Base.IsValid)
         {
             Frontiers.Recover(new SyncCompletion(Log.LastIndex), recovered.Base);

@@ -14,7 +14,7 @@ namespace CoreEngine.Protocol.Raft;
 /// </remarks>
 internal static class SlowFlush
 {
-    private const int PatienceFactorMax = 64;
+    private const int TimeoutFactorMax = 64;
 
     /// <summary>Starts a transfer if the disk has been too slow for too long.</summary>
     internal static void TryYield(RaftState state, Outputs outputs)
@@ -42,7 +42,7 @@ internal static class SlowFlush
         {
             // Hysteresis: reset only at half the threshold, so that a borderline disk does not restart the timer.
             state.SlowSinceNs = 0;
-            state.SlowPatienceNs = state.Options.StallNs;
+            state.SlowTimeoutNs = state.Options.StallNs;
         }
     }
 
@@ -55,7 +55,7 @@ internal static class SlowFlush
             return;
         }
 
-        bool isProven = state.NowNs - state.SlowSinceNs >= state.SlowPatienceNs
+        bool isProven = state.NowNs - state.SlowSinceNs >= state.SlowTimeoutNs
             && state.Flush.Count - state.SlowSinceCount >= FlushMeter.SamplesMin;
         if (!isProven)
         {
@@ -63,7 +63,7 @@ internal static class SlowFlush
         }
 
         state.SlowSinceNs = 0;
-        state.SlowPatienceNs = long.Min(2 * state.SlowPatienceNs, PatienceFactorMax * state.Options.StallNs);
+        state.SlowTimeoutNs = long.Min(2 * state.SlowTimeoutNs, TimeoutFactorMax * state.Options.StallNs);
         uint target = LeaderTransfer.Fittest(state);
         int member = target == 0 ? -1 : state.Quorum.IndexOf(target);
         uint flush = member < 0 ? 0 : state.Peers[member].FlushMicros;

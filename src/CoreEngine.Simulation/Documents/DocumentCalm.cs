@@ -18,7 +18,7 @@ internal static class DocumentCalm
     private const long SilenceNs = 5_000_000_000;
 
     /// <summary>Wall clocks may be a minute ahead: what was written then is not taken sooner.</summary>
-    private const long PatienceNs = 200_000_000_000;
+    private const long TimeoutNs = 200_000_000_000;
 
     private static readonly Dictionary<int, ActorEnd> None = [];
 
@@ -183,7 +183,7 @@ internal static class DocumentCalm
     /// <returns>False when the control group cannot decide any more, by no fault of its own.</returns>
     private static bool Comes(World world, bool[] core, Func<bool> condition, Monitor monitor, string complaint)
     {
-        long end = world.Now + PatienceNs;
+        long end = world.Now + TimeoutNs;
         bool areAllHealed = false;
         while (!condition())
         {

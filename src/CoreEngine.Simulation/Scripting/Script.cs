@@ -19,7 +19,7 @@ internal sealed class Script : IDisposable
     internal const long Millisecond = 1_000_000;
     internal const long Second = 1000 * Millisecond;
     private const uint Nobody = uint.MaxValue;
-    private const long PatienceNs = 30 * Second;
+    private const long TimeoutNs = 30 * Second;
 
     private readonly ulong[] _reach;
     private readonly List<FrameFilter> _rules = [];
@@ -59,7 +59,7 @@ internal sealed class Script : IDisposable
 
     /// <summary>Runs until the condition holds.</summary>
     /// <exception cref="ScenarioException">It did not within the virtual time.</exception>
-    internal void Until(Func<bool> condition, string what, long withinNs = PatienceNs)
+    internal void Until(Func<bool> condition, string what, long withinNs = TimeoutNs)
     {
         long end = World.Now + withinNs;
         while (!condition())
@@ -132,7 +132,7 @@ internal sealed class Script : IDisposable
     /// <summary>Makes a replica lead in a new term; nobody else campaigns from now on, and until it has won nobody
     /// hears another leader.</summary>
     /// <param name="isHeardAlone">False: other leaders are heard wherever the network carries them.</param>
-    internal void Elect(uint replica, long withinNs = PatienceNs, bool isHeardAlone = true)
+    internal void Elect(uint replica, long withinNs = TimeoutNs, bool isHeardAlone = true)
     {
         _candidate = replica;
         if (this[replica].IsLeader)
@@ -235,7 +235,7 @@ internal sealed class Script : IDisposable
         }
     }
 
-    internal void UntilLeader(long withinNs = PatienceNs) =>
+    internal void UntilLeader(long withinNs = TimeoutNs) =>
         Until(() => World.Leader is not null, "a leader", withinNs);
 
     /// <summary>Every running member has applied the same log to its end, durably.</summary>

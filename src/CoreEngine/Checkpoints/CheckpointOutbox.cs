@@ -49,7 +49,7 @@ internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue)
     internal bool IsDue(OutboxSlot slot, ulong key)
     {
         ref (ulong? Key, long RetryAtNs, long DelayNs) sent = ref _sent[(int)slot];
-        sent = sent.Key == key ? sent : (key, 0, _shard.LeaderlessPatienceNs / 2);
+        sent = sent.Key == key ? sent : (key, 0, _shard.LeaderlessTimeoutNs / 2);
         return HasReached(sent.RetryAtNs);
     }
 
@@ -58,7 +58,7 @@ internal sealed class CheckpointOutbox(GroupContext group, ProposalQueue queue)
         ref (ulong? Key, long RetryAtNs, long DelayNs) sent = ref _sent[(int)slot];
         bool isQueued = queue.TryEnqueue(NoCaller, EntryIdentity.OfControl(SessionControl.Checkpoint, 0, 0), payload);
         sent.RetryAtNs = _shard.Now + (isQueued ? sent.DelayNs : HeartbeatNs);
-        sent.DelayNs = long.Min(2 * sent.DelayNs, 2 * _shard.LeaderlessPatienceNs);
+        sent.DelayNs = long.Min(2 * sent.DelayNs, 2 * _shard.LeaderlessTimeoutNs);
         _ = HasReached(sent.RetryAtNs);
         group.Control.Signal();
         _shard.TurnAgain = true;

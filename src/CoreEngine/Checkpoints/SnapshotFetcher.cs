@@ -143,14 +143,14 @@ internal sealed class SnapshotFetcher(
             .OrderBy(replica => (replica <= _source, replica))
             .FirstOrDefault();
         bool isSent = _source != 0 && outbox.TrySend(_source, MessageType.SnapshotQuery, default);
-        _timeoutAtNs = _shard.Now + (isSent ? _shard.LeaderlessPatienceNs : outbox.HeartbeatNs);
+        _timeoutAtNs = _shard.Now + (isSent ? _shard.LeaderlessTimeoutNs : outbox.HeartbeatNs);
         return isSent;
     }
 
     private ReceiveResult ReceiveOffer(ReadOnlySpan<byte> body)
     {
         _isQuerying = false;
-        _timeoutAtNs = _shard.Now + (_shard.LeaderlessPatienceNs / 4);
+        _timeoutAtNs = _shard.Now + (_shard.LeaderlessTimeoutNs / 4);
         var certificate = CheckpointCertificate.Read(body);
         if (body.IsEmpty || certificate?.Checkpoint.Index <= HeldIndex)
         {
@@ -209,7 +209,7 @@ internal sealed class SnapshotFetcher(
     }
 
     private void RestartTimer() => _timeoutAtNs =
-        _shard.Now + (_shard.LeaderlessPatienceNs / 2) + SnapshotUpload.TransferNs(group, SnapshotFormat.SlabBytes);
+        _shard.Now + (_shard.LeaderlessTimeoutNs / 2) + SnapshotUpload.TransferNs(group, SnapshotFormat.SlabBytes);
 
     private void Abandon(string reason)
     {

@@ -28,7 +28,7 @@ internal sealed class ThresholdCheckpoints(GroupContext group, CheckpointOutbox 
     internal bool IsEnabled => _signer is not null;
 
     /// <summary>How long a signature is waited for.</summary>
-    internal long TimeoutNs => long.Min(3 * group.Shard.LeaderlessPatienceNs, group.Shard.ProposalTimeoutNs / 2);
+    internal long TimeoutNs => long.Min(3 * group.Shard.LeaderlessTimeoutNs, group.Shard.ProposalTimeoutNs / 2);
 
     public void Send(uint replica, ReadOnlySpan<byte> message) =>
         outbox.TrySend(replica, MessageType.ThresholdSigning, message);

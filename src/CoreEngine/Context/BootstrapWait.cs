@@ -26,7 +26,7 @@ internal static class BootstrapWait
     {
         ulong missing = now.Core.MissingInitialMembers;
         long warning = now.LeaderlessSinceNs + ShardContext.Nanoseconds(shard.Options.PeerWarningAfter);
-        long due = now.TurnNs >= warning ? warning : now.LeaderlessSinceNs + shard.LeaderlessPatienceNs;
+        long due = now.TurnNs >= warning ? warning : now.LeaderlessSinceNs + shard.LeaderlessTimeoutNs;
         if (missing != 0 && now.TurnNs >= due && (before.TurnNs < due || before.Core.MissingInitialMembers != missing))
         {
             LogEvent kind = due == warning ? LogEvent.BootstrapWaiting : LogEvent.BootstrapPending;

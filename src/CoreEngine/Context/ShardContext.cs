@@ -37,7 +37,7 @@ internal sealed class ShardContext
         Scratch = setup.Scratch ?? new byte[Limits.FrameBytesMax];
         Invariant.Holds(Scratch.Length >= Limits.FrameBytesMax);
         ProposalTimeoutNs = Nanoseconds(setup.Options.ProposalTimeout);
-        LeaderlessPatienceNs = 2 * Nanoseconds(setup.Options.ElectionMax);
+        LeaderlessTimeoutNs = 2 * Nanoseconds(setup.Options.ElectionMax);
     }
 
     /// <summary>The open groups, in the order in which they were opened.</summary>
@@ -84,7 +84,7 @@ internal sealed class ShardContext
     internal long ProposalTimeoutNs { get; }
 
     /// <summary>How long a proposal waits in the queue for a leader: two maximum election timeouts.</summary>
-    internal long LeaderlessPatienceNs { get; }
+    internal long LeaderlessTimeoutNs { get; }
 
     /// <summary>Monotonic nanoseconds, read once per turn.</summary>
     internal long Now { get; private set; }

@@ -8,18 +8,18 @@ using CoreEngine.Protocol;
 namespace CoreEngine.Diagnostics;
 
 /// <summary>How long each condition may fail before it is reported, in nanoseconds.</summary>
-/// <param name="HearNs">For a silent quorum, waiting proposals or writes, and a blocked shard.</param>
-/// <param name="LeadNs">For a missing leader. It allows time for an election.</param>
+/// <param name="ContactNs">For a silent quorum, waiting proposals or writes, and a blocked shard.</param>
+/// <param name="LeaderNs">For a missing leader. It allows time for an election.</param>
 /// <param name="ApplyNs">For a state machine that applies nothing.</param>
-internal readonly record struct StallPatience(long HearNs, long LeadNs, long ApplyNs)
+internal readonly record struct StallTimeouts(long ContactNs, long LeaderNs, long ApplyNs)
 {
     private const long ApplyNsMin = 1_000_000_000;
 
-    internal static StallPatience Of(EngineOptions options)
+    internal static StallTimeouts Of(EngineOptions options)
     {
         long shortest = options.ElectionMin.Ticks * 100;
         long longest = options.ElectionMax.Ticks * 100;
-        return new StallPatience(shortest, longest, long.Max(ApplyNsMin, longest));
+        return new StallTimeouts(shortest, longest, long.Max(ApplyNsMin, longest));
     }
 }
 
@@ -43,12 +43,12 @@ internal static class StallExplainer
             return Report(ProgressCondition.Stopped, nowNs - notes.TurnNs, $"the group has stopped: {fault.Reason}");
         }
 
-        StallPatience patience = StallPatience.Of(group.EngineOptions);
+        StallTimeouts timeouts = StallTimeouts.Of(group.EngineOptions);
         ShardContext shard = group.Shard;
         GroupContext? inline = shard.Calls.Inline;
         long blockedSince = inline?.InlineSince ?? shard.Completions.InlineSince;
-        (ProgressCondition failing, long since) = Find(status, notes, blockedSince, patience, nowNs);
-        if (IsOver(blockedSince, patience.HearNs, nowNs))
+        (ProgressCondition failing, long since) = Find(status, notes, blockedSince, timeouts, nowNs);
+        if (IsOver(blockedSince, timeouts.ContactNs, nowNs))
         {
             string text = inline is null ? BlockedShard.ContinuationText : BlockedShard.Describe(inline);
             return Report(failing, nowNs - since, text);
@@ -73,39 +73,39 @@ internal static class StallExplainer
 
     /// <summary>Returns the failing condition and when it began.</summary>
     internal static (ProgressCondition Failing, long SinceNs) Find(
-        in CoreStatus status, in ProgressSample notes, long inlineSinceNs, in StallPatience patience, long nowNs)
+        in CoreStatus status, in ProgressSample notes, long inlineSinceNs, in StallTimeouts timeouts, long nowNs)
     {
         CoreProgress core = notes.Core;
-        if (IsOver(inlineSinceNs, patience.HearNs, nowNs))
+        if (IsOver(inlineSinceNs, timeouts.ContactNs, nowNs))
         {
             return (ProgressCondition.Apply, inlineSinceNs);
         }
 
         // A shard in application code receives nothing, so evaluate the other conditions as of when it entered.
         nowNs = inlineSinceNs != 0 ? inlineSinceNs : nowNs;
-        if (IsOver(core.DiskWaitsSinceNs, patience.HearNs, nowNs))
+        if (IsOver(core.DiskWaitsSinceNs, timeouts.ContactNs, nowNs))
         {
             return (ProgressCondition.Medium, core.DiskWaitsSinceNs);
         }
 
-        if (status.Role == Role.Leader && !core.IsResting && nowNs - core.QuorumHeardNs >= patience.HearNs)
+        if (status.Role == Role.Leader && !core.IsResting && nowNs - core.QuorumHeardNs >= timeouts.ContactNs)
         {
             return (ProgressCondition.Quorum, core.QuorumHeardNs);
         }
 
-        if (IsOver(notes.LeaderlessSinceNs, patience.LeadNs, nowNs))
+        if (IsOver(notes.LeaderlessSinceNs, timeouts.LeaderNs, nowNs))
         {
             // Every live member replies to a candidate, so silence means that they are unreachable.
-            bool isReached = nowNs - core.QuorumHeardNs < 2 * patience.LeadNs;
+            bool isReached = nowNs - core.QuorumHeardNs < 2 * timeouts.LeaderNs;
             return (isReached ? ProgressCondition.Authority : ProgressCondition.Quorum, notes.LeaderlessSinceNs);
         }
 
-        if (IsOver(notes.ApplyWaitsSinceNs, patience.ApplyNs, nowNs))
+        if (IsOver(notes.ApplyWaitsSinceNs, timeouts.ApplyNs, nowNs))
         {
             return (ProgressCondition.Apply, notes.ApplyWaitsSinceNs);
         }
 
-        bool isHeld = IsOver(notes.QueueHeldSinceNs, patience.HearNs, nowNs);
+        bool isHeld = IsOver(notes.QueueHeldSinceNs, timeouts.ContactNs, nowNs);
         return isHeld || notes.IsLogFull
             ? (ProgressCondition.Room, isHeld ? notes.QueueHeldSinceNs : notes.TurnNs)
             : (ProgressCondition.None, 0);
@@ -114,8 +114,8 @@ internal static class StallExplainer
     private static ProgressReport Report(ProgressCondition failing, long forNs, string statement) =>
         new(failing, TimeSpan.FromTicks(long.Max(0, forNs) / 100), statement);
 
-    private static bool IsOver(long sinceNs, long patienceNs, long nowNs) =>
-        sinceNs != 0 && nowNs - sinceNs >= patienceNs;
+    private static bool IsOver(long sinceNs, long timeoutNs, long nowNs) =>
+        sinceNs != 0 && nowNs - sinceNs >= timeoutNs;
 
     private static string Text(
         ProgressCondition failing, in FrontierValues at, in CoreStatus status, in ProgressSample notes)

@@ -39,7 +39,7 @@ internal sealed class OrderedReads(ShardContext shard, GroupContext group, OwnBa
     internal void Expire(Refusal obstacle)
     {
         bool isBlocked = obstacle.Code != RefusalCode.None;
-        long timeoutNs = isBlocked ? shard.LeaderlessPatienceNs : shard.ProposalTimeoutNs;
+        long timeoutNs = isBlocked ? shard.LeaderlessTimeoutNs : shard.ProposalTimeoutNs;
         Refusal refusal = isBlocked ? obstacle : new(RefusalCode.NoQuorum, (ulong)timeoutNs / 1_000_000);
         while (_waiting.Count > 0 && shard.Now - _waiting.Peek().SinceNs >= timeoutNs)
         {

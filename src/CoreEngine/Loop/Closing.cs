@@ -66,7 +66,7 @@ internal static class Closing
     /// </summary>
     private static bool IsAlone(EngineLoop loop, GroupContext group)
     {
-        if (loop.Shard.Now - loop.Shard.LinksChangedNs < loop.Shard.LeaderlessPatienceNs)
+        if (loop.Shard.Now - loop.Shard.LinksChangedNs < loop.Shard.LeaderlessTimeoutNs)
         {
             return false;
         }

@@ -200,8 +200,8 @@ internal static class Ingress
 
         bool leaderless = refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader
             or RefusalCode.NotSigningMember or RefusalCode.TooFewReachable;
-        long patience = leaderless ? loop.Shard.LeaderlessPatienceNs : loop.Shard.ProposalTimeoutNs;
-        if (loop.Shard.Now - group.QueueHeldSince >= patience || !group.Options.Forward && leaderless)
+        long timeoutNs = leaderless ? loop.Shard.LeaderlessTimeoutNs : loop.Shard.ProposalTimeoutNs;
+        if (loop.Shard.Now - group.QueueHeldSince >= timeoutNs || !group.Options.Forward && leaderless)
         {
             RefuseAll(group, BootstrapWait.Annotate(group.Context, refusal));
         }

@@ -10,7 +10,7 @@ namespace CoreEngine.Loop;
 internal sealed class LatencyTaps(Action<long> flushed, Action<long> committed)
 {
     /// <summary>A sample is dropped after this time, because an overwritten proposal never commits.</summary>
-    private const long PatienceNs = 10_000_000_000;
+    private const long TimeoutNs = 10_000_000_000;
 
     private ulong _flushMark;
     private long _flushSince;
@@ -41,7 +41,7 @@ internal sealed class LatencyTaps(Action<long> flushed, Action<long> committed)
     /// <summary>The leader has appended proposals.</summary>
     internal void Accepted(GroupRuntime group, in ProposeResult result, long nowNs)
     {
-        bool isFree = _group is null || nowNs - _commitSince >= PatienceNs;
+        bool isFree = _group is null || nowNs - _commitSince >= TimeoutNs;
         if (isFree && result.Accepted > 0)
         {
             _group = group;

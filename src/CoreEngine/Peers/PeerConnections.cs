@@ -117,7 +117,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
 
         if (shard.Now >= _nextCallNs)
         {
-            _nextCallNs = shard.Now + (2 * shard.LeaderlessPatienceNs);
+            _nextCallNs = shard.Now + (2 * shard.LeaderlessTimeoutNs);
             Call();
         }
     }

@@ -47,7 +47,7 @@ internal sealed class LostProposals(ShardContext shard)
         }
 
         // A leader that handed over in good order may still return the proposal.
-        long graceNs = isRetried ? ShardContext.Nanoseconds(shard.Options.ElectionMin) : shard.LeaderlessPatienceNs;
+        long graceNs = isRetried ? ShardContext.Nanoseconds(shard.Options.ElectionMin) : shard.LeaderlessTimeoutNs;
         if (shard.Now - note.SuspectedSince < graceNs)
         {
             return true;

@@ -174,7 +174,7 @@ internal sealed class PendingEntries
     }
 
     /// <summary>Times out one proposal. Its entry stays listed, because it may still be applied.</summary>
-    internal bool TryGiveUp(long now, out ulong correlation)
+    internal bool TryExpire(long now, out ulong correlation)
     {
         for (_timed = long.Max(_timed, _head); _timed < _tail; _timed++)
         {
@@ -186,7 +186,7 @@ internal sealed class PendingEntries
 
             if (entry.IsOpen)
             {
-                correlation = GiveUp(ref entry);
+                correlation = Expire(ref entry);
                 return true;
             }
         }
@@ -195,7 +195,7 @@ internal sealed class PendingEntries
         {
             if (entry.IsOpen && entry.Deadline <= now)
             {
-                correlation = GiveUp(ref entry);
+                correlation = Expire(ref entry);
                 return true;
             }
         }
@@ -250,7 +250,7 @@ internal sealed class PendingEntries
         return count;
     }
 
-    private ulong GiveUp(ref PendingEntry entry)
+    private ulong Expire(ref PendingEntry entry)
     {
         entry = entry.ToOver();
         Note(-1);

@@ -35,7 +35,7 @@ internal sealed class ProposingGroups
     /// <summary>Completes as Unknown the group's fast-path proposals that time out by a deadline.</summary>
     internal static void End(GroupProposals group, long deadline)
     {
-        while (group.Pending.TryGiveUp(deadline, out ulong correlation))
+        while (group.Pending.TryExpire(deadline, out ulong correlation))
         {
             group.Decide(correlation, Receipts.Unknown(), default);
         }

@@ -20,7 +20,7 @@ internal sealed class AddressAdvertiser(EngineLoop loop, string address) : IShar
             return false;
         }
 
-        NextDeadline = loop.Shard.Now + loop.Shard.LeaderlessPatienceNs;
+        NextDeadline = loop.Shard.Now + loop.Shard.LeaderlessTimeoutNs;
         foreach ((GroupRuntime group, Task change) in _inFlight)
         {
             _ = change.IsCompleted && _inFlight.Remove(group);

@@ -30,7 +30,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     private readonly EngineLoop _loop;
     private readonly List<Node> _nodes = [];
     private readonly long _periodNs;
-    private readonly long _patienceNs;
+    private readonly long _timeoutNs;
     private ulong _round;
     private ulong _excusedRound;
     private long _nextBeatNs;
@@ -44,7 +44,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         _loop = loop;
         Faulted = new FaultedGroups(loop);
         _periodNs = loop.Shard.Options.Heartbeat.Ticks * 100;
-        _patienceNs = loop.Shard.Options.ElectionMin.Ticks * 100;
+        _timeoutNs = loop.Shard.Options.ElectionMin.Ticks * 100;
         IsOn = loop.Shard.Options.QuiesceAfter > TimeSpan.Zero;
         foreach (Peer peer in loop.Shard.Options.Peers)
         {
@@ -160,7 +160,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
         // After a quick restart, heartbeats of the two boots may be reordered. The live one keeps sending.
         bool isSameBoot = header.Correlation == node.BootId;
-        bool isSilent = _loop.Shard.Now - node.HeardNs >= _patienceNs;
+        bool isSilent = _loop.Shard.Now - node.HeardNs >= _timeoutNs;
         bool isLate = isSameBoot ? header.Sequence <= node.Round
             : header.Correlation == node.EarlierBootId && (!isSilent || header.Sequence <= node.EarlierRound);
         if (isLate)
@@ -210,7 +210,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
 
         _excusedRound = _round;
-        long heardNs = _loop.Shard.Now - long.Max(0, _patienceNs - (ExcusedPeriods * _periodNs));
+        long heardNs = _loop.Shard.Now - long.Max(0, _timeoutNs - (ExcusedPeriods * _periodNs));
         foreach (Node node in _nodes)
         {
             if (node.Level == PeerLiveness.Alive && !node.IsExcused)
@@ -244,8 +244,8 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
     private void Judge(Node node, bool hasRestarted)
     {
-        bool isHeard = _loop.Shard.Now - node.HeardNs < _patienceNs;
-        bool hearsUs = _loop.Shard.Now - node.EchoedNs < _patienceNs;
+        bool isHeard = _loop.Shard.Now - node.HeardNs < _timeoutNs;
+        bool hearsUs = _loop.Shard.Now - node.EchoedNs < _timeoutNs;
         PeerLiveness level = !isHeard ? PeerLiveness.Silent : hearsUs ? PeerLiveness.Alive : PeerLiveness.Heard;
         if (level == node.Level && !hasRestarted)
         {

@@ -68,8 +68,8 @@ internal sealed class SessionExpiry(ShardContext shard, GroupRuntime group, IRaf
         }
 
         // No existing session can expire sooner, and a new one cannot within the longest scan period.
-        long restNs = earliestMs <= nowMs ? 0 : (long)ulong.Min(earliestMs - nowMs, int.MaxValue) * 1_000_000;
-        _nextScanNs = shard.Now + long.Clamp(restNs, PeriodNsMin, PeriodNsMax);
+        long remainingNs = earliestMs <= nowMs ? 0 : (long)ulong.Min(earliestMs - nowMs, int.MaxValue) * 1_000_000;
+        _nextScanNs = shard.Now + long.Clamp(remainingNs, PeriodNsMin, PeriodNsMax);
         return proposed > 0;
     }
 

@@ -25,7 +25,7 @@ internal sealed class SnapshotSender
     private readonly SnapshotIdentity _identity;
     private readonly long _nsPerMiB;
     private readonly long _retryNs;
-    private readonly long _patienceNs;
+    private readonly long _timeoutNs;
 
     /// <summary>The next offset to send; 0 means the manifest.</summary>
     private long _next;
@@ -53,7 +53,7 @@ internal sealed class SnapshotSender
         _retryNs = shard.Options.ElectionMax.Ticks * 100;
 
         // At the capped rate one chunk may take longer than all the retries.
-        _patienceNs = (RetriesMax * _retryNs) + (SnapshotFormat.ChunkBytesMax * _nsPerMiB / (1024 * 1024));
+        _timeoutNs = (RetriesMax * _retryNs) + (SnapshotFormat.ChunkBytesMax * _nsPerMiB / (1024 * 1024));
         _movedNs = shard.Now;
         _mostSinceNs = shard.Now;
     }
@@ -67,7 +67,7 @@ internal sealed class SnapshotSender
     internal bool IsCorrupt { get; private set; }
 
     /// <summary>The member is making progress, so the log after this snapshot is kept for it.</summary>
-    internal bool IsMoving => _shard.Now - _mostSinceNs < _patienceNs;
+    internal bool IsMoving => _shard.Now - _mostSinceNs < _timeoutNs;
 
     /// <summary>Includes retransmissions.</summary>
     internal long BytesSent { get; private set; }

@@ -43,7 +43,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
 
     /// <summary>When the next turn is needed. Monotonic nanoseconds.</summary>
     internal long Deadline =>
-        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, long.Min(GivenUpNs, _isPumping ? long.MaxValue : _pumpAt));
+        long.Min(_indexed?.DeadlineNs ?? long.MaxValue, long.Min(ApplyDeadlineNs, _isPumping ? long.MaxValue : _pumpAt));
 
     /// <summary>Whether a batch is waiting for a leader, which each turn must check for.</summary>
     internal bool IsHeld
@@ -72,7 +72,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     /// <summary>
     /// When the oldest batch with a read index times out. A partitioned or removed replica may never apply that index.
     /// </summary>
-    private long GivenUpNs
+    private long ApplyDeadlineNs
     {
         get
         {
@@ -110,11 +110,11 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     internal void AskHeld()
     {
         PumpIfDue();
-        long givenUpBefore = shard.Now - shard.LeaderlessPatienceNs;
+        long expiredBefore = shard.Now - shard.LeaderlessTimeoutNs;
         for (int i = 0; i < _batches.Count; i++)
         {
             ReadBatch batch = _batches[i];
-            if (!batch.IsAsked && !batch.IsAnswered && (HasLeaderFor(batch) || batch.WaitsSince <= givenUpBefore))
+            if (!batch.IsAsked && !batch.IsAnswered && (HasLeaderFor(batch) || batch.WaitsSince <= expiredBefore))
             {
                 batch.IsAsked = true;
                 batch.AskedTerm = group.Core.Status.Term;
@@ -267,7 +267,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     {
         bool isHeld = code is RefusalCode.NoLeader or RefusalCode.NotLeader
             && batch.Class is not (ReadClass.Pump or ReadClass.Lease)
-            && shard.Now - batch.WaitsSince < shard.LeaderlessPatienceNs;
+            && shard.Now - batch.WaitsSince < shard.LeaderlessTimeoutNs;
         if (isHeld)
         {
             // The same leader may become reachable again, unless it has reported that it no longer leads.
@@ -295,8 +295,8 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 _now.Add((request, new Refusal(RefusalCode.NoHistory, read.Amount)));
                 break;
             case ReadLevel.AtLeast or ReadLevel.AsOf:
-                long patience = read.PatienceNs != 0 ? read.PatienceNs : shard.LeaderlessPatienceNs;
-                if (!(_indexed ??= new()).TryAdd(request, shard.Now + patience))
+                long timeoutNs = read.TimeoutNs != 0 ? read.TimeoutNs : shard.LeaderlessTimeoutNs;
+                if (!(_indexed ??= new()).TryAdd(request, shard.Now + timeoutNs))
                 {
                     _now.Add((request, new Refusal(RefusalCode.QueueFull, (ulong)_indexed.Count)));
                 }

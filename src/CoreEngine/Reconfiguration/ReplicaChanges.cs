@@ -168,9 +168,9 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
     private async Task RunAsync(Running running, ChangeRun run)
     {
         // Replicas that have just started need a moment to connect, and longer if they are first turned away.
-        TimeSpan patience = (run.Plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax;
+        TimeSpan timeout = (run.Plan.Add.Length > 0 ? 12 : 2) * host.Options.ElectionMax;
         Line line;
-        for (long end = MonotonicClock.Now() + ShardContext.Nanoseconds(patience); ;)
+        for (long end = MonotonicClock.Now() + ShardContext.Nanoseconds(timeout); ;)
         {
             string? left = await PassAsync(running, run).ConfigureAwait(false);
             bool isStopped = running.Stop.IsCancellationRequested;

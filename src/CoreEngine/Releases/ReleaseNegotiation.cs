@@ -76,8 +76,8 @@ internal sealed class ReleaseNegotiation(
 
         // A member that is down or runs 0.2.0 must not keep the calls waiting. All members of a new group are online.
         long graceNs = hasData || ledger.Members.Count >= Members.Length
-            ? _shard.LeaderlessPatienceNs
-            : long.Max(_shard.LeaderlessPatienceNs, _shard.ProposalTimeoutNs / 4);
+            ? _shard.LeaderlessTimeoutNs
+            : long.Max(_shard.LeaderlessTimeoutNs, _shard.ProposalTimeoutNs / 4);
         _openAtNs = IsCaughtUp ? long.Min(_openAtNs, _shard.Now + graceNs) : _openAtNs;
         if (isSettled || (outbox.HasReached(_openAtNs) && !IsAdvancing(ledger)))
         {
@@ -179,7 +179,7 @@ internal sealed class ReleaseNegotiation(
         Refusal obstacle = outbox.Obstacle;
         long limitNs = obstacle.Code is RefusalCode.None or RefusalCode.QueueFull or RefusalCode.UncommittedFull
             ? _shard.ProposalTimeoutNs
-            : _shard.LeaderlessPatienceNs;
+            : _shard.LeaderlessTimeoutNs;
         if (_waitingSinceNs != 0 && outbox.HasReached(_waitingSinceNs + limitNs))
         {
             _waitingSinceNs = 0;

@@ -45,7 +45,7 @@ internal sealed class ReleaseOutbox(GroupContext group, IReleaseDriver driver)
         // HotStuff keeps a batch until it commits, whoever leads.
         ulong term = group.Options.Byzantine is null ? group.Core.Status.Term : 0;
         ref (ulong? Key, ulong Term, long RetryAtNs, long DelayNs) sent = ref _sent[(int)action];
-        sent = (sent.Key, sent.Term) == (key, term) ? sent : (key, term, 0, _shard.LeaderlessPatienceNs / 2);
+        sent = (sent.Key, sent.Term) == (key, term) ? sent : (key, term, 0, _shard.LeaderlessTimeoutNs / 2);
         return HasReached(sent.RetryAtNs);
     }
 

@@ -192,7 +192,7 @@ internal sealed class EngineShard : IEngineShard
     private void TurnUntilStopped()
     {
         var spin = new IdleSpin(Loop.Shard.Options.SpinFor.Ticks * 100);
-        long giveUpAt = long.MaxValue;
+        long closeDeadline = long.MaxValue;
         while (Loop.Fault is null)
         {
             long now = MonotonicClock.Now();
@@ -201,8 +201,8 @@ internal sealed class EngineShard : IEngineShard
             any |= !_stopping && _openings.Step();
             if (_stopping)
             {
-                giveUpAt = long.Min(giveUpAt, now + (Loop.Shard.Options.CloseTimeout.Ticks * 100));
-                if (Closing.IsDrained(Loop) || now >= giveUpAt)
+                closeDeadline = long.Min(closeDeadline, now + (Loop.Shard.Options.CloseTimeout.Ticks * 100));
+                if (Closing.IsDrained(Loop) || now >= closeDeadline)
                 {
                     Closing.Seal(Loop);
                     return;

@@ -464,7 +464,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             _requests.Reply(new SnapshotResult { Refusal = applier.BusyRefusal() });
         }
         else if ((group.Frontiers.Applied == 0 || applier.IsResuming) && _restoring is null
-            && leaderless != 0 && shard.Now - leaderless >= shard.LeaderlessPatienceNs)
+            && leaderless != 0 && shard.Now - leaderless >= shard.LeaderlessTimeoutNs)
         {
             Refuse(BootstrapWait.Annotate(group, new Refusal(RefusalCode.NoLeader)));
         }

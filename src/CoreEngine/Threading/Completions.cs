@@ -284,7 +284,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         }
 
         /// <returns>True while some caller has not been taken.</returns>
-        internal bool HelpIfStuck(IWorkers workers, long now, long patience)
+        internal bool HelpIfStuck(IWorkers workers, long now, long timeoutNs)
         {
             if (Volatile.Read(ref _cursor) >= _count)
             {
@@ -293,11 +293,11 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
 
             if (_helpAt == 0)
             {
-                _helpAt = now + patience;
+                _helpAt = now + timeoutNs;
             }
             else if (now >= _helpAt)
             {
-                _helpAt = now + patience;
+                _helpAt = now + timeoutNs;
                 Interlocked.Increment(ref _itemsQueued);
                 workers.Run(this);
             }

@@ -18,7 +18,7 @@ internal static class Pulling
     {
         if (peer.PullAtNs == long.MaxValue)
         {
-            peer.PullAtNs = sync.NowNs + sync.Options.PullPatienceNs;
+            peer.PullAtNs = sync.NowNs + sync.Options.PullDelayNs;
         }
     }
 
@@ -57,7 +57,7 @@ internal static class Pulling
         }
         else if (isWaiting)
         {
-            peer.PullAtNs = sync.NowNs + sync.Options.PullPatienceNs;
+            peer.PullAtNs = sync.NowNs + sync.Options.PullDelayNs;
             sync.Wake(peer.PullAtNs);
         }
     }
@@ -105,7 +105,7 @@ internal static class Pulling
 
         // Back off if the reply brought no progress: its dependencies may be on other peers.
         bool isMoving = sync.Taken != peer.PulledAt;
-        peer.PullNs = isMoving ? 0 : long.Clamp(2 * peer.PullNs, sync.Options.PullPatienceNs, sync.Options.DigestNsMax);
+        peer.PullNs = isMoving ? 0 : long.Clamp(2 * peer.PullNs, sync.Options.PullDelayNs, sync.Options.DigestNsMax);
         peer.ServedByNs = 0;
         peer.PullAtNs = sync.NowNs + peer.PullNs;
         for (int actor = 0; actor < sync.Gone.Length; actor++)

@@ -29,7 +29,7 @@ internal sealed class SyncOptions
     internal long DigestNsMax { get; init; } = 32_000 * NsPerMs;
 
     /// <summary>The delay before pulling events that a peer has, because they are usually already in flight.</summary>
-    internal long PullPatienceNs { get; init; } = 50 * NsPerMs;
+    internal long PullDelayNs { get; init; } = 50 * NsPerMs;
 
     /// <summary>The timeout of a pull or transfer request.</summary>
     internal long PullNs { get; init; } = 1000 * NsPerMs;
@@ -87,7 +87,7 @@ internal sealed class SyncOptions
         Invariant.Holds(EarlyBytesMax >= CrdtLimits.IntervalBytesMax);
         Invariant.Holds(ResendNs <= ResendNsMax);
         Invariant.Holds(DigestNs <= DigestNsMax);
-        Invariant.Holds(DigestNs > PullPatienceNs);
+        Invariant.Holds(DigestNs > PullDelayNs);
         Invariant.Holds(PushMessagesMax is > 0 and <= SyncPeer.PushSlots);
     }
 }

@@ -55,7 +55,7 @@ internal sealed class ControlLink
         }
 
         return _control.View.Read().Status.Leader != 0
-            || _loop.Shard.Now < _loop.Shard.LinksChangedNs + _loop.Shard.LeaderlessPatienceNs;
+            || _loop.Shard.Now < _loop.Shard.LinksChangedNs + _loop.Shard.LeaderlessTimeoutNs;
     }
 
     /// <summary>Any thread: the control group has applied commands in another shard.</summary>

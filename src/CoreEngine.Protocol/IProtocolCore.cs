@@ -119,7 +119,7 @@ internal readonly record struct CoreStatus(
 /// <param name="LagMax">Leader: the number of entries that the slowest voter lacks.</param>
 /// <param name="ClosedStamp">The timestamp of the last entry known to be committed, or 0.</param>
 /// <param name="IsLeased">Whether this replica holds a lease.</param>
-/// <param name="IsResting">Whether silence is expected; see <see cref="Raft.Quiescence"/>.</param>
+/// <param name="IsQuiescent">Whether silence is expected; see <see cref="Raft.Quiescence"/>.</param>
 /// <param name="MissingInitialMembers">The initial members that bootstrap waits for, one bit each in ID order.</param>
 internal readonly record struct CoreProgress(
     long QuorumHeardNs,
@@ -129,7 +129,7 @@ internal readonly record struct CoreProgress(
     ulong LagMax,
     ulong ClosedStamp = 0,
     bool IsLeased = false,
-    bool IsResting = false,
+    bool IsQuiescent = false,
     ulong MissingInitialMembers = 0);
 
 /// <summary>A replica's role in its group.</summary>

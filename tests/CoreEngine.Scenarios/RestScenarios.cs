@@ -127,7 +127,7 @@ internal static class RestScenarios
         int resting = 0;
         foreach (SimulatedReplica replica in script.World.Replicas)
         {
-            resting += replica.IsRunning ? replica.Loop!.Schedule.Resting : 0;
+            resting += replica.IsRunning ? replica.Loop!.Schedule.Quiescent : 0;
         }
 
         return resting;

@@ -180,7 +180,7 @@ public sealed class IdleGroupTests
         {
             await RestAsync(groups);
             long bytes = LiveBytes();
-            if (groups.All(static group => group.Runtime.Schedule.IsResting))
+            if (groups.All(static group => group.Runtime.Schedule.IsQuiescent))
             {
                 return bytes;
             }

@@ -37,7 +37,7 @@ public sealed class ProposalQueueTests
             ReadOnlySpan<byte> batch = queue.Peek(16 * 1024);
             if (batch.IsEmpty)
             {
-                queue.Rest();
+                queue.ReleaseBuffers();
                 rests += queue.HeldBytes == 0 ? 1 : 0;
                 Thread.Yield();
                 continue;
@@ -102,7 +102,7 @@ public sealed class ProposalQueueTests
         Assert.True(queue.TryEnqueue(1, command));
         Assert.Equal(ProposalReader.SizeOf(command.Length), queue.Peek(int.MaxValue).Length);
         queue.Consume(ProposalReader.SizeOf(command.Length));
-        queue.Rest();
+        queue.ReleaseBuffers();
         Assert.Equal(0, queue.HeldBytes);
         Assert.True(queue.TryEnqueue(2, command));
     }

@@ -200,7 +200,7 @@ internal sealed partial class LogSuffix
     }
 
     /// <summary>Frees the spare chunks and those whose entries were released.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         while (TryDropOldest())
         {

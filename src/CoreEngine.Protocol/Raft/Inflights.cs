@@ -54,7 +54,7 @@ internal sealed class Inflights(int messagesMax, int bytesMax)
     }
 
     /// <summary>Frees the buffer of an empty window.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         Invariant.Holds(Count == 0);
         _ring = [];

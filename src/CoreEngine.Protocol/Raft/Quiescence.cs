@@ -34,16 +34,16 @@ internal static class Quiescence
     /// Leader: wakes if no longer idle, or quiesces if a heartbeat is due and all have agreed. Returns whether the
     /// group is now quiescent.
     /// </summary>
-    internal static bool Rests(RaftState state)
+    internal static bool UpdateLeader(RaftState state)
     {
         Invariant.Holds(state.Role == Role.Leader);
         if (state.IsQuiescent && !IsIdle(state))
         {
             Touch(state);
         }
-        else if (!state.IsQuiescent && SlowHeartbeats.IsDue(state) && MayAsk(state))
+        else if (!state.IsQuiescent && SlowHeartbeats.IsDue(state) && MayRequest(state))
         {
-            RestIfAgreed(state);
+            QuiesceIfAgreed(state);
         }
 
         return state.IsQuiescent;
@@ -55,11 +55,11 @@ internal static class Quiescence
     /// either, because a follower that missed the last commit cannot agree.
     /// </remarks>
     /// <returns>False if a heartbeat must be sent.</returns>
-    internal static bool TryAsk(RaftState state, Outputs outputs)
+    internal static bool TryRequest(RaftState state, Outputs outputs)
     {
         Invariant.Holds(state.Role == Role.Leader);
-        state.WasAsked = !state.WasAsked && MayAsk(state);
-        if (!state.WasAsked)
+        state.WasQuiesceRequested = !state.WasQuiesceRequested && MayRequest(state);
+        if (!state.WasQuiesceRequested)
         {
             return false;
         }
@@ -70,7 +70,7 @@ internal static class Quiescence
             SlowHeartbeats.End(state, state.Peers[i], state.NowNs);
             if (i != state.Self && !state.Peers[i].IsNodeSilent)
             {
-                Send(state, state.Quorum.ReplicaAt(i), QuiesceKind.Ask, state.LastIndex, outputs);
+                Send(state, state.Quorum.ReplicaAt(i), QuiesceKind.Request, state.LastIndex, outputs);
             }
         }
 
@@ -89,7 +89,7 @@ internal static class Quiescence
         state.QuietSinceNs = state.NowNs;
         if (!state.IsQuiescent)
         {
-            Forget(state);
+            ClearAgreements(state);
             return;
         }
 
@@ -102,7 +102,7 @@ internal static class Quiescence
         }
 
         // No replies were expected while quiescent, so count silence from now.
-        Forget(state);
+        ClearAgreements(state);
         state.HeartbeatDeadlineNs = state.NowNs;
         foreach (Progress peer in state.Peers)
         {
@@ -121,7 +121,7 @@ internal static class Quiescence
     }
 
     /// <summary>Wakes the group if an incoming message requires it. Called before the message is handled.</summary>
-    internal static void Hear(RaftState state, int member, in MessageHeader header)
+    internal static void OnReceive(RaftState state, int member, in MessageHeader header)
     {
         if (state.Role == Role.Leader)
         {
@@ -153,8 +153,8 @@ internal static class Quiescence
 
         switch (body.Kind)
         {
-            case QuiesceKind.Ask:
-                return OnAsk(state, member, header, outputs);
+            case QuiesceKind.Request:
+                return OnRequest(state, member, header, outputs);
             case QuiesceKind.Agree:
                 return OnAgree(state, member, header, body);
             default:
@@ -223,7 +223,7 @@ internal static class Quiescence
 
         if (header.Term < state.Term)
         {
-            if (body.Kind == QuiesceKind.Ask)
+            if (body.Kind == QuiesceKind.Request)
             {
                 // The sender leads an old term. Our term in the reply makes it step down.
                 Send(state, header.From, QuiesceKind.Wake, 0, outputs);
@@ -241,7 +241,7 @@ internal static class Quiescence
         return ReceiveResult.Accepted;
     }
 
-    private static ReceiveResult OnAsk(RaftState state, int member, in MessageHeader header, Outputs outputs)
+    private static ReceiveResult OnRequest(RaftState state, int member, in MessageHeader header, Outputs outputs)
     {
         if (state.Role != Role.Follower || state.Leader != header.From)
         {
@@ -262,7 +262,7 @@ internal static class Quiescence
         if (hasAll && canBeTrusted && state.Options.QuiesceAfterNs > 0 && state.Asked.Count == 0)
         {
             state.IsQuiescent = true;
-            state.Rest();
+            state.ReleaseBuffers();
             Send(state, header.From, QuiesceKind.Agree, state.LastIndex, outputs);
         }
 
@@ -292,11 +292,11 @@ internal static class Quiescence
 
         peer.AgreedAt = header.Sequence;
         peer.ContactNs = state.NowNs;
-        RestIfAgreed(state);
+        QuiesceIfAgreed(state);
         return ReceiveResult.Accepted;
     }
 
-    private static bool MayAsk(RaftState state)
+    private static bool MayRequest(RaftState state)
     {
         if (state.Options.QuiesceAfterNs == 0)
         {
@@ -306,7 +306,7 @@ internal static class Quiescence
         if (!IsIdle(state))
         {
             state.QuietSinceNs = state.NowNs;
-            Forget(state);
+            ClearAgreements(state);
         }
 
         // On a busy shard a group may look idle only because its callers wait in other groups. Quiescing and waking
@@ -315,7 +315,7 @@ internal static class Quiescence
         return (state.NowNs - state.QuietSinceNs) / stretch >= state.Options.QuiesceAfterNs;
     }
 
-    private static void RestIfAgreed(RaftState state)
+    private static void QuiesceIfAgreed(RaftState state)
     {
         for (int i = 0; i < state.Peers.Length; i++)
         {
@@ -330,7 +330,7 @@ internal static class Quiescence
         state.IsQuiescent = true;
         state.IsNoticeOwed = false;
         state.IsNoticeAwaited = false;
-        state.Rest();
+        state.ReleaseBuffers();
     }
 
     /// <summary>This follower relies on the heartbeats of that replica's node.</summary>
@@ -389,7 +389,7 @@ internal static class Quiescence
         return state.Quorum.IsQuorum(alive) && state.Quorum.IsElectionQuorum(alive);
     }
 
-    private static void Forget(RaftState state)
+    private static void ClearAgreements(RaftState state)
     {
         foreach (Progress peer in state.Peers)
         {

@@ -170,7 +170,7 @@ internal sealed class RaftCore : IRaftCore
             return ReceiveResult.Stale;
         }
 
-        Quiescence.Hear(_state, member, message.Header);
+        Quiescence.OnReceive(_state, member, message.Header);
         return message.Header.Type switch
         {
             MessageType.RepairRequest => RepairServer.OnRequest(_state, member, message, outputs),
@@ -348,7 +348,7 @@ internal sealed class RaftCore : IRaftCore
 
     private void TickLeader(Outputs outputs)
     {
-        if (Quiescence.Rests(_state))
+        if (Quiescence.UpdateLeader(_state))
         {
             return;
         }
@@ -370,7 +370,7 @@ internal sealed class RaftCore : IRaftCore
         if (SlowHeartbeats.IsDue(_state))
         {
             _state.HeartbeatDeadlineNs = _state.NowNs + _state.Options.HeartbeatNs;
-            if (!Quiescence.TryAsk(_state, outputs))
+            if (!Quiescence.TryRequest(_state, outputs))
             {
                 Replication.Heartbeat(_state, outputs);
             }

@@ -191,7 +191,7 @@ internal sealed class RaftState
     internal long BusyNoticeDelayNs;
 
     /// <summary>Leader: the last heartbeat interval sent a quiesce request in place of a heartbeat.</summary>
-    internal bool WasAsked;
+    internal bool WasQuiesceRequested;
 
     /// <summary>Leader: when the group was last active.</summary>
     internal long QuietSinceNs;
@@ -324,18 +324,18 @@ internal sealed class RaftState
     internal ulong SelfBit => Self < 0 ? 0 : 1UL << Self;
 
     /// <summary>Frees the buffers of empty queues.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         foreach (Progress peer in Peers)
         {
             if (peer.Inflights.Count == 0)
             {
-                peer.Inflights.Rest();
+                peer.Inflights.ReleaseBuffers();
             }
         }
 
-        Reads.Rest();
-        Asked.Rest();
+        Reads.ReleaseBuffers();
+        Asked.ReleaseBuffers();
     }
 
     /// <summary>Switches to a new configuration. <paramref name="peers"/> must use its member indexes.</summary>

@@ -56,7 +56,7 @@ internal sealed class ReadQueue(int readsMax)
     }
 
     /// <summary>Frees the buffer if the queue is empty.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         if (Count == 0)
         {

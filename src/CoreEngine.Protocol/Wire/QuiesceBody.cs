@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Wire;
 internal enum QuiesceKind : uint
 {
     /// <summary>The leader is idle and asks the follower to rely on node heartbeats instead of the group's.</summary>
-    Ask = 1,
+    Request = 1,
 
     /// <summary>The follower has the whole log and agrees.</summary>
     Agree = 2,
@@ -44,7 +44,7 @@ internal readonly record struct QuiesceBody(ulong Incarnation, QuiesceKind Kind)
 
         var kind = (QuiesceKind)BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
         body = new QuiesceBody(BinaryPrimitives.ReadUInt64LittleEndian(source), kind);
-        return kind is QuiesceKind.Ask or QuiesceKind.Agree or QuiesceKind.Wake
+        return kind is QuiesceKind.Request or QuiesceKind.Agree or QuiesceKind.Wake
             && BinaryPrimitives.ReadUInt32LittleEndian(source[12..]) == 0;
     }
 }

@@ -47,7 +47,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
 
     internal DiskChecker Disks { get; } = new(world);
 
-    internal RestChecker Rest { get; } = new(world);
+    internal QuiescenceChecker Quiescence { get; } = new(world);
 
     internal RepairChecker Repairs { get; } = new(world);
 
@@ -85,7 +85,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Durability.Observe(replica, isTruncated);
         Authority.Observe(replica);
         Transfers.Observe(replica);
-        Rest.Observe(replica);
+        Quiescence.Observe(replica);
         Others.Observe(replica);
         Visit(replica, isTruncated);
         Snapshots.Observe(replica);
@@ -165,7 +165,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Frontiers.Restarted(replica, recovered, (found.PossibleLoss & StateLoss.Log) != 0, found.IsBehindSnapshot);
         Repairs.Restarted(replica, found);
         Prefix.Restarted(replica);
-        Rest.Restarted(replica);
+        Quiescence.Restarted(replica);
         Certificates.Restarted(replica);
         Rare.Sometimes(RareState.TornTailCut, replica.Report!.IsTailTorn);
     }
@@ -243,7 +243,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         }
 
         world.Tracer?.Sent(header, body);
-        Rest.Sent(header);
+        Quiescence.Sent(header);
         if (header.Type is (byte)MessageType.VoteRequest or (byte)MessageType.TimeoutNow)
         {
             OnCampaign(header, body);
@@ -366,7 +366,7 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
             return;
         }
 
-        Rest.Delivered(header);
+        Quiescence.Delivered(header);
         SimulatedReplica replica = world[header.To];
         if (header.Type == (byte)MessageType.TimeoutNow)
         {

@@ -88,7 +88,7 @@ internal static class StallExplainer
             return (ProgressCondition.Medium, core.DiskWaitsSinceNs);
         }
 
-        if (status.Role == Role.Leader && !core.IsResting && nowNs - core.QuorumHeardNs >= timeouts.ContactNs)
+        if (status.Role == Role.Leader && !core.IsQuiescent && nowNs - core.QuorumHeardNs >= timeouts.ContactNs)
         {
             return (ProgressCondition.Quorum, core.QuorumHeardNs);
         }

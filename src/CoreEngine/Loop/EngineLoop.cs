@@ -205,7 +205,7 @@ internal sealed class EngineLoop
         Proposals.SlotPool.GroupClosed();
         Latencies?.GroupClosed(group);
         group.Snapshots.Mute();
-        group.Queue.Rest();
+        group.Queue.ReleaseBuffers();
         group.Log.Close();
     }
 

@@ -230,8 +230,8 @@ internal sealed class GroupRuntime : IGroupControl
     /// <summary>Releases the buffers of a quiescent group.</summary>
     internal void ReleaseBuffers()
     {
-        Queue.Rest();
-        Pending.Rest();
+        Queue.ReleaseBuffers();
+        Pending.ReleaseBuffers();
         Log.ReleaseBuffers();
     }
 

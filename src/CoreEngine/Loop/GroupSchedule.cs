@@ -21,7 +21,7 @@ internal struct ScheduleEntry
     internal long BegunTurn;
 
     /// <summary>The group was quiescent after its last turn.</summary>
-    internal bool IsResting;
+    internal bool IsQuiescent;
 
     /// <summary>The group was led here and not quiescent after its last turn.</summary>
     internal bool IsLedAwake;
@@ -81,9 +81,9 @@ internal sealed class GroupSchedule
     internal List<GroupRuntime> Active => _active;
 
     /// <summary>The number of quiescent groups.</summary>
-    internal int Resting { get; private set; }
+    internal int Quiescent { get; private set; }
 
-    internal int Awake => _count - Resting;
+    internal int Awake => _count - Quiescent;
 
     /// <summary>The number of groups that are led here and not quiescent.</summary>
     internal int LedAwake { get; private set; }
@@ -118,7 +118,7 @@ internal sealed class GroupSchedule
         _ = _waiting.Remove(group);
         _deadlines.Set(group, long.MaxValue);
         NoteLed(group);
-        NoteRest(group);
+        UpdateQuiescent(group);
         return position;
     }
 
@@ -255,7 +255,7 @@ internal sealed class GroupSchedule
 
             group.Schedule.IsActive = false;
             Keep(group.Context.ReturnOutputs());
-            NoteRest(group);
+            UpdateQuiescent(group);
             if (!group.Schedule.WaitsForLog && end != ulong.MaxValue)
             {
                 group.Schedule.WaitsForLog = true;
@@ -302,17 +302,17 @@ internal sealed class GroupSchedule
     }
 
     /// <summary>Counts quiescent groups, and releases a group's buffers when it becomes quiescent.</summary>
-    private void NoteRest(GroupRuntime group)
+    private void UpdateQuiescent(GroupRuntime group)
     {
-        bool rests = group.Fault is null && group.Driver.IsQuiescent;
-        if (rests == group.Schedule.IsResting)
+        bool isQuiescent = group.Fault is null && group.Driver.IsQuiescent;
+        if (isQuiescent == group.Schedule.IsQuiescent)
         {
             return;
         }
 
-        group.Schedule.IsResting = rests;
-        Resting += rests ? 1 : -1;
-        if (rests)
+        group.Schedule.IsQuiescent = isQuiescent;
+        Quiescent += isQuiescent ? 1 : -1;
+        if (isQuiescent)
         {
             group.ReleaseBuffers();
             while (_outputs.Count > int.Max(Awake, OutputsKeptMin))

@@ -225,7 +225,7 @@ internal sealed class PendingEntries
     }
 
     /// <summary>Releases the buffers if no entry is left.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         if (Count == 0)
         {

@@ -128,7 +128,7 @@ internal sealed class ProposalQueue(int capacity, RingMemory memory)
     internal void Consume(int bytes) => _reading!.Consume(bytes);
 
     /// <summary>The reader's thread: releases an empty queue's memory until the next proposal.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         lock (_gate)
         {

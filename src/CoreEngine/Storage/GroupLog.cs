@@ -99,13 +99,13 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
     /// <summary>Releases the buffers of a quiescent group.</summary>
     internal void ReleaseBuffers()
     {
-        Backlog.Rest();
-        Held.Rest();
-        ApplyWindow.Rest();
-        group.Suffix.Rest();
+        Backlog.ReleaseBuffers();
+        Held.ReleaseBuffers();
+        ApplyWindow.ReleaseBuffers();
+        group.Suffix.ReleaseBuffers();
         foreach (LogWindow? window in _peerWindows)
         {
-            window?.Rest();
+            window?.ReleaseBuffers();
         }
     }
 }

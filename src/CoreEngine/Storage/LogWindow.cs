@@ -116,7 +116,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
     }
 
     /// <summary>Releases the buffer and the cursor, unless a load is in flight.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         if (!_isLoading)
         {
@@ -132,7 +132,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
     internal void Close()
     {
         _isLoading = false;
-        Rest();
+        ReleaseBuffers();
     }
 
     private bool TryOpen()

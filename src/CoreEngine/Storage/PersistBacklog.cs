@@ -125,7 +125,7 @@ internal sealed class PersistBacklog
     }
 
     /// <summary>Releases the buffers if nothing is pending.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         if (IsEmpty && !IsAwaited)
         {
@@ -235,7 +235,7 @@ internal sealed class HeldMessages
     }
 
     /// <summary>Releases the buffers if no message is held.</summary>
-    internal void Rest()
+    internal void ReleaseBuffers()
     {
         if (_count == 0)
         {

@@ -48,7 +48,7 @@ public sealed class DoubtTests
             new TrimCertificate(4, 4, core.Log.TermAt(4), 0, 0, core.CommitProof), outputs));
         LogSuffix log = cluster[3].State.Log;
         log.ReleaseThrough(log.LastIndex);
-        log.Rest();
+        log.ReleaseBuffers();
         cluster[3].Turn((core, outputs) => Assert.True(RuntimeCorruption.TryRecord(cluster[3].State, 3, 4, outputs)));
         Assert.Equal(1, log.Holes.Count);
         cluster.Block(2, 3);

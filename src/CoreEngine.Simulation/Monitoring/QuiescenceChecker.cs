@@ -10,7 +10,7 @@ namespace CoreEngine.Simulation.Monitoring;
 /// leader rests without a quorum of living nodes, none while a follower whose node it hears lags, and none sends what
 /// only a leader at work sends.
 /// </summary>
-internal sealed class RestChecker(World world)
+internal sealed class QuiescenceChecker(World world)
 {
     private readonly uint[] _count = new uint[world.Options.Replicas + 1];
     private readonly long[] _since = new long[world.Options.Replicas + 1];

@@ -63,7 +63,7 @@ internal interface IProtocolCore
     void ReportSpace(bool hasSpace);
 
     /// <summary>Lowers the limit on entry bytes in flight per follower, because other groups share the links.</summary>
-    void CreditNoted(int inflightBytes);
+    void ReportCredit(int inflightBytes);
 
     /// <summary>Reports that the state machine has applied all entries up to <paramref name="index"/>.</summary>
     void Applied(ulong index, Outputs outputs);

@@ -196,13 +196,13 @@ internal sealed class Outputs
         CommitProof = proof;
     }
 
-    internal void AnswerRead(in ReadOutcome outcome)
+    internal void CompleteRead(in ReadOutcome outcome)
     {
         Grow(ref _reads, _readCount);
         _reads[_readCount++] = outcome;
     }
 
-    internal void AnswerTransfer(in TransferOutcome outcome)
+    internal void CompleteTransfer(in TransferOutcome outcome)
     {
         if (_transfers.Length == 0)
         {

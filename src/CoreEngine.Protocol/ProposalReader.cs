@@ -47,7 +47,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
     internal const int PublishedBit = 1;
 
     /// <summary>The shard tracks the proposal in a separate record.</summary>
-    internal const int NotedBit = 2;
+    internal const int TrackedBit = 2;
 
     private const int KindOffset = 13;
     private const int LevelOffset = 14;
@@ -154,7 +154,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         // The upper half is the origin replica, which must be 0.
         ulong start = BinaryPrimitives.ReadUInt64LittleEndian(_rest);
         uint state = BinaryPrimitives.ReadUInt32LittleEndian(_rest[StateOffset..]);
-        if (start > PayloadBytesMax || (state & ~(PublishedBit | NotedBit | LevelBits)) != 0
+        if (start > PayloadBytesMax || (state & ~(PublishedBit | TrackedBit | LevelBits)) != 0
             || SizeOf((int)start) > _rest.Length)
         {
             return false;

@@ -79,7 +79,7 @@ internal sealed class SimulatedSessions(World world)
     {
         var identity = EntryIdentity.OfControl(control, session, argument);
         ValueTask<Receipt> pending =
-            replica.Runtime.Inbox.AskAsync(new ProposalTerms(identity), default, default, default);
+            replica.Runtime.Inbox.ProposeMemoryAsync(new ProposalTerms(identity), default, default, default);
         replica.Nudge();
         return pending;
     }
@@ -122,7 +122,7 @@ internal sealed class SimulatedSessions(World world)
     {
         EntryIdentity identity = terms.Identity;
         byte[] reply = new byte[sizeof(ulong)];
-        ValueTask<Receipt> pending = replica.Runtime.Inbox.AskAsync(terms, command, reply, default);
+        ValueTask<Receipt> pending = replica.Runtime.Inbox.ProposeMemoryAsync(terms, command, reply, default);
         replica.Nudge();
         Receipt receipt = await pending.ConfigureAwait(false);
         world.Trace.Add(world.Now, TraceKind.Answered, replica.Id, value, (ulong)receipt.Outcome);

@@ -41,10 +41,10 @@ internal static class DiskRingChoice
         return ring;
     }
 
-    /// <param name="note">Receives the reason for a fallback; may be null.</param>
+    /// <param name="report">Receives the reason for a fallback; may be null.</param>
     /// <exception cref="EngineOpenException">io_uring is required but unavailable.</exception>
     /// <exception cref="IOException">The directory does not support durable writes.</exception>
-    internal static IIoRing Open(DiskRing kind, string directory, Action<string>? note)
+    internal static IIoRing Open(DiskRing kind, string directory, Action<string>? report)
     {
         if (kind == DiskRing.Portable)
         {
@@ -56,7 +56,7 @@ internal static class DiskRingChoice
             IIoRing ring = DiskRings.OpenBest(directory, out string why);
             if (why.Length > 0)
             {
-                note?.Invoke(FallbackMessage(directory, why));
+                report?.Invoke(FallbackMessage(directory, why));
             }
 
             return ring;

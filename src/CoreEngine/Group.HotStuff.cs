@@ -34,6 +34,6 @@ public sealed partial class Group
         }
 
         var roster = Roster.Of(_runtime.Options.Keys!.Trusted.Scheme, members);
-        return AskAsync(done => driver.Reconfigurations.Start(roster, done), cancellationToken);
+        return RequestAsync(done => driver.Reconfigurations.Start(roster, done), cancellationToken);
     }
 }

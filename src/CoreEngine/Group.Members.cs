@@ -104,7 +104,7 @@ public sealed partial class Group
             IsLeave = change.Leave,
             MayLag = change.AllowLagging,
         };
-        return AskAsync(done => _runtime.Driver.ChangeMembers(wanted, done), cancellationToken);
+        return RequestAsync(done => _runtime.Driver.ChangeMembers(wanted, done), cancellationToken);
     }
 
     /// <summary>Adds a non-voting member. It must have opened the group with <see cref="GroupOptions.Join"/> or
@@ -173,7 +173,7 @@ public sealed partial class Group
                 "forced recovery may lose acknowledged commands; pass true to confirm", nameof(acceptDataLoss));
         }
 
-        return AskAsync(_runtime.Driver.ForceRecovery, cancellationToken);
+        return RequestAsync(_runtime.Driver.ForceRecovery, cancellationToken);
     }
 
     private static IEnumerable<ConfigurationMember> RowsOf(IReadOnlyList<Member> members)
@@ -209,12 +209,12 @@ public sealed partial class Group
         ?? throw new InvalidOperationException(
             $"Group '{Name}' has stopped: {Fault?.Reason ?? "it is closing"}.", Fault?.Cause);
 
-    private Task<MembershipOutcome> AskAsync(
+    private Task<MembershipOutcome> RequestAsync(
         Action<TaskCompletionSource<MembershipOutcome>> start, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         var done = new TaskCompletionSource<MembershipOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-        _runtime.Inbox.AskShard(start, done);
+        _runtime.Inbox.PostToShard(start, done);
         return done.Task.WaitAsync(cancellationToken);
     }
 }

@@ -186,7 +186,7 @@ public sealed partial class Group
         OptionsCheck.Verify(options);
         cancellationToken.ThrowIfCancellationRequested();
         var open = EntryIdentity.OfControl(SessionControl.Open, options.Pinned ? 1UL : 0, options.TimeoutMs);
-        Receipt receipt = await _runtime.Inbox.AskAsync(
+        Receipt receipt = await _runtime.Inbox.ProposeMemoryAsync(
             new ProposalTerms(open), default, default, cancellationToken).ConfigureAwait(false);
         return new Session(_runtime, options, receipt, receipt.Coordinate.Index, next: 1);
     }
@@ -215,7 +215,7 @@ public sealed partial class Group
         cancellationToken.ThrowIfCancellationRequested();
         byte[] highest = new byte[sizeof(ulong)];
         var alive = EntryIdentity.OfControl(SessionControl.KeepAlive, number, 0);
-        Receipt receipt = await _runtime.Inbox.AskAsync(
+        Receipt receipt = await _runtime.Inbox.ProposeMemoryAsync(
             new ProposalTerms(alive, IsRetried: true), default, highest, cancellationToken).ConfigureAwait(false);
         ulong used = ulong.Min(BinaryPrimitives.ReadUInt64LittleEndian(highest), Session.SequenceLimit - 1);
         ulong next = ulong.Max(nextSequence, used + 1);
@@ -266,7 +266,7 @@ public sealed partial class Group
         ProposalSource? source = _runtime.Slots.At(ticket.Slot);
         if (source is not null && source.TryAwait(ticket.Generation, reply))
         {
-            return source.Answer;
+            return source.Completion;
         }
 
         return _runtime.Slots.TryTake(ticket, reply.Span, out Receipt receipt)
@@ -365,7 +365,7 @@ public sealed partial class Group
     {
         cancellationToken.ThrowIfCancellationRequested();
         var done = new TaskCompletionSource<SnapshotResult>(TaskCreationOptions.RunContinuationsAsynchronously);
-        _runtime.Snapshots.Ask(done);
+        _runtime.Snapshots.Request(done);
         return await done.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
     }
 

@@ -43,7 +43,7 @@ public sealed class Session : IAsyncDisposable
     private readonly GroupRuntime _runtime;
     private readonly SequenceState[] _states = new SequenceState[Window];
     private readonly Lock _lock = new();
-    private readonly Timer? _keeper;
+    private readonly Timer? _keepAliveTimer;
     private ulong _next;
     private bool _expired;
     private bool _disposed;
@@ -61,7 +61,7 @@ public sealed class Session : IAsyncDisposable
             TimeSpan period = options.Timeout / 3;
 
             // The reference is weak so that a dropped handle is collected and its session expires.
-            _keeper = new Timer(
+            _keepAliveTimer = new Timer(
                 static state => (((WeakReference)state!).Target as Session)?.KeepAlive(),
                 new WeakReference(this),
                 period,
@@ -133,14 +133,14 @@ public sealed class Session : IAsyncDisposable
 
         _proposedSinceKept = 1;
         var terms = new ProposalTerms(EntryIdentity.OfSession(Number, sequence), IsRetried: true, this);
-        ValueTask<Receipt> answer = _runtime.Inbox.ProposeAsync(
+        ValueTask<Receipt> result = _runtime.Inbox.ProposeAsync(
             command, reply, terms, out bool isQueued, cancellationToken);
         if (!isQueued)
         {
-            Note(sequence, SequenceState.Settled);
+            SetState(sequence, SequenceState.Settled);
         }
 
-        return answer;
+        return result;
     }
 
     /// <inheritdoc cref="ProposeAsync(ReadOnlySpan{byte}, Memory{byte}, CancellationToken)"/>
@@ -163,9 +163,9 @@ public sealed class Session : IAsyncDisposable
         CancellationToken cancellationToken = default)
     {
         Verify(sequence);
-        Receipt receipt = await AskAsync(
+        Receipt receipt = await SubmitAsync(
             EntryIdentity.OfSession(Number, sequence), command, reply, cancellationToken).ConfigureAwait(false);
-        return Settled(sequence, receipt);
+        return RecordOutcome(sequence, receipt);
     }
 
     /// <summary>Determines the final outcome of a sequence without resending its command.</summary>
@@ -181,8 +181,8 @@ public sealed class Session : IAsyncDisposable
     {
         Verify(sequence);
         var settle = EntryIdentity.OfControl(SessionControl.Settle, Number, sequence);
-        Receipt receipt = await AskAsync(settle, default, reply, cancellationToken).ConfigureAwait(false);
-        return Settled(sequence, receipt);
+        Receipt receipt = await SubmitAsync(settle, default, reply, cancellationToken).ConfigureAwait(false);
+        return RecordOutcome(sequence, receipt);
     }
 
     /// <summary>Resets the session's idle timeout.</summary>
@@ -190,8 +190,8 @@ public sealed class Session : IAsyncDisposable
     public async ValueTask<Receipt> KeepAliveAsync(CancellationToken cancellationToken = default)
     {
         var alive = EntryIdentity.OfControl(SessionControl.KeepAlive, Number, 0);
-        Receipt receipt = await AskAsync(alive, default, default, cancellationToken).ConfigureAwait(false);
-        NoteExpiry(receipt);
+        Receipt receipt = await SubmitAsync(alive, default, default, cancellationToken).ConfigureAwait(false);
+        RecordExpiry(receipt);
         return receipt;
     }
 
@@ -200,15 +200,15 @@ public sealed class Session : IAsyncDisposable
     {
         bool wasOpen = IsOpen;
         Volatile.Write(ref _disposed, true);
-        if (_keeper is not null)
+        if (_keepAliveTimer is not null)
         {
-            await _keeper.DisposeAsync().ConfigureAwait(false);
+            await _keepAliveTimer.DisposeAsync().ConfigureAwait(false);
         }
 
         if (wasOpen)
         {
             var close = new ProposalTerms(EntryIdentity.OfControl(SessionControl.Close, Number, 0), IsRetried: false);
-            _ = await _runtime.Inbox.AskAsync(close, default, default, default).ConfigureAwait(false);
+            _ = await _runtime.Inbox.ProposeMemoryAsync(close, default, default, default).ConfigureAwait(false);
         }
     }
 
@@ -217,7 +217,7 @@ public sealed class Session : IAsyncDisposable
     public ulong Detach()
     {
         Volatile.Write(ref _disposed, true);
-        _keeper?.Dispose();
+        _keepAliveTimer?.Dispose();
         return NextSequence;
     }
 
@@ -226,8 +226,8 @@ public sealed class Session : IAsyncDisposable
     /// <summary>Called on the shard's thread when a proposal of this session completes.</summary>
     internal void Ended(in Receipt receipt)
     {
-        Note(receipt.Sequence, receipt.Outcome == Outcome.Unknown ? SequenceState.Unknown : SequenceState.Settled);
-        NoteExpiry(receipt);
+        SetState(receipt.Sequence, receipt.Outcome == Outcome.Unknown ? SequenceState.Unknown : SequenceState.Settled);
+        RecordExpiry(receipt);
     }
 
     private void Verify(ulong sequence)
@@ -265,7 +265,7 @@ public sealed class Session : IAsyncDisposable
         }
     }
 
-    private void Note(ulong sequence, SequenceState state)
+    private void SetState(ulong sequence, SequenceState state)
     {
         lock (_lock)
         {
@@ -276,7 +276,7 @@ public sealed class Session : IAsyncDisposable
         }
     }
 
-    private Receipt Settled(ulong sequence, Receipt receipt)
+    private Receipt RecordOutcome(ulong sequence, Receipt receipt)
     {
         bool isForgotten = receipt.Refusal.Code is RefusalCode.SessionExpired or RefusalCode.SequenceTooOld;
         receipt = receipt with
@@ -286,14 +286,14 @@ public sealed class Session : IAsyncDisposable
         };
         if (receipt.Outcome == Outcome.Committed || receipt.Refusal.Code == RefusalCode.SequenceSettled)
         {
-            Note(sequence, SequenceState.Settled);
+            SetState(sequence, SequenceState.Settled);
         }
 
-        NoteExpiry(receipt);
+        RecordExpiry(receipt);
         return receipt;
     }
 
-    private void NoteExpiry(in Receipt receipt)
+    private void RecordExpiry(in Receipt receipt)
     {
         if (receipt.Refusal.Code == RefusalCode.SessionExpired)
         {
@@ -310,11 +310,11 @@ public sealed class Session : IAsyncDisposable
         }
     }
 
-    private ValueTask<Receipt> AskAsync(
+    private ValueTask<Receipt> SubmitAsync(
         EntryIdentity identity, ReadOnlyMemory<byte> command, Memory<byte> reply, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        return _runtime.Inbox.AskAsync(
+        return _runtime.Inbox.ProposeMemoryAsync(
             new ProposalTerms(identity, IsRetried: true), command, reply, cancellationToken);
     }
 }

@@ -164,7 +164,7 @@ internal static class LostStateScenarios
     private static void TakeSnapshot(Script script, SimulatedReplica replica)
     {
         long taken = replica.Runtime.Snapshots.Taken;
-        replica.Runtime.Snapshots.Ask(null);
+        replica.Runtime.Snapshots.Request(null);
         replica.Nudge();
         script.Until(() => replica.Runtime.Snapshots.Taken > taken, $"replica {replica.Id} takes a snapshot");
     }

@@ -81,7 +81,7 @@ internal static class SnapshotMemberScenarios
         script[1].Nudge();
         script.Until(() => script[4].Runtime.Frontiers.Applied == before, "replica 4 applies what came before it");
         var asked = new System.Threading.Tasks.TaskCompletionSource<SnapshotResult>();
-        script[4].Runtime.Snapshots.Ask(asked);
+        script[4].Runtime.Snapshots.Request(asked);
         script[4].Nudge();
         script.Throughout(
             Script.Second, () => !asked.Task.IsCompleted, "a replica that knows no members takes no snapshot");

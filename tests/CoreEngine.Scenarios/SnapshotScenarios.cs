@@ -60,7 +60,7 @@ internal static class SnapshotScenarios
         Fill(script, 1);
         script[3].Kill();
         var asked = new System.Threading.Tasks.TaskCompletionSource<SnapshotResult>();
-        script[1].Runtime.Snapshots.Ask(asked);
+        script[1].Runtime.Snapshots.Request(asked);
         for (int i = 0; i < Many; i++)
         {
             _ = script[1].ProposeAsync(script.World.NextValue());
@@ -428,7 +428,7 @@ internal static class SnapshotScenarios
     internal static SnapshotResult Snapshot(Script script, uint replica)
     {
         var asked = new System.Threading.Tasks.TaskCompletionSource<SnapshotResult>();
-        script[replica].Runtime.Snapshots.Ask(asked);
+        script[replica].Runtime.Snapshots.Request(asked);
         script[replica].Nudge();
         script.Until(() => asked.Task.IsCompleted, $"replica {replica} takes a snapshot");
         return asked.Task.Result;

@@ -105,7 +105,7 @@ public sealed class DamageAtOpeningTests
         }
 
         index.Add(Header(RecordType.Trim, 30, 1), 41 * apart, (41 * apart) + 64);
-        recovery.Find(1).NoteTrim(30, 1);
+        recovery.Find(1).RecordTrim(30, 1);
         Assert.Equal(31 * apart, index.Needed());
 
         using var ring = new SimulatedRing(

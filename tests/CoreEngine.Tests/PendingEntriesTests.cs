@@ -33,8 +33,8 @@ public sealed class PendingEntriesTests
             foreach (ProposalSource source in sources)
             {
                 index++;
-                source.Note.LastIndex = index;
-                source.Note.LastTerm = Term;
+                source.Details.LastIndex = index;
+                source.Details.LastTerm = Term;
                 pending.Add(new PendingEntry(index, Term, source.Correlation));
                 Assert.InRange(pending.Count, 1, Capacity);
             }
@@ -49,7 +49,7 @@ public sealed class PendingEntriesTests
 
         foreach (ProposalSource source in sources)
         {
-            Assert.Contains(new PendingEntry(source.Note.LastIndex, Term, source.Correlation), waiting);
+            Assert.Contains(new PendingEntry(source.Details.LastIndex, Term, source.Correlation), waiting);
         }
 
         for (int i = 1; i < waiting.Count; i++)
@@ -66,16 +66,16 @@ public sealed class PendingEntriesTests
         ProposalSource first = slots.Rent()!;
         first.Rent(default, isTicket: true);
         first.Stage = ProposalStage.InLog;
-        first.Note.LastIndex = 1;
-        first.Note.LastTerm = Term;
+        first.Details.LastIndex = 1;
+        first.Details.LastTerm = Term;
         pending.Add(new PendingEntry(1, Term, first.Correlation));
         for (ulong index = 2; index < 10 * Capacity; index++)
         {
             ProposalSource other = slots.Rent()!;
             other.Rent(default, isTicket: true);
             other.Stage = ProposalStage.InLog;
-            other.Note.LastIndex = index;
-            other.Note.LastTerm = Term;
+            other.Details.LastIndex = index;
+            other.Details.LastTerm = Term;
             pending.Add(new PendingEntry(index, Term, other.Correlation));
             Assert.InRange(pending.Count, 1, Capacity);
 

@@ -53,7 +53,7 @@ internal sealed class LogRows : IDisposable
         string directory, DiskRing kind, LogOptions? wanted = null, bool isInMemory = false, ulong trimEvery = 0)
     {
         Directory.CreateDirectory(directory);
-        IIoRing disk = DiskRingChoice.Open(kind, directory, note: null);
+        IIoRing disk = DiskRingChoice.Open(kind, directory, report: null);
         IIoRing ring = isInMemory ? new Raw.MemoryRing(disk) : disk;
         LogOptions options = wanted ?? new LogOptions();
         var identity = new LogIdentity(new ClusterId(1, 1), Replica: 1, Incarnation: 1);
@@ -147,7 +147,7 @@ internal sealed class LogRows : IDisposable
         if (_log.TryAppend(mark))
         {
             _trimmed = _durable;
-            _log.NoteTrim();
+            _log.RequestTrim();
         }
     }
 

@@ -48,7 +48,7 @@ internal readonly record struct LogScan(long Bytes, double Seconds, double CpuSe
 
     private static LogScan Open(string directory, DiskRing kind, long recordsMin)
     {
-        using IIoRing ring = DiskRingChoice.Open(kind, directory, note: null);
+        using IIoRing ring = DiskRingChoice.Open(kind, directory, report: null);
         var visitor = new Counting();
         TimeSpan cpu = Environment.CpuUsage.TotalTime;
         long started = Stopwatch.GetTimestamp();

@@ -84,7 +84,7 @@ internal static class HotStuffTargets
         SessionEntry entry = new SessionEntry(index, 1, index << 26, identity, 7).SignedBy(1, command);
         if (table.Take(entry).Verdict == SessionVerdict.Fresh)
         {
-            table.Answer(entry, "reply"u8);
+            table.RecordReply(entry, "reply"u8);
         }
     }
 

@@ -233,7 +233,7 @@ internal sealed class ScriptedCore
         Turn(static (_, _) => { });
         if (_core.Status.Role != Role.Leader)
         {
-            _now = long.Max(_now, State.LeaderHeardNs + _options.ElectionMinNs);
+            _now = long.Max(_now, State.LeaderContactNs + _options.ElectionMinNs);
         }
     }
 

@@ -146,7 +146,7 @@ internal sealed class FabricInLane(Lane lane)
     private ulong _position;
 
     /// <summary>The value of <see cref="Read"/> last reported to the peer.</summary>
-    private ulong _told;
+    private ulong _reported;
 
     /// <summary>Write notifications received. Each write holds at least one slot.</summary>
     private long _bells;
@@ -169,12 +169,12 @@ internal sealed class FabricInLane(Lane lane)
     internal bool Lags => _bells > _slots || (_claimed > _position && !IsDirty);
 
     /// <summary>Whether a credit is due.</summary>
-    internal bool OwesCredit => Read - _told >= InboxLayout.CreditBytes;
+    internal bool OwesCredit => Read - _reported >= InboxLayout.CreditBytes;
 
     internal void Reset()
     {
         _position = 0;
-        _told = 0;
+        _reported = 0;
         _bells = 0;
         _slots = 0;
         _claimed = 0;
@@ -196,7 +196,7 @@ internal sealed class FabricInLane(Lane lane)
     internal void Release() => Read = _position;
 
     /// <summary>Returns <see cref="Read"/> and marks it as reported to the peer.</summary>
-    internal ulong Tell() => _told = Read;
+    internal ulong Report() => _reported = Read;
 
     /// <summary>Takes the next frame.</summary>
     /// <param name="body">Valid until <see cref="Release"/>.</param>

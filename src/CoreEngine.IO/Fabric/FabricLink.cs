@@ -53,10 +53,10 @@ internal sealed class FabricLink : IDisposable
     private ulong _claimed;
 
     /// <summary>The peer's hello write has arrived.</summary>
-    private bool _isHeard;
+    private bool _hasHello;
 
     /// <summary>This side has confirmed the peer's hello write.</summary>
-    private bool _hasAnswered;
+    private bool _hasReplied;
 
     /// <summary>The peer has confirmed this side's hello write.</summary>
     private bool _isReady;
@@ -107,7 +107,7 @@ internal sealed class FabricLink : IDisposable
         _epoch = _shared.NextEpoch();
         _deadline = Environment.TickCount64 + (long)_shared.Options.ConnectTimeout.TotalMilliseconds;
         _credits = 0;
-        (_isHeard, _hasAnswered, _isReady) = (false, false, false);
+        (_hasHello, _hasReplied, _isReady) = (false, false, false);
         _greetsAt = 0;
         _claimed = 0;
         _lagsSince = 0;
@@ -131,7 +131,7 @@ internal sealed class FabricLink : IDisposable
             _shared.Watcher.Bell?.File ?? -1,
             _shared.Address,
             _shared.Options.Provider);
-        Tell(FabricSetup.SetupFlag, 0, 0, 0, setup.Encode());
+        SendControl(FabricSetup.SetupFlag, 0, 0, 0, setup.Encode());
     }
 
     /// <summary>Ends the session after the control link has gone down. Later writes are ignored.</summary>
@@ -159,7 +159,7 @@ internal sealed class FabricLink : IDisposable
     }
 
     /// <summary>Handles a fabric control message from the peer.</summary>
-    internal void Hear(in FrameHeader header, ReadOnlySpan<byte> body)
+    internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (State == FabricState.Up && header.Flags == FabricSetup.WrittenFlag && header.Correlation == _epoch)
         {
@@ -174,7 +174,7 @@ internal sealed class FabricLink : IDisposable
 
         if (header.Flags == FabricSetup.SetupFlag && _remote is null)
         {
-            HearSetup(body);
+            ReceiveSetup(body);
         }
         else if (header.Flags == FabricSetup.ReadyFlag && header.Term == _epoch && header.Sequence == _remote?.Epoch)
         {
@@ -210,7 +210,7 @@ internal sealed class FabricLink : IDisposable
                 break;
             case BellKind.Hello:
                 Span<byte> hello = _inboxes.Current.Span.Slice(InboxLayout.HelloAt, FabricCell.Bytes);
-                _isHeard |= FabricCell.TryRead(hello, _epoch, BellKind.Hello, out _);
+                _hasHello |= FabricCell.TryRead(hello, _epoch, BellKind.Hello, out _);
                 Advance();
                 break;
             default:
@@ -239,7 +239,7 @@ internal sealed class FabricLink : IDisposable
         {
             Push();
             Watch();
-            TellWritten();
+            ReportWritten();
         }
     }
 
@@ -248,7 +248,7 @@ internal sealed class FabricLink : IDisposable
     {
         Invariant.Holds(State == FabricState.Up);
         return _out[(int)lane].TryLay(
-            _route.Mirror.Span, frame, header, _shared.ClusterHash, _remote!.Epoch, _in[0].Tell(), _in[1].Tell());
+            _route.Mirror.Span, frame, header, _shared.ClusterHash, _remote!.Epoch, _in[0].Report(), _in[1].Report());
     }
 
     /// <summary>Writes the staged frames, and sends a credit if one is due.</summary>
@@ -266,7 +266,7 @@ internal sealed class FabricLink : IDisposable
 
         if (State == FabricState.Up && (_in[0].OwesCredit || _in[1].OwesCredit))
         {
-            rings |= TryTellCredit();
+            rings |= TrySendCredit();
         }
 
         if (rings)
@@ -320,7 +320,7 @@ internal sealed class FabricLink : IDisposable
         _route.Dispose();
     }
 
-    private void HearSetup(ReadOnlySpan<byte> body)
+    private void ReceiveSetup(ReadOnlySpan<byte> body)
     {
         FabricSetup? setup = FabricSetup.TryRead(body, _shared.Options.Provider, out string reason);
         if (setup is null)
@@ -356,19 +356,19 @@ internal sealed class FabricLink : IDisposable
             _route.Wake();
         }
 
-        if (_isHeard && !_hasAnswered && State == FabricState.Greeting)
+        if (_hasHello && !_hasReplied && State == FabricState.Greeting)
         {
-            _hasAnswered = true;
-            Tell(FabricSetup.ReadyFlag, _remote.Epoch, _epoch, 0, default);
+            _hasReplied = true;
+            SendControl(FabricSetup.ReadyFlag, _remote.Epoch, _epoch, 0, default);
         }
 
-        if (_isReady && _hasAnswered && State == FabricState.Greeting)
+        if (_isReady && _hasReplied && State == FabricState.Greeting)
         {
             State = FabricState.Up;
             return;
         }
 
-        BreakWhenLate(_hasAnswered ? "its writes arrive, but it does not see this replica's" : "nothing arrived");
+        BreakWhenLate(_hasReplied ? "its writes arrive, but it does not see this replica's" : "nothing arrived");
     }
 
     private void BreakWhenLate(string what)
@@ -403,7 +403,7 @@ internal sealed class FabricLink : IDisposable
     /// <summary>
     /// Reports new write positions over the control link, so that the peer detects silently lost writes.
     /// </summary>
-    private void TellWritten()
+    private void ReportWritten()
     {
         ulong written = _out[0].Written + _out[1].Written;
         if (written == _claimed || Environment.TickCount64 < _claimsAt)
@@ -413,7 +413,7 @@ internal sealed class FabricLink : IDisposable
 
         _claimed = written;
         _claimsAt = Environment.TickCount64 + ClaimMs;
-        Tell(FabricSetup.WrittenFlag, _out[0].Written, _out[1].Written, _remote!.Epoch, default);
+        SendControl(FabricSetup.WrittenFlag, _out[0].Written, _out[1].Written, _remote!.Epoch, default);
     }
 
     private void Acknowledge(ulong control, ulong bulk)
@@ -424,7 +424,7 @@ internal sealed class FabricLink : IDisposable
         }
     }
 
-    private bool TryTellCredit()
+    private bool TrySendCredit()
     {
         int cell = (int)(_credits % InboxLayout.Cells);
         var credit = new FabricCell(_remote!.Epoch, _credits, _in[0].Read, _in[1].Read, BellKind.Credit);
@@ -435,8 +435,8 @@ internal sealed class FabricLink : IDisposable
         }
 
         _credits++;
-        _ = _in[0].Tell();
-        _ = _in[1].Tell();
+        _ = _in[0].Report();
+        _ = _in[1].Report();
         return true;
     }
 
@@ -458,7 +458,7 @@ internal sealed class FabricLink : IDisposable
         return result == 0;
     }
 
-    private void Tell(ushort what, ulong term, ulong sequence, ulong correlation, ReadOnlySpan<byte> body)
+    private void SendControl(ushort what, ulong term, ulong sequence, ulong correlation, ReadOnlySpan<byte> body)
     {
         var header = new FrameHeader(
             FabricSetup.FrameType, what, 0, _shared.Replica, Peer, term, sequence, correlation);

@@ -326,7 +326,7 @@ internal sealed class FabricTransport : ITransport
             FabricLink? link = Find(header.From);
             if (header.Type == FabricSetup.FrameType)
             {
-                link?.Hear(in header, body);
+                link?.Receive(in header, body);
             }
             else
             {

@@ -122,7 +122,7 @@ internal sealed class BatchBuffer : IDisposable
             Invariant.Holds(header.BodyLength >= 0);
             int size = RecordHeader.SizeOf(header.BodyLength);
             Invariant.Holds(size <= records.Length - offset);
-            Note(in header, records[offset..], PositionFor(records, ref copied, offset), index);
+            AddToIndex(in header, records[offset..], PositionFor(records, ref copied, offset), index);
             offset += size;
         }
 
@@ -137,7 +137,7 @@ internal sealed class BatchBuffer : IDisposable
         RecordHeader first = RecordHeader.Read(records);
         Invariant.Holds(first.Type == RecordType.Entry);
         SkipToHead();
-        Note(in first, records, _position, index);
+        AddToIndex(in first, records, _position, index);
         uint checksum = Runs.ChecksumBefore;
         int count = 0;
         int offset = 0;
@@ -231,7 +231,7 @@ internal sealed class BatchBuffer : IDisposable
         _position = left < RecordHeader.Bytes ? Skip(_position, left) : _position;
     }
 
-    private void Note(in RecordHeader header, ReadOnlySpan<byte> record, int position, LogIndex index)
+    private void AddToIndex(in RecordHeader header, ReadOnlySpan<byte> record, int position, LogIndex index)
     {
         bool added = Runs.TryAdd(in header, DetailOf(in header, record));
         Invariant.Holds(added);

@@ -24,7 +24,7 @@ internal sealed class CarriedRecords
     private readonly Dictionary<(uint Group, RecordType Type, ulong Key), Carried> _records = [];
 
     /// <summary>Remembers a record and its LSN, replacing the previous one of its kind.</summary>
-    internal void Note(in RecordHeader header, ReadOnlySpan<byte> record, ulong lsn)
+    internal void Record(in RecordHeader header, ReadOnlySpan<byte> record, ulong lsn)
     {
         // The index tracks entries. These markers follow the entries that they refer to, and are deleted with them.
         if (header.Type is RecordType.Entry or RecordType.Truncate or RecordType.Seal or RecordType.Snapshot
@@ -121,7 +121,7 @@ internal sealed class CarriedRecords
                 Span<byte> named = record[..RecordHeader.SizeOf(length)];
                 WriteBody(record[RecordHeader.Bytes..], run);
                 RecordHeader.Seal(named, length, run.Type, 0, run.Group, run.First, run.Term);
-                Note(RecordHeader.Read(named), named, corruption.Lsn);
+                Record(RecordHeader.Read(named), named, corruption.Lsn);
             }
         }
     }

@@ -77,7 +77,7 @@ internal sealed class EntryRelocation(SegmentedLog log)
             {
                 log.RequireFeature(LogFormat.ReclaimedSpace);
                 _line!.ReleaseOriginals(_through);
-                log.NoteTrim();
+                log.RequestTrim();
                 End();
             }
             else if (!TryRead())

@@ -472,7 +472,7 @@ internal sealed class LogOpener : IDisposable
         public void OnRecord(in RecordHeader header, ReadOnlySpan<byte> record, ulong batchLsn, ulong lsn)
         {
             Index.Add(in header, batchLsn, lsn);
-            Carried.Note(in header, record, batchLsn);
+            Carried.Record(in header, record, batchLsn);
             visitor.OnRecord(in header, record);
         }
 

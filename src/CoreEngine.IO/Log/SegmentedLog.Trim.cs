@@ -55,7 +55,7 @@ internal sealed partial class SegmentedLog
     internal bool IsTrimSuspended { get; set; }
 
     /// <summary>Requests a check for deletable segments, for example after a trim marker.</summary>
-    internal void NoteTrim() => _isTrimDue = true;
+    internal void RequestTrim() => _isTrimDue = true;
 
     /// <summary>Stages the record that deletes a group, once older builds refuse the directory.</summary>
     /// <returns>False if it must be tried again later.</returns>
@@ -64,7 +64,7 @@ internal sealed partial class SegmentedLog
         RequireFeature(LogFormat.DeletedGroups);
         System.Span<byte> record = stackalloc byte[RecordHeader.Bytes];
         RecordHeader.Seal(record, 0, RecordType.Tombstone, 0, group, 0, 0);
-        NoteTrim();
+        RequestTrim();
         return (_superblockWriter.DurableFeatures & LogFormat.DeletedGroups) != 0 && TryAppend(record);
     }
 
@@ -232,12 +232,12 @@ internal sealed partial class SegmentedLog
         }
     }
 
-    private void NoteCarried(System.ReadOnlySpan<byte> records)
+    private void RecordCarried(System.ReadOnlySpan<byte> records)
     {
         while (!records.IsEmpty)
         {
             RecordHeader header = RecordHeader.Read(records);
-            _carried.Note(in header, records, Staging.Lsn);
+            _carried.Record(in header, records, Staging.Lsn);
             records = records[RecordHeader.SizeOf(header.BodyLength)..];
         }
     }

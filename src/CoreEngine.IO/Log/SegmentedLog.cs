@@ -213,7 +213,7 @@ internal sealed partial class SegmentedLog : IDisposable
         staging.Append(records, _index);
         if ((RecordType)records[RecordTypeOffset] != RecordType.Entry)
         {
-            NoteCarried(records);
+            RecordCarried(records);
         }
 
         return true;

@@ -25,9 +25,9 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
     private ulong _to;
 
     /// <summary>The LSNs of the read in flight.</summary>
-    private ulong _askedFrom;
-    private ulong _askedTo;
-    private bool _isAsked;
+    private ulong _readFrom;
+    private ulong _readTo;
+    private bool _isReading;
     private bool _isBatchBegun;
 
     /// <summary>After a failed read, pages or compressed blocks are read one at a time up to this LSN.</summary>
@@ -52,9 +52,9 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         Invariant.Holds(IsRunning);
         while (!reader.IsBusy)
         {
-            if (_isAsked)
+            if (_isReading)
             {
-                Arrived();
+                OnRead();
             }
 
             if (_lsn < log.Segments.Oldest.Base)
@@ -81,7 +81,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
             ulong next = _resync != 0 ? _resync : _batch.NextLsn;
             if (next < _from || next >= _to)
             {
-                Ask(next);
+                StartRead(next);
                 return null;
             }
 
@@ -119,7 +119,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
         _isBatchBegun = true;
     }
 
-    private void Ask(ulong lsn)
+    private void StartRead(ulong lsn)
     {
         // The segment may have been sealed and compressed meanwhile.
         _ = log.Segments.TryFind(_lsn, out _segment);
@@ -136,25 +136,25 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
             (from, to) = (lsn, lsn + LogFormat.StreamBytes);
         }
 
-        (_askedFrom, _askedTo, _isAsked) = (from, to, true);
+        (_readFrom, _readTo, _isReading) = (from, to, true);
         int bytes = (int)((to - from) / LogFormat.StreamBytes) * LogFormat.PageBytes;
         reader.Read(LogFormat.SegmentName(_segment.Sequence), LogFormat.FileOffset(_segment.Base, from), bytes);
     }
 
-    private void Arrived()
+    private void OnRead()
     {
-        _isAsked = false;
-        ulong pages = (_askedTo - _askedFrom) / LogFormat.StreamBytes;
+        _isReading = false;
+        ulong pages = (_readTo - _readFrom) / LogFormat.StreamBytes;
         bool isRead = (ulong)reader.Length == pages * LogFormat.PageBytes;
         if (isRead || _isSingle || pages == 1)
         {
-            (_from, _to) = (_askedFrom, _askedTo);
+            (_from, _to) = (_readFrom, _readTo);
             reader.RestoreBlocks();
         }
         else
         {
             // The error may be transient or limited to some pages.
-            _singlyUntil = _askedTo;
+            _singlyUntil = _readTo;
         }
     }
 
@@ -199,7 +199,7 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
             page.Slice(LogFormat.TagBytes, BatchHeader.Bytes).CopyTo(stream);
             if (BatchHeader.TryRead(stream, out BatchHeader header) && header.Lsn == at)
             {
-                GoOnAt(at);
+                ResumeAt(at);
                 return null;
             }
         }
@@ -214,11 +214,11 @@ internal sealed class LogScrub(SegmentedLog log, ScrubReader reader)
     {
         if (lsn >= ulong.Min(_segment.End, _end))
         {
-            GoOnAt(ulong.Min(_segment.End, _end));
+            ResumeAt(ulong.Min(_segment.End, _end));
         }
     }
 
-    private void GoOnAt(ulong lsn)
+    private void ResumeAt(ulong lsn)
     {
         _tracker.EndLsn = lsn;
         _lsn = lsn;

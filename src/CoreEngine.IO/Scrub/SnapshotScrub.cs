@@ -27,7 +27,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
     private long _next;
     private uint _ordinal;
     private ulong _content;
-    private bool _isAsked;
+    private bool _isReading;
     private bool _hasFailed;
 
     internal SnapshotFile File => file;
@@ -40,10 +40,10 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
             return SnapshotFinding.None;
         }
 
-        SnapshotFinding finding = _isAsked ? Look() : SnapshotFinding.None;
+        SnapshotFinding finding = _isReading ? Look() : SnapshotFinding.None;
         if (finding == SnapshotFinding.None)
         {
-            Ask();
+            StartRead();
         }
         else
         {
@@ -53,11 +53,11 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
         return finding;
     }
 
-    private void Ask()
+    private void StartRead()
     {
         long from = _next / LogFormat.PageBytes * LogFormat.PageBytes;
         long pages = (file.Manifest.FileBytes - from + LogFormat.PageBytes - 1) / LogFormat.PageBytes;
-        _isAsked = true;
+        _isReading = true;
         reader.Read(file.Name, from, (int)long.Min(WindowBytes, pages * LogFormat.PageBytes));
     }
 

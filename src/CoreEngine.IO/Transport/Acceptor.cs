@@ -160,10 +160,10 @@ internal sealed class Acceptor : IDisposable
         SocketPort port = new(socket);
 #pragma warning restore CA2000
         Hello hello = default;
-        bool isGreeted = false;
+        bool hasHello = false;
         try
         {
-            isGreeted = _state.TryAdd(port) && TryHear(port, remote, out hello);
+            hasHello = _state.TryAdd(port) && TryReceiveHello(port, remote, out hello);
         }
         catch (SocketException error)
         {
@@ -180,7 +180,7 @@ internal sealed class Acceptor : IDisposable
             Interlocked.Decrement(ref _handshakes);
         }
 
-        if (!isGreeted || !TryHandOver(port, hello, remote))
+        if (!hasHello || !TryHandOver(port, hello, remote))
         {
             port.Dispose();
         }
@@ -188,7 +188,7 @@ internal sealed class Acceptor : IDisposable
 
     /// <summary>Performs the TLS handshake, if configured, and receives the dialer's hello.</summary>
     /// <exception cref="SocketException">The socket broke at once.</exception>
-    private bool TryHear(SocketPort port, string remote, out Hello hello)
+    private bool TryReceiveHello(SocketPort port, string remote, out Hello hello)
     {
         hello = default;
         port.Tune();
@@ -210,7 +210,7 @@ internal sealed class Acceptor : IDisposable
         {
             refusal = HelloRefusal.CertificateClaim;
             detail = $" (it claims to be replica {hello.Replica}, but its certificate is for {tls.Replica})";
-            _ = HelloExchange.TrySend(port, Doorway.AnswerTo(hello, refusal, _state.Options));
+            _ = HelloExchange.TrySend(port, Doorway.ReplyTo(hello, refusal, _state.Options));
         }
 
         if (refusal == HelloRefusal.None)
@@ -270,7 +270,7 @@ internal sealed class Acceptor : IDisposable
         }
 
         HelloRefusal refusal = isAlike ? HelloRefusal.ShardAbsent : HelloRefusal.Shards;
-        _ = HelloExchange.TrySend(port, Doorway.AnswerTo(hello, refusal, _state.Options));
+        _ = HelloExchange.TrySend(port, Doorway.ReplyTo(hello, refusal, _state.Options));
         Refuse(
             refusal,
             remote,

@@ -142,7 +142,7 @@ internal sealed class Connection : IConnection
     }
 
     /// <inheritdoc/>
-    public bool TryMoveTo(SocketPort port, Func<bool>? answer) => _ports.TryMoveTo(port, answer);
+    public bool TryMoveTo(SocketPort port, Func<bool>? reply) => _ports.TryMoveTo(port, reply);
 
     /// <summary>Continues on the next socket after the current one has ended; false if no valid move follows.</summary>
     private bool TryFollow()
@@ -154,7 +154,7 @@ internal sealed class Connection : IConnection
         }
 
         _state.Leave(old);
-        if (!MovePoint.TryHear(_ports.Port, _inbound.Received, _state.Options.HandshakeTimeout))
+        if (!MovePoint.TryVerify(_ports.Port, _inbound.Received, _state.Options.HandshakeTimeout))
         {
             return false;
         }

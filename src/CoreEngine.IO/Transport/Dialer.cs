@@ -105,10 +105,10 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             if (state.TryAdd(port))
             {
                 port.Connect(address, lane);
-                isTaken = TryGreet(port, standing.Identity.Session, Hello.Succeeds, out Hello answer)
-                    && (answer.Features & Hello.Succeeds) != 0
-                    && answer.Incarnation == standing.Identity.Incarnation
-                    && standing.TryMoveTo(port, answer: null);
+                isTaken = TryGreet(port, standing.Identity.Session, Hello.Succeeds, out Hello reply)
+                    && (reply.Features & Hello.Succeeds) != 0
+                    && reply.Incarnation == standing.Identity.Incarnation
+                    && standing.TryMoveTo(port, reply: null);
             }
         }
         finally
@@ -166,13 +166,13 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
 
     private bool Carry(SocketPort port)
     {
-        if (!TryGreet(port, null, 0, out Hello answer))
+        if (!TryGreet(port, null, 0, out Hello reply))
         {
             return false;
         }
 
-        bool moves = (answer.Features & Hello.Moves) != 0;
-        ConnectionIdentity identity = new(answer.Replica, lane, answer.Incarnation, answer.Session, moves);
+        bool moves = (reply.Features & Hello.Moves) != 0;
+        ConnectionIdentity identity = new(reply.Replica, lane, reply.Incarnation, reply.Session, moves);
         IConnection connection = state.Maker.Make(state, link, port, identity);
         if (!link.TryInstall(connection, isDialed: true))
         {
@@ -192,9 +192,9 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     /// <summary>Performs the TLS handshake and exchanges hellos.</summary>
     /// <param name="session">The session ID; null uses the link's, read after the TLS handshake.</param>
     /// <param name="features">Feature bits to send in addition to the usual ones.</param>
-    private bool TryGreet(SocketPort port, ulong? session, ulong features, out Hello answer)
+    private bool TryGreet(SocketPort port, ulong? session, ulong features, out Hello reply)
     {
-        answer = default;
+        reply = default;
         TransportOptions options = state.Options;
         long start = Stopwatch.GetTimestamp();
         if (!TryEncrypt(port))
@@ -220,13 +220,13 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         if (HelloExchange.TrySend(port, sent))
         {
             refusal = HelloExchange.Receive(
-                port, options.HandshakeTimeout - Stopwatch.GetElapsedTime(start), out answer, out fault);
+                port, options.HandshakeTimeout - Stopwatch.GetElapsedTime(start), out reply, out fault);
         }
 
-        refusal = refusal == HelloRefusal.None ? answer.JudgeAnswer(options, sent) : refusal;
+        refusal = refusal == HelloRefusal.None ? reply.JudgeAnswer(options, sent) : refusal;
         if (refusal != HelloRefusal.None)
         {
-            Refuse(refusal, DetailOf(refusal, answer, fault, port), answer.Verdict);
+            Refuse(refusal, DetailOf(refusal, reply, fault, port), reply.Verdict);
         }
 
         return refusal == HelloRefusal.None;
@@ -254,15 +254,15 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         }
     }
 
-    private string DetailOf(HelloRefusal refusal, in Hello answer, FrameFault fault, SocketPort port) => refusal switch
+    private string DetailOf(HelloRefusal refusal, in Hello reply, FrameFault fault, SocketPort port) => refusal switch
     {
         HelloRefusal.NotAHello => $" ({fault})",
-        HelloRefusal.RefusedByPeer when answer.Verdict == HelloRefusal.ShardAbsent =>
-            $" (its shard {answer.Shard} has stopped; its log says why)",
-        HelloRefusal.RefusedByPeer when answer.Verdict == HelloRefusal.WrongDirection =>
+        HelloRefusal.RefusedByPeer when reply.Verdict == HelloRefusal.ShardAbsent =>
+            $" (its shard {reply.Shard} has stopped; its log says why)",
+        HelloRefusal.RefusedByPeer when reply.Verdict == HelloRefusal.WrongDirection =>
             $" (it is connected to another replica {state.Options.Replica}; check that replica IDs are unique)",
-        HelloRefusal.RefusedByPeer => $" ({answer.Verdict})",
-        HelloRefusal.Shards => $" (it has {answer.Shards} shards and this replica has {state.Options.Shards}; format "
+        HelloRefusal.RefusedByPeer => $" ({reply.Verdict})",
+        HelloRefusal.Shards => $" (it has {reply.Shards} shards and this replica has {state.Options.Shards}; format "
             + "all replicas with the same number)",
         HelloRefusal.SpeaksTls => " (configure TransportSecurity here as on the other replicas)",
         HelloRefusal.CredentialsRefused =>

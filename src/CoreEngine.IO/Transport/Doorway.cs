@@ -55,7 +55,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         HelloRefusal refusal = hello.JudgeDialer(state.Options);
         IConnection? standing = refusal == HelloRefusal.None ? links.Find(hello.Replica)?.Standing(hello) : null;
 
-        Hello yes = AnswerTo(hello, HelloRefusal.None, state.Options);
+        Hello yes = ReplyTo(hello, HelloRefusal.None, state.Options);
         yes = yes with { Features = yes.Features | Hello.Succeeds };
         if (standing is not null && standing.TryMoveTo(port, () => HelloExchange.TrySend(port, yes)))
         {
@@ -63,7 +63,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         }
 
         refusal = refusal == HelloRefusal.None ? HelloRefusal.Stale : refusal;
-        _ = HelloExchange.TrySend(port, AnswerTo(hello, refusal, state.Options));
+        _ = HelloExchange.TrySend(port, ReplyTo(hello, refusal, state.Options));
         Acceptor.Refuse(state, refusal, remote, $" (replica {hello.Replica} renews {hello.Lane})");
         return false;
     }
@@ -74,7 +74,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
     {
         HelloRefusal refusal = Judge(hello, out PeerLink? link);
         entered = refusal == HelloRefusal.None ? link : null;
-        if (!HelloExchange.TrySend(port, AnswerTo(hello, refusal, state.Options)) && refusal == HelloRefusal.None)
+        if (!HelloExchange.TrySend(port, ReplyTo(hello, refusal, state.Options)) && refusal == HelloRefusal.None)
         {
             refusal = HelloRefusal.Closed;
         }
@@ -100,7 +100,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         return null;
     }
 
-    internal static Hello AnswerTo(in Hello hello, HelloRefusal refusal, TransportOptions options) => new(
+    internal static Hello ReplyTo(in Hello hello, HelloRefusal refusal, TransportOptions options) => new(
         Hello.OwnVersionMin,
         Hello.OwnVersionMax,
         hello.Lane,

@@ -44,11 +44,11 @@ internal interface IConnection
 
     /// <summary>Continues on a new, handshaken socket without losing or duplicating a byte. Any thread.</summary>
     /// <param name="port">Owned by the connection if the call succeeds.</param>
-    /// <param name="answer">
+    /// <param name="reply">
     /// Sends the accepting hello to the dialer. Null if this side dialed, and so moves first.
     /// </param>
     /// <returns>False if the connection has ended, is already moving or cannot move.</returns>
-    bool TryMoveTo(SocketPort port, Func<bool>? answer) => false;
+    bool TryMoveTo(SocketPort port, Func<bool>? reply) => false;
 
     /// <summary>Queues a frame. Shard's thread.</summary>
     /// <returns>False when it does not fit or the connection has ended; nothing was queued.</returns>

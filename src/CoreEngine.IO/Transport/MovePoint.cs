@@ -22,10 +22,10 @@ internal static class MovePoint
     internal static ulong Decode(ReadOnlySpan<byte> word) => BinaryPrimitives.ReadUInt64LittleEndian(word);
 
     /// <summary>Sends the move point, which fits a new socket's buffer; false if the socket has ended.</summary>
-    internal static bool TrySay(SocketPort port, ulong before) => port.SendNow(Encode(before)) == Bytes;
+    internal static bool TrySend(SocketPort port, ulong before) => port.SendNow(Encode(before)) == Bytes;
 
     /// <summary>Receives the move point, and returns whether it arrived in time and matches.</summary>
-    internal static bool TryHear(SocketPort port, ulong expected, TimeSpan timeout)
+    internal static bool TryVerify(SocketPort port, ulong expected, TimeSpan timeout)
     {
         long start = Stopwatch.GetTimestamp();
         byte[] word = new byte[Bytes];

@@ -119,9 +119,9 @@ internal sealed class Outbound
         while (true)
         {
             _signal.Wait();
-            bool isAsked = Volatile.Read(ref _owner) == WithSender
+            bool isOwner = Volatile.Read(ref _owner) == WithSender
                 || (_next is not null && Interlocked.CompareExchange(ref _owner, WithSender, Free) == Free);
-            if (isAsked && !SendAll())
+            if (isOwner && !SendAll())
             {
                 broken();
             }
@@ -238,7 +238,7 @@ internal sealed class Outbound
         _port = next;
         _next = null;
         _state.Leave(old);
-        return MovePoint.TrySay(next, _sent);
+        return MovePoint.TrySend(next, _sent);
     }
 
     /// <summary>The sequence's first non-empty segment.</summary>

@@ -49,8 +49,8 @@ internal sealed class PeerLink
 
     private TransportPeer _peer;
     private bool _isDialer;
-    private bool _mustAsk;
-    private int _isAsked;
+    private bool _mustRequestMove;
+    private int _isMoveRequested;
     private bool _isNonMember;
 
     /// <summary>Set permanently when the link leaves the table; no lane is installed afterwards.</summary>
@@ -112,17 +112,17 @@ internal sealed class PeerLink
     internal bool IsUp => Volatile.Read(ref _current) is not null;
 
     /// <summary>Whether the shard must send a move request to the dialer. Cleared once it is queued.</summary>
-    internal bool MustAsk
+    internal bool MustRequestMove
     {
-        get => Volatile.Read(ref _mustAsk);
-        set => Volatile.Write(ref _mustAsk, value);
+        get => Volatile.Read(ref _mustRequestMove);
+        set => Volatile.Write(ref _mustRequestMove, value);
     }
 
     /// <summary>Records a move request from the peer.</summary>
-    internal void Asked() => Volatile.Write(ref _isAsked, 1);
+    internal void RecordMoveRequest() => Volatile.Write(ref _isMoveRequested, 1);
 
     /// <summary>Returns and clears the peer's pending move request.</summary>
-    internal bool TakeAsked() => Interlocked.Exchange(ref _isAsked, 0) != 0;
+    internal bool TakeMoveRequest() => Interlocked.Exchange(ref _isMoveRequested, 0) != 0;
 
     /// <summary>The connection installed for a lane, or null.</summary>
     internal IConnection? Standing(Lane lane)

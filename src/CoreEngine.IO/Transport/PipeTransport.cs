@@ -95,7 +95,7 @@ internal sealed class PipeTransport : ITransport
             _acceptor.Start();
         }
 
-        _state.Options.Credentials?.Changed += _renewal.Ask;
+        _state.Options.Credentials?.Changed += _renewal.Request;
         _chance = new Prng(unchecked(_state.Options.Seed + 1));
         foreach (PeerLink link in _links.All)
         {
@@ -258,9 +258,9 @@ internal sealed class PipeTransport : ITransport
                 return true;
             }
 
-            if (link.MustAsk)
+            if (link.MustRequestMove)
             {
-                AskToMove(link);
+                RequestMove(link);
             }
         }
 
@@ -277,7 +277,7 @@ internal sealed class PipeTransport : ITransport
         }
 
         _disposed = true;
-        _state.Options.Credentials?.Changed -= _renewal.Ask;
+        _state.Options.Credentials?.Changed -= _renewal.Request;
         _acceptor?.Close(_state.Options.Shard);
         int left = _state.Stop(_state.Options.CloseTimeout, _shared is null ? _acceptor : null);
         if (left != 0)
@@ -317,13 +317,13 @@ internal sealed class PipeTransport : ITransport
     private PeerLink? Find(uint peer) => _links.Find(peer);
 
     /// <summary>Sends a move request to the dialer. If the queue is full, the next turn retries.</summary>
-    private void AskToMove(PeerLink link)
+    private void RequestMove(PeerLink link)
     {
         var header = new FrameHeader(FrameCodec.MoveType, 0, 0, _state.Options.Replica, link.Peer.Replica, 0, 0, 0);
         if (link.Adopted?[Lane.Control] is { } connection
             && connection.TryWrite(new FrameWriter(default, default), header, _state.ClusterHash))
         {
-            link.MustAsk = false;
+            link.MustRequestMove = false;
             _ = connection.Flush();
         }
     }
@@ -333,7 +333,7 @@ internal sealed class PipeTransport : ITransport
         FrameStatus status = connection.TryRead(out header, out body, out FrameFault fault);
         while (status == FrameStatus.Frame && header.Type == FrameCodec.MoveType && connection.Identity.Moves)
         {
-            _renewal.AskedBy(connection.Identity.Replica);
+            _renewal.OnMoveRequest(connection.Identity.Replica);
             status = connection.TryRead(out header, out body, out fault);
         }
 

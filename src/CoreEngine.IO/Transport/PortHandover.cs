@@ -47,14 +47,14 @@ internal sealed class PortHandover(TransportState state, SocketPort first, Actio
     }
 
     /// <inheritdoc cref="IConnection.TryMoveTo"/>
-    internal bool TryMoveTo(SocketPort port, Func<bool>? answer)
+    internal bool TryMoveTo(SocketPort port, Func<bool>? reply)
     {
         SocketPort? abandoned;
         lock (_gate)
         {
             // Reply under the lock: the dialer moves as soon as it has the reply, and the port must be set by then.
-            bool leads = answer is null;
-            if (_isClosed || (leads ? _isMoving : !answer!()))
+            bool leads = reply is null;
+            if (_isClosed || (leads ? _isMoving : !reply!()))
             {
                 return false;
             }

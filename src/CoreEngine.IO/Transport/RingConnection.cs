@@ -178,7 +178,7 @@ internal sealed class RingConnection : IConnection
     }
 
     /// <inheritdoc/>
-    public bool TryMoveTo(SocketPort port, Func<bool>? answer) => _tls is not null && _ports.TryMoveTo(port, answer);
+    public bool TryMoveTo(SocketPort port, Func<bool>? reply) => _tls is not null && _ports.TryMoveTo(port, reply);
 
     /// <inheritdoc/>
     public FrameStatus TryRead(out FrameHeader header, out ReadOnlySpan<byte> body, out FrameFault fault)

@@ -207,17 +207,17 @@ internal sealed partial class DocumentState
     /// </summary>
     internal ActorBoots BootsToReport()
     {
-        var told = new ActorBoots();
+        var reported = new ActorBoots();
         for (int actor = 1; actor < Vector.Length; actor++)
         {
             bool isEnding = _ends.TryGetValue(actor, out ActorEnd end);
             if (!isEnding || !end.IsFinal || Stable[actor] < end.Last)
             {
-                told.Adopt(Boots, actor, isEnding ? 0 : Stable[actor]);
+                reported.Adopt(Boots, actor, isEnding ? 0 : Stable[actor]);
             }
         }
 
-        return told;
+        return reported;
     }
 
     /// <summary>Finds an actor whose events differ on a peer, because two writers used its ID; 0 if none.</summary>
@@ -289,8 +289,8 @@ internal sealed partial class DocumentState
         LatestStamp = ulong.Max(LatestStamp, staged.LatestStamp);
         Actor = 0;
         _unconfirmedFrom = 0;
-        _told.Clear();
-        _hasTakenIn = true;
+        _declared.Clear();
+        _hasNewRemote = true;
         FindStrayed();
         Replaced?.Invoke();
     }

@@ -51,7 +51,7 @@ internal sealed partial class DocumentState
         if (result.Events > 0)
         {
             LatestStamp = ulong.Max(LatestStamp, interval.LatestStamp);
-            _hasTakenIn = true;
+            _hasNewRemote = true;
         }
 
         return result;
@@ -253,7 +253,7 @@ internal sealed partial class DocumentState
         }
 
         LatestStamp = ulong.Max(LatestStamp, staged.LatestStamp);
-        _hasTakenIn = true;
+        _hasNewRemote = true;
         staged.End();
     }
 

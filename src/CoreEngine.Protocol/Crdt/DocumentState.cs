@@ -26,7 +26,7 @@ internal sealed partial class DocumentState
     /// <see cref="Vector"/> as of the last local event that listed its dependencies; later events list only what is
     /// newer. Cleared when a boot begins.
     /// </summary>
-    private readonly VersionVector _told = new();
+    private readonly VersionVector _declared = new();
 
     private readonly Mutation _mutation;
 
@@ -36,7 +36,7 @@ internal sealed partial class DocumentState
     /// <summary>
     /// True if the next local event must list dependencies: after remote events, a joined state or a new boot.
     /// </summary>
-    private bool _hasTakenIn;
+    private bool _hasNewRemote;
 
     /// <param name="eventBytesMax">The byte budget of <see cref="Events"/>.</param>
     /// <param name="editBytesMin">The budget of <see cref="Edits"/> is the larger of the two.</param>
@@ -81,7 +81,7 @@ internal sealed partial class DocumentState
 
     /// <summary>Whether events of other actors have arrived since this replica's last event. If not, that event
     /// causally follows the whole state.</summary>
-    internal bool HasNewerRemoteEvents => _hasTakenIn;
+    internal bool HasNewerRemoteEvents => _hasNewRemote;
 
     /// <summary>Whether one command or read could take long enough to delay a shard's other groups.</summary>
     internal bool IsLarge => Store.PeakSize + Staged.Store.PeakSize > SmallEntriesMax
@@ -99,15 +99,15 @@ internal sealed partial class DocumentState
         Invariant.Holds(bootId != 0);
         _unconfirmedFrom = actor == Actor ? _unconfirmedFrom : 0;
         Actor = actor;
-        _told.Clear();
-        _hasTakenIn = true;
+        _declared.Clear();
+        _hasNewRemote = true;
         ulong first = Vector[actor] + 1;
         _unconfirmedFrom = IsUnconfirmed ? _unconfirmedFrom : first;
         Boots.Begin(actor, first, bootId);
         _mutation.Begin(actor, first, 0);
         Span<byte> value = stackalloc byte[8];
         System.Buffers.Binary.BinaryPrimitives.WriteUInt64LittleEndian(value, bootId);
-        _mutation.Note(EventFlags.Begins, value);
+        _mutation.AddMarker(EventFlags.Begins, value);
         Commit();
     }
 
@@ -178,7 +178,7 @@ internal sealed partial class DocumentState
 
             if (_mutation.Count == 0)
             {
-                _mutation.Note(EventFlags.None, default);
+                _mutation.AddMarker(EventFlags.None, default);
             }
 
             byte[] events = _mutation.Events.ToArray();
@@ -220,9 +220,9 @@ internal sealed partial class DocumentState
     {
         target.Varint((ulong)Actor);
         target.Varint(LatestStamp);
-        target.Byte(_hasTakenIn ? (byte)1 : (byte)0);
+        target.Byte(_hasNewRemote ? (byte)1 : (byte)0);
         Vector.Write(target);
-        _told.Write(target);
+        _declared.Write(target);
         WriteCuts(target);
         Boots.Write(target);
         WriteNews(target);
@@ -235,9 +235,9 @@ internal sealed partial class DocumentState
     {
         bool read = source.TryVarint(out ulong actor) && actor <= CrdtLimits.ActorsMax;
         read &= source.TryVarint(out ulong stamp) && stamp <= EntryRules.StampMax;
-        read &= source.TryByte(out byte hasTakenIn);
-        read = read && Vector.TryRead(ref source) && _told.TryRead(ref source) && TryReadCuts(ref source);
-        (Actor, LatestStamp, _hasTakenIn) = (read ? (int)actor : 0, stamp, hasTakenIn != 0);
+        read &= source.TryByte(out byte hasNewRemote);
+        read = read && Vector.TryRead(ref source) && _declared.TryRead(ref source) && TryReadCuts(ref source);
+        (Actor, LatestStamp, _hasNewRemote) = (read ? (int)actor : 0, stamp, hasNewRemote != 0);
         return read && Boots.TryRead(ref source) && TryReadNews(ref source) && TryReadEdits(ref source);
     }
 
@@ -248,16 +248,16 @@ internal sealed partial class DocumentState
     /// <param name="writer">This replica's actor, or 0, whose events already follow <see cref="Stable"/>.</param>
     internal void WriteNeeds(ByteBuffer target, int writer)
     {
-        if (writer != 0 && !_hasTakenIn)
+        if (writer != 0 && !_hasNewRemote)
         {
             return;
         }
 
         int count = 0;
-        VersionVector told = writer == 0 ? Stable : _told;
+        VersionVector declared = writer == 0 ? Stable : _declared;
         for (int actor = 0; actor < Vector.Length; actor++)
         {
-            count += actor != writer && Vector[actor] > told[actor] ? 1 : 0;
+            count += actor != writer && Vector[actor] > declared[actor] ? 1 : 0;
         }
 
         if (count == 0)
@@ -268,7 +268,7 @@ internal sealed partial class DocumentState
         target.Varint((ulong)count);
         for (int actor = 0; actor < Vector.Length; actor++)
         {
-            if (actor != writer && Vector[actor] > told[actor])
+            if (actor != writer && Vector[actor] > declared[actor])
             {
                 target.Varint((ulong)actor);
                 target.Varint(Vector[actor]);
@@ -359,10 +359,10 @@ internal sealed partial class DocumentState
         }
 
         Vector[Actor] = first + (ulong)_mutation.Count - 1;
-        if (_hasTakenIn)
+        if (_hasNewRemote)
         {
-            _told.CopyFrom(Vector);
-            _hasTakenIn = false;
+            _declared.CopyFrom(Vector);
+            _hasNewRemote = false;
         }
     }
 }

@@ -55,8 +55,8 @@ internal static class Bootstrap
         }
 
         int self = plan.IndexOf(state.Options.Replica);
-        bool isNews = table != state.IncarnationDigests![self];
-        if (!isNews && state.NowNs < state.BootstrapDeadlineNs)
+        bool isNew = table != state.IncarnationDigests![self];
+        if (!isNew && state.NowNs < state.BootstrapDeadlineNs)
         {
             return;
         }

@@ -10,7 +10,7 @@ namespace CoreEngine.Protocol.Raft;
 internal static class CatchUp
 {
     /// <summary>Starts the next round if a learner's acknowledgement completes the current one.</summary>
-    internal static void Note(RaftState state, int member)
+    internal static void OnAcknowledged(RaftState state, int member)
     {
         Progress peer = state.Peers[member];
         if (state.Configuration.Members[member].Kind != MemberKind.Learner || peer.Match < peer.RoundEnd)
@@ -37,8 +37,8 @@ internal static class CatchUp
         Progress peer = state.Peers[member];
         bool isInTime = peer.Match == state.LastIndex
             || state.NowNs - peer.RoundStartNs < state.Options.ElectionMinNs;
-        bool isHeard = state.NowNs - SlowHeartbeats.ContactNs(state, peer) < state.Options.ElectionMinNs;
-        return peer.IsCaughtUp && isInTime && isHeard;
+        bool isInContact = state.NowNs - SlowHeartbeats.ContactNs(state, peer) < state.Options.ElectionMinNs;
+        return peer.IsCaughtUp && isInTime && isInContact;
     }
 
     /// <summary>The number of entries that a replica lacks.</summary>

@@ -79,7 +79,7 @@ internal static class ConfigurationRule
     }
 
     /// <summary>Messages accepted from non-members, whose addition may not have reached us yet (Raft S11).</summary>
-    internal static bool IsHeardFromAnybody(MessageType type) => type is MessageType.PreVoteRequest
+    internal static bool IsOpenToNonMembers(MessageType type) => type is MessageType.PreVoteRequest
         or MessageType.VoteRequest
         or MessageType.AppendEntries
         or MessageType.InstallSnapshot

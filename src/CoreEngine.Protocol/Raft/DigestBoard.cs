@@ -8,7 +8,7 @@ namespace CoreEngine.Protocol.Raft;
 /// <summary>The state digests reported for one log index.</summary>
 internal sealed class DigestPoint
 {
-    private readonly List<(uint Replica, ulong Digest)> _said = [];
+    private readonly List<(uint Replica, ulong Digest)> _received = [];
 
     /// <summary>0 if unused.</summary>
     internal ulong Index { get; private set; }
@@ -17,33 +17,33 @@ internal sealed class DigestPoint
     internal ulong? Own { get; set; }
 
     /// <summary>The finding last reported.</summary>
-    internal DigestFinding Told { get; set; }
+    internal DigestFinding Reported { get; set; }
 
     /// <summary>The other replicas' digests, one per replica.</summary>
-    internal IReadOnlyList<(uint Replica, ulong Digest)> Said => _said;
+    internal IReadOnlyList<(uint Replica, ulong Digest)> Received => _received;
 
     internal void Begin(ulong index)
     {
         Index = index;
         Own = null;
-        Told = default;
-        _said.Clear();
+        Reported = default;
+        _received.Clear();
     }
 
-    internal void Hear(uint replica, ulong digest)
+    internal void Receive(uint replica, ulong digest)
     {
-        for (int i = 0; i < _said.Count; i++)
+        for (int i = 0; i < _received.Count; i++)
         {
-            if (_said[i].Replica == replica)
+            if (_received[i].Replica == replica)
             {
-                _said[i] = (replica, digest);
+                _received[i] = (replica, digest);
                 return;
             }
         }
 
-        if (_said.Count < Limits.ReplicasMax)
+        if (_received.Count < Limits.ReplicasMax)
         {
-            _said.Add((replica, digest));
+            _received.Add((replica, digest));
         }
     }
 
@@ -51,7 +51,7 @@ internal sealed class DigestPoint
     internal DigestFinding Judge(uint self, Configuration members)
     {
         Invariant.Holds(Own is not null);
-        Span<ulong> heard = stackalloc ulong[Limits.ReplicasMax];
+        Span<ulong> digests = stackalloc ulong[Limits.ReplicasMax];
         int count = 0;
         int voters = 0;
         foreach (ConfigurationMember member in members.Members)
@@ -64,11 +64,11 @@ internal sealed class DigestPoint
             voters++;
             if (TryFind(self, member.Replica, out ulong digest))
             {
-                heard[count++] = digest;
+                digests[count++] = digest;
             }
         }
 
-        return DigestRule.Judge(Own.Value, heard[..count], voters);
+        return DigestRule.Judge(Own.Value, digests[..count], voters);
     }
 
     private bool TryFind(uint self, uint replica, out ulong digest)
@@ -79,11 +79,11 @@ internal sealed class DigestPoint
             return true;
         }
 
-        foreach ((uint from, ulong said) in _said)
+        foreach ((uint from, ulong received) in _received)
         {
             if (from == replica)
             {
-                digest = said;
+                digest = received;
                 return true;
             }
         }

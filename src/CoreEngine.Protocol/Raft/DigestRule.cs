@@ -32,17 +32,17 @@ internal readonly record struct DigestFinding(DigestVerdict Verdict, bool Differ
 internal static class DigestRule
 {
     /// <summary>Compares this replica's digest with the voters' at one index.</summary>
-    /// <param name="heard">One digest per voter that has reported, including this replica if it votes.</param>
+    /// <param name="digests">One digest per voter that has reported, including this replica if it votes.</param>
     /// <param name="voters">The number of voters that hold data.</param>
-    internal static DigestFinding Judge(ulong own, ReadOnlySpan<ulong> heard, int voters)
+    internal static DigestFinding Judge(ulong own, ReadOnlySpan<ulong> digests, int voters)
     {
-        Invariant.Holds(heard.Length <= voters);
+        Invariant.Holds(digests.Length <= voters);
         int best = 0;
         ulong majority = own;
         bool differs = false;
-        foreach (ulong digest in heard)
+        foreach (ulong digest in digests)
         {
-            int count = heard.Count(digest);
+            int count = digests.Count(digest);
             differs |= digest != own;
             if (count > best)
             {
@@ -56,7 +56,7 @@ internal static class DigestRule
                 majority == own ? DigestVerdict.Agreed : DigestVerdict.Minority, differs, majority);
         }
 
-        int silent = voters - heard.Length;
+        int silent = voters - digests.Length;
         bool isTie = differs && 2 * (best + silent) <= voters;
         return new DigestFinding(isTie ? DigestVerdict.Tie : DigestVerdict.Open, differs, 0);
     }

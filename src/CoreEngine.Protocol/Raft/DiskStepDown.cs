@@ -75,7 +75,7 @@ internal static class DiskStepDown
             return true;
         }
 
-        return !IsStalled(state) && (state.HasSpace || state.NowNs - state.LeaderHeardNs >= state.Options.StallNs);
+        return !IsStalled(state) && (state.HasSpace || state.NowNs - state.LeaderContactNs >= state.Options.StallNs);
     }
 
     private static bool IsStalled(RaftState state) =>

@@ -64,7 +64,7 @@ internal static class Election
         }
         else if (!IsUpToDate(state, body))
         {
-            Removal.TellIfRemoved(state, message.Header.From, body.Incarnation, outputs);
+            Removal.NotifyIfRemoved(state, message.Header.From, body.Incarnation, outputs);
         }
 
         return ReceiveResult.Accepted;
@@ -124,8 +124,8 @@ internal static class Election
         {
             // A candidate that merely cannot reach a live leader must not depose it. The exception is the target of a
             // leadership transfer, in the next term and with an up-to-date log (Raft thesis, 4.2.3).
-            bool isTold = body.IsTransfer && header.Term == state.Term + 1 && isUpToDate;
-            if (IsLeaderAlive(state) && !isTold)
+            bool isRequested = body.IsTransfer && header.Term == state.Term + 1 && isUpToDate;
+            if (IsLeaderAlive(state) && !isRequested)
             {
                 return ReceiveResult.Accepted;
             }
@@ -218,7 +218,7 @@ internal static class Election
         state.Role = Role.Follower;
         state.Leader = 0;
         Lease.RefuseAll(state, outputs);
-        state.LeaderHeardNs = state.NowNs;
+        state.LeaderContactNs = state.NowNs;
         state.Authority = default;
         state.IsNoticeOwed = false;
         state.IsNoticeAwaited = false;
@@ -244,7 +244,7 @@ internal static class Election
     private static bool IsLeaderAlive(RaftState state) =>
         state.Role == Role.Leader
         || ((state.IsQuiescent || state.TrustsLeaderNode) && state.Leader != 0)
-        || (state.Leader != 0 && state.NowNs - state.LeaderHeardNs < state.Options.ElectionMinNs);
+        || (state.Leader != 0 && state.NowNs - state.LeaderContactNs < state.Options.ElectionMinNs);
 
     // Term first: a shorter log with a newer last term wins (Raft paper, 5.4.1).
     private static bool IsUpToDate(RaftState state, in VoteRequestBody candidate)

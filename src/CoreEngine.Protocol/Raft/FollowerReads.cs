@@ -20,12 +20,12 @@ internal static class FollowerReads
             return;
         }
 
-        bool isShared = state.Asked.Count > 0 && state.RequestTurn == state.Turn;
+        bool isShared = state.ForwardedReads.Count > 0 && state.RequestTurn == state.Turn;
         ulong request = isShared ? state.Request : state.Request + 1;
-        var read = new PendingRead(readId, LeaderReads.Host, request, 0, 0, state.NowNs + state.Options.ElectionMaxNs);
-        if (!state.Asked.TryAdd(read))
+        var read = new PendingRead(readId, LeaderReads.LocalCaller, request, 0, 0, state.NowNs + state.Options.ElectionMaxNs);
+        if (!state.ForwardedReads.TryAdd(read))
         {
-            Refuse(readId, new Refusal(RefusalCode.QueueFull, (ulong)state.Asked.Count), outputs);
+            Refuse(readId, new Refusal(RefusalCode.QueueFull, (ulong)state.ForwardedReads.Count), outputs);
             return;
         }
 
@@ -53,16 +53,16 @@ internal static class FollowerReads
         }
 
         // Accept only replies from the current leader, to requests that were really sent.
-        bool isAsked = header.Term == state.Term && header.From == state.Leader && header.Sequence <= state.Request;
-        if (!isAsked || state.Asked.Count == 0 || state.Asked.Oldest.Sequence > header.Sequence)
+        bool isRequested = header.Term == state.Term && header.From == state.Leader && header.Sequence <= state.Request;
+        if (!isRequested || state.ForwardedReads.Count == 0 || state.ForwardedReads.Oldest.Sequence > header.Sequence)
         {
             return ReceiveResult.Stale;
         }
 
-        while (state.Asked.Count > 0 && state.Asked.Oldest.Sequence <= header.Sequence)
+        while (state.ForwardedReads.Count > 0 && state.ForwardedReads.Oldest.Sequence <= header.Sequence)
         {
-            PendingRead read = state.Asked.Take();
-            outputs.AnswerRead(new ReadOutcome(read.ReadId, body.Proof.Index, body.Proof, body.Refusal));
+            PendingRead read = state.ForwardedReads.Take();
+            outputs.CompleteRead(new ReadOutcome(read.ReadId, body.Proof.Index, body.Proof, body.Refusal));
         }
 
         return ReceiveResult.Accepted;
@@ -70,19 +70,19 @@ internal static class FollowerReads
 
     internal static void Expire(RaftState state, Outputs outputs)
     {
-        while (state.Asked.Count > 0 && state.Asked.Oldest.DeadlineNs <= state.NowNs)
+        while (state.ForwardedReads.Count > 0 && state.ForwardedReads.Oldest.DeadlineNs <= state.NowNs)
         {
             ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
-            Refuse(state.Asked.Take().ReadId, new Refusal(RefusalCode.NoQuorum, timeoutMs), outputs);
+            Refuse(state.ForwardedReads.Take().ReadId, new Refusal(RefusalCode.NoQuorum, timeoutMs), outputs);
         }
     }
 
     /// <summary>Refuses all pending reads, because their leader is gone.</summary>
     internal static void RefuseAll(RaftState state, Refusal refusal, Outputs outputs)
     {
-        while (state.Asked.Count > 0)
+        while (state.ForwardedReads.Count > 0)
         {
-            Refuse(state.Asked.Take().ReadId, refusal, outputs);
+            Refuse(state.ForwardedReads.Take().ReadId, refusal, outputs);
         }
     }
 
@@ -91,5 +91,5 @@ internal static class FollowerReads
         && ConfigurationRule.IsQuorumOf(state, body.Proof.ConfigEpoch, body.Proof.Voters);
 
     private static void Refuse(ulong readId, Refusal refusal, Outputs outputs) =>
-        outputs.AnswerRead(new ReadOutcome(readId, 0, default, refusal));
+        outputs.CompleteRead(new ReadOutcome(readId, 0, default, refusal));
 }

@@ -123,7 +123,7 @@ internal static class Following
         state.Leader = header.From;
         state.LeaderOfTerm = header.From;
         state.WasLed = true;
-        state.LeaderHeardNs = state.NowNs;
+        state.LeaderContactNs = state.NowNs;
         state.IsQuiescent = false;
         state.TrustsLeaderNode = false;
         state.MayBeTrusted = false;

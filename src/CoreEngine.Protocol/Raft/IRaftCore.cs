@@ -33,7 +33,7 @@ internal interface IRaftCore : IProtocolCore, ILeaseHolder
     /// <summary>Reports the shard's load, before the tick.</summary>
     /// <param name="isCrowded">It leads enough active groups to offer <see cref="SlowHeartbeats"/>.</param>
     /// <param name="noticeDelayNs">How long a commit notice may wait for the next entries; 0 for the default.</param>
-    void LoadNoted(bool isCrowded, long noticeDelayNs);
+    void ReportLoad(bool isCrowded, long noticeDelayNs);
 
     /// <inheritdoc cref="SlowHeartbeats.DefersDurable"/>
     bool DefersDurable { get; }

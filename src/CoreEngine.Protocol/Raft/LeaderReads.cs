@@ -13,7 +13,7 @@ namespace CoreEngine.Protocol.Raft;
 internal static class LeaderReads
 {
     /// <summary>The sender ID of a local read.</summary>
-    internal const uint Host = 0;
+    internal const uint LocalCaller = 0;
 
     /// <summary>Queues a read from a local caller or another replica.</summary>
     /// <param name="isOfKey">Whether it reads one key, and so need not wait for the no-op entry to commit.</param>
@@ -24,7 +24,7 @@ internal static class LeaderReads
 
         // A round started in this turn has not been sent yet, so it still follows the read.
         bool isShared = state.RoundTurn == state.Turn;
-        bool isUnderWay = Confirmed(state) < state.Round;
+        bool isInFlight = Confirmed(state) < state.Round;
         ulong round = isShared ? state.Round : state.Round + 1;
         ulong index = state.IsAnchored ? state.CommitIndex : 0;
         var read = new PendingRead(readId, from, sequence, index, round, state.NowNs + state.Options.ElectionMaxNs);
@@ -41,7 +41,7 @@ internal static class LeaderReads
             return;
         }
 
-        if (!isShared && !isUnderWay)
+        if (!isShared && !isInFlight)
         {
             StartRound(state, outputs);
         }
@@ -86,12 +86,12 @@ internal static class LeaderReads
 
         while (state.IsAnchored && state.Reads.Count > 0 && state.Reads.Oldest.Round <= confirmed)
         {
-            Answer(state, state.Reads.Take(), outputs);
+            Complete(state, state.Reads.Take(), outputs);
         }
 
         while (state.KeyReads.Count > 0 && state.KeyReads.Oldest.Round <= confirmed)
         {
-            AnswerKey(state, state.KeyReads.Take(), outputs);
+            CompleteKey(state, state.KeyReads.Take(), outputs);
         }
     }
 
@@ -157,13 +157,13 @@ internal static class LeaderReads
         return state.Quorum.Reached(echoes);
     }
 
-    private static void Answer(RaftState state, in PendingRead read, Outputs outputs)
+    private static void Complete(RaftState state, in PendingRead read, Outputs outputs)
     {
         ulong index = read.Index == 0 ? state.CommitIndex : read.Index;
         ReadCertificate proof = Certify(state, read.Round, index);
-        if (read.From == Host)
+        if (read.From == LocalCaller)
         {
-            outputs.AnswerRead(new ReadOutcome(read.ReadId, index, proof, default));
+            outputs.CompleteRead(new ReadOutcome(read.ReadId, index, proof, default));
             return;
         }
 
@@ -174,12 +174,12 @@ internal static class LeaderReads
     /// A quorum confirmed this leader, so no later one has committed anything. Entries that earlier leaders may have
     /// committed lie between the commit index and the no-op entry (LeaseGuard's limbo region).
     /// </summary>
-    private static void AnswerKey(RaftState state, in PendingRead read, Outputs outputs)
+    private static void CompleteKey(RaftState state, in PendingRead read, Outputs outputs)
     {
         ulong index = state.CommitIndex;
         ulong limboLast = state.IsAnchored ? 0 : state.Log.LastAtMost(state.LastIndex, state.Term - 1);
         ReadCertificate proof = Certify(state, read.Round, index);
-        outputs.AnswerRead(new ReadOutcome(read.ReadId, index, proof, default, limboLast > index ? limboLast : 0));
+        outputs.CompleteRead(new ReadOutcome(read.ReadId, index, proof, default, limboLast > index ? limboLast : 0));
     }
 
     private static ReadCertificate Certify(RaftState state, ulong round, ulong index)
@@ -207,9 +207,9 @@ internal static class LeaderReads
 
     private static void Refuse(RaftState state, in PendingRead read, Refusal refusal, Outputs outputs)
     {
-        if (read.From == Host)
+        if (read.From == LocalCaller)
         {
-            outputs.AnswerRead(new ReadOutcome(read.ReadId, 0, default, refusal));
+            outputs.CompleteRead(new ReadOutcome(read.ReadId, 0, default, refusal));
             return;
         }
 

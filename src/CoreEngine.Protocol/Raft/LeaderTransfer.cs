@@ -27,7 +27,7 @@ internal static class LeaderTransfer
     }
 
     /// <summary>Starts a transfer for a local caller. A follower forwards the request to the leader.</summary>
-    internal static void Ask(RaftState state, ulong id, uint target, long withinNs, Outputs outputs)
+    internal static void Request(RaftState state, ulong id, uint target, long withinNs, Outputs outputs)
     {
         Invariant.Holds(id != 0);
         Invariant.Holds(withinNs > 0);
@@ -39,7 +39,7 @@ internal static class LeaderTransfer
         }
         else if (isDone)
         {
-            outputs.AnswerTransfer(new TransferOutcome(id, target, state.Term, default));
+            outputs.CompleteTransfer(new TransferOutcome(id, target, state.Term, default));
         }
         else if (state.Role == Role.Leader)
         {
@@ -62,7 +62,7 @@ internal static class LeaderTransfer
 
         if (refusal.Code != RefusalCode.None)
         {
-            outputs.AnswerTransfer(new TransferOutcome(id, state.Leader, state.Term, refusal));
+            outputs.CompleteTransfer(new TransferOutcome(id, state.Leader, state.Term, refusal));
         }
         else if (!isDone)
         {
@@ -91,7 +91,7 @@ internal static class LeaderTransfer
             return new Refusal(RefusalCode.TransferTargetUnfit, chosen);
         }
 
-        if (!IsHeard(state, member))
+        if (!IsInContact(state, member))
         {
             return new Refusal(RefusalCode.TransferTargetSilent, chosen);
         }
@@ -125,7 +125,7 @@ internal static class LeaderTransfer
             return ReceiveResult.Accepted;
         }
 
-        bool isRepeated = transfer.IsOpen && transfer.Asker == header.From && transfer.AskerId == header.Correlation;
+        bool isRepeated = transfer.IsOpen && transfer.Requester == header.From && transfer.RequestId == header.Correlation;
         if (header.Term != state.Term || state.Role != Role.Leader || isRepeated)
         {
             return ReceiveResult.Stale;
@@ -136,8 +136,8 @@ internal static class LeaderTransfer
             : TryBegin(state, body.Target, (long)body.WithinNs, outputs);
         if (refusal.Code == RefusalCode.None)
         {
-            transfer.Asker = header.From;
-            transfer.AskerId = header.Correlation;
+            transfer.Requester = header.From;
+            transfer.RequestId = header.Correlation;
         }
         else
         {
@@ -156,13 +156,13 @@ internal static class LeaderTransfer
             return ReceiveResult.Malformed;
         }
 
-        bool isTold = state.Role == Role.Follower
+        bool isRequested = state.Role == Role.Follower
             && header.Term == state.Term
             && header.From == state.Leader
             && body.Incarnation == state.Incarnation;
         bool isUpToDate = body.LastIndex == state.LastIndex && state.Matched == state.LastIndex;
         bool mayLead = MayLead(state, state.Self) && CorruptionRules.MayLead(state);
-        if (!isTold || !isUpToDate || !mayLead || !DiskStepDown.MayCampaign(state))
+        if (!isRequested || !isUpToDate || !mayLead || !DiskStepDown.MayCampaign(state))
         {
             return ReceiveResult.Stale;
         }
@@ -303,14 +303,14 @@ internal static class LeaderTransfer
         member >= 0 && state.Configuration.Members[member] is { Kind: MemberKind.Voter, MayLead: true };
 
     private static bool IsFit(RaftState state, int member) =>
-        member != state.Self && MayLead(state, member) && IsHeard(state, member) && state.Peers[member].Incarnation != 0;
+        member != state.Self && MayLead(state, member) && IsInContact(state, member) && state.Peers[member].Incarnation != 0;
 
     private static bool IsFitter(Progress one, Progress other) =>
         one.FlushMicros == 0 || other.FlushMicros == 0
             ? one.Match > other.Match
             : one.FlushMicros < other.FlushMicros;
 
-    private static bool IsHeard(RaftState state, int member) =>
+    private static bool IsInContact(RaftState state, int member) =>
         state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[member]) < state.Options.ElectionMinNs;
 
     private static void Open(RaftState state, uint wanted, long withinNs)
@@ -319,8 +319,8 @@ internal static class LeaderTransfer
         Invariant.Holds(!transfer.IsOpen);
         transfer.IsOpen = true;
         transfer.Id = 0;
-        transfer.Asker = 0;
-        transfer.AskerId = 0;
+        transfer.Requester = 0;
+        transfer.RequestId = 0;
         transfer.Wanted = wanted;
         transfer.Target = 0;
         transfer.From = state.Leader;
@@ -357,24 +357,24 @@ internal static class LeaderTransfer
         transfer.IsHolding = false;
         if (transfer.Id != 0)
         {
-            outputs.AnswerTransfer(new TransferOutcome(transfer.Id, state.Leader, state.Term, refusal));
+            outputs.CompleteTransfer(new TransferOutcome(transfer.Id, state.Leader, state.Term, refusal));
         }
-        else if (transfer.Asker != 0 && refusal.Code != RefusalCode.None && state.Role == Role.Leader)
+        else if (transfer.Requester != 0 && refusal.Code != RefusalCode.None && state.Role == Role.Leader)
         {
-            Refuse(state, transfer.Asker, transfer.AskerId, refusal, outputs);
+            Refuse(state, transfer.Requester, transfer.RequestId, refusal, outputs);
         }
     }
 
-    private static void Refuse(RaftState state, uint asker, ulong askerId, Refusal refusal, Outputs outputs)
+    private static void Refuse(RaftState state, uint requester, ulong requestId, Refusal refusal, Outputs outputs)
     {
-        int member = state.Quorum.IndexOf(asker);
+        int member = state.Quorum.IndexOf(requester);
         if (member < 0)
         {
             return;
         }
 
         ref OutboundMessage message = ref outputs.Send();
-        message.Header = state.HeaderTo(MessageType.Transfer, member, correlation: askerId);
+        message.Header = state.HeaderTo(MessageType.Transfer, member, correlation: requestId);
         new TransferBody(0, 0, refusal).Write(message.Body);
         message.BodyLength = TransferBody.Bytes;
     }

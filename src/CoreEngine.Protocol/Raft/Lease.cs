@@ -108,11 +108,11 @@ internal static class Lease
         lease.WantedUntilNs = state.NowNs + (2 * state.Options.LeaseNs);
         if (Holds(state, state.NowNs))
         {
-            Answer(state, readId, outputs);
+            Complete(state, readId, outputs);
             return;
         }
 
-        var read = new PendingRead(readId, LeaderReads.Host, 0, 0, 0, state.NowNs + state.Options.ElectionMaxNs);
+        var read = new PendingRead(readId, LeaderReads.LocalCaller, 0, 0, 0, state.NowNs + state.Options.ElectionMaxNs);
         if (!lease.Waiting.TryAdd(read))
         {
             Refuse(readId, new Refusal(RefusalCode.QueueFull, (ulong)lease.Waiting.Count), outputs);
@@ -136,7 +136,7 @@ internal static class Lease
             Replication.AdvanceCommit(state, outputs);
         }
 
-        Settle(state, outputs);
+        CompleteWaiting(state, outputs);
         while (lease.Waiting.Count > 0 && lease.Waiting.Oldest.DeadlineNs <= state.NowNs)
         {
             ulong timeoutMs = (ulong)(state.Options.ElectionMaxNs / 1_000_000);
@@ -147,12 +147,12 @@ internal static class Lease
     }
 
     /// <summary>Completes waiting reads if a commit has renewed the lease.</summary>
-    internal static void Settle(RaftState state, Outputs outputs)
+    internal static void CompleteWaiting(RaftState state, Outputs outputs)
     {
         LeaseState lease = state.Lease;
         while (lease.Waiting.Count > 0 && Holds(state, state.NowNs))
         {
-            Answer(state, lease.Waiting.Take().ReadId, outputs);
+            Complete(state, lease.Waiting.Take().ReadId, outputs);
         }
     }
 
@@ -256,7 +256,7 @@ internal static class Lease
         return (flags & EntryFlags.LeaseEnd) != 0;
     }
 
-    private static void Answer(RaftState state, ulong readId, Outputs outputs)
+    private static void Complete(RaftState state, ulong readId, Outputs outputs)
     {
         CommitCertificate commit = state.CommitProof;
         Invariant.Holds(commit.Index == state.CommitIndex);
@@ -272,9 +272,9 @@ internal static class Lease
             ReadProof.Lease,
             0,
             commit.Stamp);
-        outputs.AnswerRead(new ReadOutcome(readId, commit.Index, proof, default));
+        outputs.CompleteRead(new ReadOutcome(readId, commit.Index, proof, default));
     }
 
     private static void Refuse(ulong readId, Refusal refusal, Outputs outputs) =>
-        outputs.AnswerRead(new ReadOutcome(readId, 0, default, refusal));
+        outputs.CompleteRead(new ReadOutcome(readId, 0, default, refusal));
 }

@@ -115,9 +115,9 @@ internal static class MembershipChange
             return new Refusal(RefusalCode.TransferInProgress, state.Transfer.Target);
         }
 
-        bool isUnderWay = state.Configuration.Epoch > state.CommitIndex
+        bool isPending = state.Configuration.Epoch > state.CommitIndex
             || (state.Configuration.IsJoint && !change.IsLeave);
-        if (isUnderWay)
+        if (isPending)
         {
             return new Refusal(RefusalCode.ChangeInProgress, state.ConfigEpoch);
         }

@@ -46,7 +46,7 @@ internal sealed class Progress(int messagesMax, int bytesMax)
     internal long ContactNs;
 
     /// <summary>When any message last arrived from this member, in any role. For status only.</summary>
-    internal long HeardNs;
+    internal long LastMessageNs;
 
     /// <summary>The highest read round that the follower has echoed in this term.</summary>
     internal ulong RoundEchoed;

@@ -7,11 +7,11 @@ namespace CoreEngine.Protocol.Raft;
 internal static class ProgressFacts
 {
     /// <summary>Records that a message of any kind arrived from a member.</summary>
-    internal static void Heard(RaftState state, int member)
+    internal static void RecordMessage(RaftState state, int member)
     {
         if (member >= 0)
         {
-            state.Peers[member].HeardNs = state.NowNs;
+            state.Peers[member].LastMessageNs = state.NowNs;
         }
     }
 
@@ -41,8 +41,8 @@ internal static class ProgressFacts
 
         Progress peer = state.Peers[index];
         return state.Role == Role.Leader
-            ? new PeerProgress(peer.HeardNs, peer.Match, peer.State == ProgressState.Snapshot)
-            : new PeerProgress(peer.HeardNs, null, false);
+            ? new PeerProgress(peer.LastMessageNs, peer.Match, peer.State == ProgressState.Snapshot)
+            : new PeerProgress(peer.LastMessageNs, null, false);
     }
 
     /// <summary>Those that have not replied; once all have, those that have not confirmed the same members.</summary>
@@ -68,9 +68,9 @@ internal static class ProgressFacts
         {
             // Add one, because zero means unknown.
             Progress peer = state.Peers[i];
-            bool isHeard = i == state.Self
+            bool isInContact = i == state.Self
                 || (state.Role == Role.Leader && SlowHeartbeats.ContactNs(state, peer) != peer.ContactNs);
-            heard[i] = (ulong)(isHeard ? state.NowNs : peer.HeardNs) + 1;
+            heard[i] = (ulong)(isInContact ? state.NowNs : peer.LastMessageNs) + 1;
         }
 
         ulong reached = state.Quorum.Reached(heard);

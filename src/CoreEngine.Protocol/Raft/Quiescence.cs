@@ -96,7 +96,7 @@ internal static class Quiescence
         state.IsQuiescent = false;
         if (state.Role != Role.Leader)
         {
-            state.LeaderHeardNs = state.NowNs;
+            state.LeaderContactNs = state.NowNs;
             Election.RestartTimer(state);
             return;
         }
@@ -125,8 +125,8 @@ internal static class Quiescence
     {
         if (state.Role == Role.Leader)
         {
-            bool isAnswer = header.Type is MessageType.AppendReply or MessageType.Quiesce;
-            if (!isAnswer || (state.IsQuiescent && member >= 0 && state.Peers[member].Match != state.LastIndex))
+            bool isReply = header.Type is MessageType.AppendReply or MessageType.Quiesce;
+            if (!isReply || (state.IsQuiescent && member >= 0 && state.Peers[member].Match != state.LastIndex))
             {
                 Touch(state);
             }
@@ -248,7 +248,7 @@ internal static class Quiescence
             return ReceiveResult.Stale;
         }
 
-        state.LeaderHeardNs = state.NowNs;
+        state.LeaderContactNs = state.NowNs;
         state.TrustsLeaderNode = false;
         state.ElectionDeadlineNs = state.NowNs + state.ElectionTimeoutNs;
         bool hasAll = header.Sequence == state.LastIndex
@@ -259,7 +259,7 @@ internal static class Quiescence
 
         // Ignore a delayed request from a node that is already silent: no liveness change would wake us.
         bool canBeTrusted = member >= 0 && !state.Peers[member].IsNodeSilent;
-        if (hasAll && canBeTrusted && state.Options.QuiesceAfterNs > 0 && state.Asked.Count == 0)
+        if (hasAll && canBeTrusted && state.Options.QuiesceAfterNs > 0 && state.ForwardedReads.Count == 0)
         {
             state.IsQuiescent = true;
             state.ReleaseBuffers();
@@ -345,7 +345,7 @@ internal static class Quiescence
         Invariant.Holds(state.Role != Role.Leader);
         state.IsQuiescent = false;
         state.TrustsLeaderNode = false;
-        state.LeaderHeardNs = state.NowNs - state.Options.ElectionMinNs;
+        state.LeaderContactNs = state.NowNs - state.Options.ElectionMinNs;
         long spread = state.Options.ElectionMaxNs - state.Options.ElectionMinNs;
         state.ElectionDeadlineNs = state.NowNs + state.Chance.Between(0, spread);
     }

@@ -64,7 +64,7 @@ internal sealed class RaftCore : IRaftCore
             deadline = _state.IsNoticeOwed ? long.Min(deadline, _state.NoticeDeadlineNs) : deadline;
             deadline = long.Min(deadline, long.Min(Lease.Deadline(_state), ClosedTime.Deadline(_state)));
             deadline = long.Min(deadline, LeaderReads.KeyDeadline(_state));
-            ReadQueue reads = _state.Role == Role.Leader ? _state.Reads : _state.Asked;
+            ReadQueue reads = _state.Role == Role.Leader ? _state.Reads : _state.ForwardedReads;
             return reads.Count > 0 ? long.Min(deadline, reads.Oldest.DeadlineNs) : deadline;
         }
     }
@@ -109,7 +109,7 @@ internal sealed class RaftCore : IRaftCore
     public void HoldCampaign(long monotonicNs) => Election.RestartTimer(_state, monotonicNs);
 
     /// <inheritdoc/>
-    public void LoadNoted(bool isCrowded, long noticeDelayNs) =>
+    public void ReportLoad(bool isCrowded, long noticeDelayNs) =>
         (_state.IsCrowded, _state.BusyNoticeDelayNs) = (isCrowded, noticeDelayNs);
 
     /// <inheritdoc/>
@@ -139,7 +139,7 @@ internal sealed class RaftCore : IRaftCore
         }
 
         // A candidate or leader may be a member that we do not know yet. Replies need a member index.
-        if (member < 0 && !ConfigurationRule.IsHeardFromAnybody(message.Header.Type))
+        if (member < 0 && !ConfigurationRule.IsOpenToNonMembers(message.Header.Type))
         {
             return ReceiveResult.Stranger;
         }
@@ -161,7 +161,7 @@ internal sealed class RaftCore : IRaftCore
             return ReceiveResult.Malformed;
         }
 
-        ProgressFacts.Heard(_state, member);
+        ProgressFacts.RecordMessage(_state, member);
 
         // A replica that may have lost its vote handles only repair until it has an upper bound on that term.
         bool isRepair = message.Header.Type is MessageType.RepairRequest or MessageType.RepairReply;
@@ -203,7 +203,7 @@ internal sealed class RaftCore : IRaftCore
     public void ReportSpace(bool hasSpace) => DiskStepDown.RecordSpace(_state, hasSpace);
 
     /// <inheritdoc/>
-    public void CreditNoted(int inflightBytes) => _state.InflightCreditBytes = inflightBytes;
+    public void ReportCredit(int inflightBytes) => _state.InflightCreditBytes = inflightBytes;
 
     /// <inheritdoc/>
     public void Applied(ulong index, Outputs outputs) => _state.Frontiers.Apply(new ApplyResult(index));
@@ -221,7 +221,7 @@ internal sealed class RaftCore : IRaftCore
         }
         else if (_state.Role == Role.Leader)
         {
-            LeaderReads.Add(_state, readId, LeaderReads.Host, 0, outputs, isOfKey: kind == ReadKind.Key);
+            LeaderReads.Add(_state, readId, LeaderReads.LocalCaller, 0, outputs, isOfKey: kind == ReadKind.Key);
         }
         else
         {
@@ -247,7 +247,7 @@ internal sealed class RaftCore : IRaftCore
     public void Transfer(ulong transferId, uint target, long withinNs, Outputs outputs)
     {
         Quiescence.Touch(_state);
-        LeaderTransfer.Ask(_state, transferId, target, withinNs, outputs);
+        LeaderTransfer.Request(_state, transferId, target, withinNs, outputs);
     }
 
     /// <inheritdoc/>
@@ -424,7 +424,7 @@ internal sealed class RaftCore : IRaftCore
         if (_state.Role == Role.Follower && _state.Leader != 0)
         {
             bool isFresh = _state.IsQuiescent || _state.TrustsLeaderNode
-                || _state.NowNs - _state.LeaderHeardNs <= 2 * options.HeartbeatNs;
+                || _state.NowNs - _state.LeaderContactNs <= 2 * options.HeartbeatNs;
             return isFresh ? Mode.Target : Mode.Degraded;
         }
 

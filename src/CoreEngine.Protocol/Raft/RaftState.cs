@@ -31,7 +31,7 @@ internal sealed class RaftState
     internal readonly ReadQueue Reads;
 
     /// <summary>Follower: local reads that wait for the leader's read index, in request order.</summary>
-    internal readonly ReadQueue Asked;
+    internal readonly ReadQueue ForwardedReads;
 
     /// <summary>Leader: single-key reads, which wait for a round but not for the no-op entry to commit.</summary>
     internal ReadQueue KeyReads = ReadQueue.None;
@@ -97,7 +97,7 @@ internal sealed class RaftState
     internal long PriorityDelayNs;
 
     /// <summary>When the leader was last heard from, or this replica stepped down.</summary>
-    internal long LeaderHeardNs;
+    internal long LeaderContactNs;
 
     /// <summary>Leader: the earliest time of the next periodic heartbeat.</summary>
     internal long HeartbeatDeadlineNs;
@@ -230,7 +230,7 @@ internal sealed class RaftState
         }
 
         Reads = new ReadQueue(options.ReadsMax);
-        Asked = new ReadQueue(options.ReadsMax);
+        ForwardedReads = new ReadQueue(options.ReadsMax);
         bool isTimed = options.LeaseNs > 0 || options.CloseTargetNs > 0;
         Lease = isTimed ? new LeaseState(options.ReadsMax) : LeaseState.None;
         FullTimeoutNs = options.StallNs;
@@ -335,7 +335,7 @@ internal sealed class RaftState
         }
 
         Reads.ReleaseBuffers();
-        Asked.ReleaseBuffers();
+        ForwardedReads.ReleaseBuffers();
     }
 
     /// <summary>Switches to a new configuration. <paramref name="peers"/> must use its member indexes.</summary>

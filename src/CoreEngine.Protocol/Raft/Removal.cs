@@ -15,7 +15,7 @@ internal static class Removal
     /// Sends the notice if a committed configuration excludes the candidate. Call it only if the candidate's log is
     /// behind ours; otherwise it may know a newer configuration (Raft S11).
     /// </summary>
-    internal static void TellIfRemoved(RaftState state, uint replica, ulong incarnation, Outputs outputs)
+    internal static void NotifyIfRemoved(RaftState state, uint replica, ulong incarnation, Outputs outputs)
     {
         Configuration configuration = state.Configuration;
         ConfigurationMember? row = configuration.Find(replica);
@@ -50,13 +50,13 @@ internal static class Removal
 
         ulong epoch = BinaryPrimitives.ReadUInt64LittleEndian(message.Body);
         bool isAhead = epoch > state.ConfigEpoch || (epoch == state.ConfigEpoch && state.Self < 0);
-        bool isNews = state.Role != Role.Leader && isAhead && epoch > state.RemovedAt;
-        if (isNews)
+        bool isNew = state.Role != Role.Leader && isAhead && epoch > state.RemovedAt;
+        if (isNew)
         {
             state.RemovedAt = epoch;
             state.Role = Role.Follower;
         }
 
-        return isNews ? ReceiveResult.Accepted : ReceiveResult.Stale;
+        return isNew ? ReceiveResult.Accepted : ReceiveResult.Stale;
     }
 }

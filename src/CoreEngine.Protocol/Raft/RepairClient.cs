@@ -28,14 +28,14 @@ internal static class RepairClient
             {
                 if (member != state.Self)
                 {
-                    Ask(state, member, new RepairRequestBody(0, state.LastIndex, 0, 0), outputs);
+                    SendRequest(state, member, new RepairRequestBody(0, state.LastIndex, 0, 0), outputs);
                 }
             }
         }
 
         if (state.Log.Holes.Count > 0 && repair.CopiesTicket == 0)
         {
-            AskForEntries(state, outputs);
+            RequestEntries(state, outputs);
         }
     }
 
@@ -54,9 +54,9 @@ internal static class RepairClient
         }
 
         RecordPeerStatus(state, member, header, body, outputs);
-        bool isAnswer = body.First != 0 && state.Log.Holes.Count > 0 && repair.CopiesTicket == 0
+        bool isReply = body.First != 0 && state.Log.Holes.Count > 0 && repair.CopiesTicket == 0
             && body.First == state.Log.Holes.Wanted(state.Frontiers.Applied).First;
-        if (!isAnswer)
+        if (!isReply)
         {
             return ReceiveResult.Accepted;
         }
@@ -70,7 +70,7 @@ internal static class RepairClient
             result = ReceiveResult.Malformed;
         }
 
-        repair.NoteAnswer(member, verdict);
+        repair.RecordReply(member, verdict);
         bool isNext = member == repair.Target && verdict is not (RepairVerdict.Have or RepairVerdict.Busy);
         if (isNext && !IsExhausted(state))
         {
@@ -95,15 +95,15 @@ internal static class RepairClient
         repair.DeadlineNs = state.NowNs;
         state.Log.FillFromCopies(first, last);
         ConfigurationRule.Follow(state);
-        repair.ForgetAnswers();
+        repair.ClearReplies();
     }
 
     /// <summary>Discards state kept by member index, after a configuration change.</summary>
     internal static void ResetPeerState(RaftState state)
     {
         RepairState repair = state.Repair;
-        repair.ForgetAnswers();
-        repair.TermsHeard = 0;
+        repair.ClearReplies();
+        repair.TermsReported = 0;
         repair.Target = 0;
         repair.Served = (-1, 0, 0, 0, 0);
     }
@@ -172,7 +172,7 @@ internal static class RepairClient
         return isRefused;
     }
 
-    private static void AskForEntries(RaftState state, Outputs outputs)
+    private static void RequestEntries(RaftState state, Outputs outputs)
     {
         RepairState repair = state.Repair;
         Hole hole = state.Log.Holes.Wanted(state.Frontiers.Applied);
@@ -184,7 +184,7 @@ internal static class RepairClient
         if (repair.Wanted != hole.First)
         {
             repair.Wanted = hole.First;
-            repair.ForgetAnswers();
+            repair.ClearReplies();
         }
 
         do
@@ -192,15 +192,15 @@ internal static class RepairClient
             repair.Target = (repair.Target + 1) % state.Quorum.Count;
         }
         while (repair.Target == state.Self);
-        repair.NoteAsked(repair.Target);
-        Ask(
+        repair.RecordRequest(repair.Target);
+        SendRequest(
             state,
             repair.Target,
             new RepairRequestBody(hole.First, hole.Last, hole.Term, CopyBytesMax(state)),
             outputs);
     }
 
-    private static void Ask(RaftState state, int member, in RepairRequestBody body, Outputs outputs)
+    private static void SendRequest(RaftState state, int member, in RepairRequestBody body, Outputs outputs)
     {
         ref OutboundMessage message = ref outputs.Send();
         message.Header = HeaderTo(state, MessageType.RepairRequest, member, state.Repair.Round);
@@ -215,7 +215,7 @@ internal static class RepairClient
         bool knows = (body.Status & RepairPeerStatus.KnowsItsTerm) != 0 && body.ConfigEpoch <= state.ConfigEpoch;
         if ((repair.PossibleLoss & StateLoss.Vote) != 0 && knows)
         {
-            repair.TermsHeard |= 1UL << member;
+            repair.TermsReported |= 1UL << member;
             repair.TermMax = ulong.Max(repair.TermMax, header.Term);
             EndVoteLoss(state, outputs);
         }
@@ -238,7 +238,7 @@ internal static class RepairClient
     {
         RepairState repair = state.Repair;
         ulong all = state.Quorum.Count == 64 ? ulong.MaxValue : (1UL << state.Quorum.Count) - 1;
-        if ((repair.TermsHeard | state.SelfBit) != all)
+        if ((repair.TermsReported | state.SelfBit) != all)
         {
             return;
         }

@@ -17,7 +17,7 @@ internal static class RepairReport
         Hole hole = state.Log.Holes.Count > 0 ? state.Log.Holes.Wanted(state.Frontiers.Applied) : default;
 
         // Replies about another hole do not apply to this one.
-        bool isAsked = hole.First != 0 && hole.First == repair.Wanted;
+        bool isRequested = hole.First != 0 && hole.First == repair.Wanted;
         return new RepairStatus(
             hole.First,
             hole.Last,
@@ -27,8 +27,8 @@ internal static class RepairReport
             Count(state, RepairVerdict.Corrupt),
             Count(state, RepairVerdict.NeverHad),
             Count(state, RepairVerdict.Trimmed),
-            isAsked && RepairClient.IsExhausted(state),
-            isAsked && RepairClient.IsUnavailable(state));
+            isRequested && RepairClient.IsExhausted(state),
+            isRequested && RepairClient.IsUnavailable(state));
     }
 
     private static int Count(RaftState state, RepairVerdict wanted)

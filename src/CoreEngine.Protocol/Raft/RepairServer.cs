@@ -23,22 +23,22 @@ internal static class RepairServer
         ulong round = message.Header.Sequence;
         if (verdict == RepairVerdict.Trimmed)
         {
-            SnapshotRule.NoteLostBelowBase(state, member, body.First);
+            SnapshotRule.OnLostBelowBase(state, member, body.First);
         }
 
         if (verdict != RepairVerdict.Have)
         {
-            Answer(state, member, round, body.First, verdict, outputs);
+            Reply(state, member, round, body.First, verdict, outputs);
         }
         else if (state.Log.TryRange(
             body.First, body.Last, state.Options.AppendEntriesMax, body.BytesMax, out SuffixRange range))
         {
             state.Log.Pin(range.First);
-            Give(state, member, round, range.First, range.Count, EntrySource.Suffix, outputs);
+            SendEntries(state, member, round, range.First, range.Count, EntrySource.Suffix, outputs);
         }
         else if (state.Repair.Served.Place >= 0)
         {
-            Answer(state, member, round, body.First, RepairVerdict.Busy, outputs);
+            Reply(state, member, round, body.First, RepairVerdict.Busy, outputs);
         }
         else
         {
@@ -64,12 +64,12 @@ internal static class RepairServer
         RepairVerdict verdict = Judge(state, wanted, wantedLast, term);
         if (verdict == RepairVerdict.Have && first == wanted && last >= first)
         {
-            Give(state, member, round, first, (int)(last - first) + 1, EntrySource.OwnWindow, outputs);
+            SendEntries(state, member, round, first, (int)(last - first) + 1, EntrySource.OwnWindow, outputs);
         }
         else
         {
             RepairVerdict other = verdict == RepairVerdict.Have ? RepairVerdict.Busy : verdict;
-            Answer(state, member, round, wanted, other, outputs);
+            Reply(state, member, round, wanted, other, outputs);
         }
     }
 
@@ -93,11 +93,11 @@ internal static class RepairServer
         return state.Log.Holes.Touches(first, last) ? RepairVerdict.Corrupt : RepairVerdict.Have;
     }
 
-    private static void Answer(
+    private static void Reply(
         RaftState state, int member, ulong round, ulong first, RepairVerdict verdict, Outputs outputs) =>
         Fill(state, ref Durability.Reply(state, outputs), member, round, first, verdict, 0);
 
-    private static void Give(
+    private static void SendEntries(
         RaftState state, int member, ulong round, ulong first, int count, EntrySource source, Outputs outputs)
     {
         // Entries are copied out in this turn, so the message cannot wait for fsync. It promises nothing.

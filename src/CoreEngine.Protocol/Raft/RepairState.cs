@@ -35,13 +35,13 @@ internal sealed class RepairState
     private RepairVerdict[]? _verdicts;
 
     /// <summary>The peers with an unanswered request for that hole.</summary>
-    internal ulong Asked { get; private set; }
+    internal ulong Requested { get; private set; }
 
     /// <summary>The peers with more than one unanswered request.</summary>
     internal ulong Silent { get; private set; }
 
     /// <summary>The members that have reported their term since the vote may have been lost.</summary>
-    internal ulong TermsHeard { get; set; }
+    internal ulong TermsReported { get; set; }
 
     /// <summary>The highest term reported.</summary>
     internal ulong TermMax { get; set; }
@@ -66,26 +66,26 @@ internal sealed class RepairState
     internal long Repaired { get; set; }
 
     /// <summary>Discards all replies, because the hole or the configuration changed.</summary>
-    internal void ForgetAnswers()
+    internal void ClearReplies()
     {
         _verdicts?.AsSpan().Clear();
-        Asked = 0;
+        Requested = 0;
         Silent = 0;
     }
 
     internal RepairVerdict VerdictOf(int member) => _verdicts is null ? RepairVerdict.None : _verdicts[member];
 
-    internal void NoteAsked(int member)
+    internal void RecordRequest(int member)
     {
-        Silent |= Asked & (1UL << member);
-        Asked |= 1UL << member;
+        Silent |= Requested & (1UL << member);
+        Requested |= 1UL << member;
     }
 
-    internal void NoteAnswer(int member, RepairVerdict verdict)
+    internal void RecordReply(int member, RepairVerdict verdict)
     {
         _verdicts ??= new RepairVerdict[Limits.ReplicasMax];
         _verdicts[member] = verdict;
-        Asked &= ~(1UL << member);
+        Requested &= ~(1UL << member);
         Silent &= ~(1UL << member);
     }
 

@@ -62,7 +62,7 @@ internal static class Replication
                 break;
             }
 
-            NoteAwaited(state, proposal.Origin);
+            RecordAwaited(state, proposal.Origin);
             bytes += size;
             entries++;
 
@@ -114,7 +114,7 @@ internal static class Replication
         {
             if (!TrySendEntries(state, member, outputs))
             {
-                AskLoad(state, member, outputs);
+                RequestLoad(state, member, outputs);
             }
         }
     }
@@ -206,7 +206,7 @@ internal static class Replication
         peer.RoundEchoed = ulong.Max(peer.RoundEchoed, header.Sequence);
         if (peer.Acknowledged(body.Durable, body.Received, state.NowNs))
         {
-            CatchUp.Note(state, member);
+            CatchUp.OnAcknowledged(state, member);
             AdvanceCommit(state, outputs);
         }
 
@@ -285,12 +285,12 @@ internal static class Replication
         {
             OweNotice(state);
             LeaderReads.Confirm(state, outputs);
-            Lease.Settle(state, outputs);
+            Lease.CompleteWaiting(state, outputs);
         }
     }
 
     /// <summary>Records a forwarded proposal, whose caller waits until that follower learns of the commit.</summary>
-    private static void NoteAwaited(RaftState state, in EntryOrigin origin)
+    private static void RecordAwaited(RaftState state, in EntryOrigin origin)
     {
         int member = origin.Replica == 0 ? -1 : state.Quorum.IndexOf(origin.Replica);
         if (member >= 0)
@@ -383,7 +383,7 @@ internal static class Replication
         peer.BecomeProbe(ulong.Max(peer.Match, agreed) + 1, state.NowNs);
     }
 
-    private static void AskLoad(RaftState state, int member, Outputs outputs)
+    private static void RequestLoad(RaftState state, int member, Outputs outputs)
     {
         Progress peer = state.Peers[member];
         peer.BecomeLoading();

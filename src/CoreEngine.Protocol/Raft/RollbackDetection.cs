@@ -24,8 +24,8 @@ internal static class RollbackDetection
     internal static void NotifyIfRolledBack(RaftState state, int member, in AppendReplyBody body, Outputs outputs)
     {
         Progress peer = state.Peers[member];
-        bool isAsked = peer.State == ProgressState.Probe && peer.Match > 0 && peer.Next == peer.Match + 1;
-        if (isAsked && body.RejectedPrev == peer.Match && body.HintIndex < peer.Match)
+        bool isRequested = peer.State == ProgressState.Probe && peer.Match > 0 && peer.Next == peer.Match + 1;
+        if (isRequested && body.RejectedPrev == peer.Match && body.HintIndex < peer.Match)
         {
             ref OutboundMessage message = ref outputs.Send();
             message.Header = state.HeaderTo(MessageType.Forgotten, member, peer.Match);
@@ -47,18 +47,18 @@ internal static class RollbackDetection
 
         MessageHeader header = message.Header;
         bool isOurs = BinaryPrimitives.ReadUInt64LittleEndian(message.Body) == state.Options.Incarnation;
-        bool isNews = isOurs && header.Term == state.Term && header.From == state.Leader
+        bool isNew = isOurs && header.Term == state.Term && header.From == state.Leader
             && state.Role == Role.Follower && header.Sequence > state.LastIndex
             && state.Repair.PossibleLoss == StateLoss.None;
-        if (isNews)
+        if (isNew)
         {
             state.Repair.PossibleLoss = StateLoss.Log | StateLoss.Vote;
-            state.Repair.TermsHeard = 0;
+            state.Repair.TermsReported = 0;
             state.Repair.TermMax = 0;
             state.Repair.CatchUpTerm = 0;
             state.Repair.DeadlineNs = state.NowNs;
         }
 
-        return isNews ? ReceiveResult.Accepted : ReceiveResult.Stale;
+        return isNew ? ReceiveResult.Accepted : ReceiveResult.Stale;
     }
 }

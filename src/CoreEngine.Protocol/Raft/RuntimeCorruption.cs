@@ -46,7 +46,7 @@ internal static class RuntimeCorruption
         }
 
         log.Holes.Add(new Hole(first, end, term, 0, IsChecked: false));
-        state.Repair.ForgetAnswers();
+        state.Repair.ClearReplies();
         state.Repair.DeadlineNs = state.NowNs;
         Withdraw(state, first, outputs);
         return true;

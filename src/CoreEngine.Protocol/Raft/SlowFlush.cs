@@ -89,8 +89,8 @@ internal static class SlowFlush
             }
 
             peers++;
-            bool isHeard = state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[i]) < state.Options.ElectionMinNs;
-            if (isHeard && state.Peers[i].FlushMicros != 0)
+            bool isInContact = state.NowNs - SlowHeartbeats.ContactNs(state, state.Peers[i]) < state.Options.ElectionMinNs;
+            if (isInContact && state.Peers[i].FlushMicros != 0)
             {
                 known[count++] = state.Peers[i].FlushMicros;
             }

@@ -126,7 +126,7 @@ internal static class SnapshotRule
     /// <summary>
     /// Leader: sends a snapshot to a member that lost entries which are trimmed here, whatever it acknowledged before.
     /// </summary>
-    internal static void NoteLostBelowBase(RaftState state, int member, ulong first)
+    internal static void OnLostBelowBase(RaftState state, int member, ulong first)
     {
         if (state.Role != Role.Leader)
         {

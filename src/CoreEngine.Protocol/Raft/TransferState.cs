@@ -10,8 +10,8 @@ internal sealed class TransferState
     internal ulong Id;
 
     /// <summary>The replica that forwarded the request and its transfer ID; 0 for a local request.</summary>
-    internal uint Asker;
-    internal ulong AskerId;
+    internal uint Requester;
+    internal ulong RequestId;
 
     /// <summary>The requested leader; 0 for any other member.</summary>
     internal uint Wanted;

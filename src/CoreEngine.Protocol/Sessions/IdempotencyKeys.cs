@@ -152,7 +152,7 @@ internal sealed class IdempotencyKeys
     }
 
     /// <summary>Caches the state machine's reply to the entry that added the key.</summary>
-    internal void Answer(ulong high, ulong low, ulong index, ReadOnlySpan<byte> reply)
+    internal void RecordReply(ulong high, ulong low, ulong index, ReadOnlySpan<byte> reply)
     {
         ulong position = Replies.Add(reply);
         if (_keys.Find(high, low) is >= 0 and var slot && _keys[slot] is var key && key.Taken.Index == index)

@@ -30,7 +30,7 @@ internal readonly record struct SessionEntry(
 /// The same log gives the same table, byte for byte, on every replica. Sessions expire by log entries and their
 /// timestamps, never by a local clock. Not thread-safe.
 /// A batch is first classified (<see cref="Take"/>), then its fresh entries are applied and their replies recorded
-/// (<see cref="Answer"/>), each in log order. Classification does not depend on replies, and a control entry ends a
+/// (<see cref="RecordReply"/>), each in log order. Classification does not depend on replies, and a control entry ends a
 /// batch, so batch boundaries do not affect the result.
 /// </remarks>
 internal sealed class SessionTable
@@ -81,13 +81,13 @@ internal sealed class SessionTable
     };
 
     /// <summary>Caches the state machine's reply to a fresh entry.</summary>
-    internal void Answer(in SessionEntry entry, ReadOnlySpan<byte> reply)
+    internal void RecordReply(in SessionEntry entry, ReadOnlySpan<byte> reply)
     {
         EntryIdentity identity = entry.Identity;
         if (identity.Kind == EntryFlags.Key)
         {
             Keys.GrowReplies(identity.KeyScale);
-            Keys.Answer(identity.First, identity.Second, entry.Index, reply);
+            Keys.RecordReply(identity.First, identity.Second, entry.Index, reply);
             return;
         }
 

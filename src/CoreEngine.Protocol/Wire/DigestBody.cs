@@ -11,7 +11,7 @@ internal enum DigestKind : uint
     Notice = 1,
 
     /// <summary>The sender's digest differs from the one it received. Gets no reply.</summary>
-    Answer = 2,
+    Reply = 2,
 }
 
 /// <summary>Body of DigestNotice: <c>u64 index | u64 digest | u32 kind | u32 zero</c>.</summary>
@@ -44,7 +44,7 @@ internal readonly record struct DigestBody(ulong Index, ulong Digest, DigestKind
             BinaryPrimitives.ReadUInt64LittleEndian(source[8..]),
             (DigestKind)BinaryPrimitives.ReadUInt32LittleEndian(source[16..]));
         return body.Index != 0
-            && body.Kind is DigestKind.Notice or DigestKind.Answer
+            && body.Kind is DigestKind.Notice or DigestKind.Reply
             && BinaryPrimitives.ReadUInt32LittleEndian(source[20..]) == 0;
     }
 }

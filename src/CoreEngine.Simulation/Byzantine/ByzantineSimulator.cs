@@ -105,7 +105,7 @@ internal static class ByzantineSimulator
     private static Task<SnapshotResult> SnapshotAsync(ByzantineReplica replica)
     {
         var done = new TaskCompletionSource<SnapshotResult>();
-        replica.Group.Runtime.Snapshots.Ask(done);
+        replica.Group.Runtime.Snapshots.Request(done);
         replica.Wake();
         return done.Task;
     }

@@ -122,7 +122,7 @@ internal sealed class DiskState
         var found = new RecoveredGroup(group, LogBytes, LogBytes) { Snapshot = Snapshot?.ToFile() };
         if (BaseIndex > 0)
         {
-            found.NoteTrim(BaseIndex, BaseTerm);
+            found.RecordTrim(BaseIndex, BaseTerm);
         }
 
         foreach (byte[] record in _records)

@@ -187,7 +187,7 @@ internal sealed partial class LocalReplica
     /// <summary>Later than before, and later than a follower would protect its leader.</summary>
     private long Soon =>
         State.Role != Role.Leader && State.Leader != 0
-            ? long.Max(_now + 1, State.LeaderHeardNs + ElectionMinNs)
+            ? long.Max(_now + 1, State.LeaderContactNs + ElectionMinNs)
             : _now + 1;
 
     /// <summary>The first turn. A machine whose log begins behind a snapshot has it restored by then.</summary>

@@ -52,11 +52,11 @@ internal sealed class ApplicationFaults(World world)
                 break;
             case ApplicationMistake.RestoreCompletesReader:
                 CompleteReaders(replica);
-                replica.Runtime.Snapshots.Ask(null);
+                replica.Runtime.Snapshots.Request(null);
                 break;
             default:
                 replica.Machine.NextSnapshotMistake = mistake;
-                replica.Runtime.Snapshots.Ask(null);
+                replica.Runtime.Snapshots.Request(null);
                 break;
         }
 

@@ -339,7 +339,7 @@ internal sealed class FaultEffects
                 End(() => replica.Drift(0), fault.DurationNs);
                 break;
             case FaultKind.TakeSnapshot:
-                replica.Runtime.Snapshots.Ask(null);
+                replica.Runtime.Snapshots.Request(null);
                 replica.Nudge();
                 break;
             case FaultKind.MisbehavingApplication:

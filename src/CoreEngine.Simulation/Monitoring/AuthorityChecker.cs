@@ -28,7 +28,7 @@ internal sealed class AuthorityChecker(World world)
             replica.BootId,
             core.Term,
             core.Role == Role.Follower ? core.Leader : 0,
-            core.LeaderHeardNs,
+            core.LeaderContactNs,
             core.HardStateTicket <= core.DurableTicket,
             core.IsQuiescent || core.TrustsLeaderNode);
         if (core.Role == Role.Candidate && _campaigns[replica.Id].Term != core.Term)

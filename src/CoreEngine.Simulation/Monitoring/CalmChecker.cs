@@ -24,16 +24,16 @@ internal static class CalmChecker
         Check(world, forwarded == 0, $"replica {replica.Id} keeps {forwarded} forwarded proposals");
         Check(
             world,
-            group.Pending.Undecided == 0 && group.Proposals.NotedInLog == 0,
-            $"replica {replica.Id} counts {group.Pending.Undecided} and {group.Proposals.NotedInLog} "
+            group.Pending.Undecided == 0 && group.Proposals.TrackedInLog == 0,
+            $"replica {replica.Id} counts {group.Pending.Undecided} and {group.Proposals.TrackedInLog} "
             + $"undecided proposals");
         Check(world, group.Queue.Bytes == 0, $"replica {replica.Id} keeps {group.Queue.Bytes} bytes queued");
         Check(world, group.Backlog.IsEmpty, $"replica {replica.Id} has entries that are not staged");
         Check(world, !group.Reads.Inbox.HasQueued, $"replica {replica.Id} has reads in its queue");
         Check(
             world,
-            core.Reads.Count + core.Asked.Count == 0,
-            $"replica {replica.Id} keeps {core.Reads.Count} and {core.Asked.Count} reads");
+            core.Reads.Count + core.ForwardedReads.Count == 0,
+            $"replica {replica.Id} keeps {core.Reads.Count} and {core.ForwardedReads.Count} reads");
         world.Monitors.Sessions.CheckBytes(replica);
         world.ThrowIfBroken();
     }

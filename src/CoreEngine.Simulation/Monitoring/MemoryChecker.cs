@@ -24,7 +24,7 @@ internal static class MemoryChecker
         Check(world, replica, group.Proposals.Forwarded, places, "proposals handed to a leader");
         RaftState core = replica.Core;
         Check(world, replica, core.Reads.Count, core.Options.ReadsMax, "reads to confirm");
-        Check(world, replica, core.Asked.Count, core.Options.ReadsMax, "reads asked of a leader");
+        Check(world, replica, core.ForwardedReads.Count, core.Options.ReadsMax, "reads asked of a leader");
         Check(world, replica, replica.FramesUnderWay, FramesMax, "frames in flight");
     }
 

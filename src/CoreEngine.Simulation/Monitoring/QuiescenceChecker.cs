@@ -38,7 +38,7 @@ internal sealed class QuiescenceChecker(World world)
         if (!rests)
         {
             bool hasLost = _trusts[number] != 0 && core.Leader == _trusts[number] && core.Role == Role.Follower;
-            world.Monitors.Rare.Sometimes(RareState.LeaderLostAtRest, hasLost && core.LeaderHeardNs < core.NowNs);
+            world.Monitors.Rare.Sometimes(RareState.LeaderLostAtRest, hasLost && core.LeaderContactNs < core.NowNs);
             _trusts[number] = 0;
             _since[number] = world.Now;
             return;

@@ -85,7 +85,7 @@ internal sealed class TransferChecker(World world)
             $"replica {replica.Id} takes no proposals, and no transfer is in flight");
         bool isGivenUp = _open[replica.Id] && !transfer.IsOpen && replica.IsLeader && transfer.Term == core.Term;
         world.Monitors.Rare.Sometimes(RareState.TransferGivenUp, isGivenUp);
-        bool isOwnWish = transfer.IsOpen && transfer.Id == 0 && transfer.Asker == 0;
+        bool isOwnWish = transfer.IsOpen && transfer.Id == 0 && transfer.Requester == 0;
         world.Monitors.Rare.Sometimes(RareState.SlowLeaderYields, isOwnWish && !_open[replica.Id]);
         _open[replica.Id] = transfer.IsOpen;
     }

@@ -123,13 +123,13 @@ internal sealed class TracedCore : IRaftCore
 
     public void HoldCampaign(long monotonicNs) => _core.HoldCampaign(monotonicNs);
 
-    public void LoadNoted(bool isCrowded, long noticeDelayNs) => _core.LoadNoted(isCrowded, noticeDelayNs);
+    public void ReportLoad(bool isCrowded, long noticeDelayNs) => _core.ReportLoad(isCrowded, noticeDelayNs);
 
     public bool DefersDurable => _core.DefersDurable;
 
     public bool HasSlowHeartbeats => _core.HasSlowHeartbeats;
 
-    public void CreditNoted(int inflightBytes) => _core.CreditNoted(inflightBytes);
+    public void ReportCredit(int inflightBytes) => _core.ReportCredit(inflightBytes);
 
     public void ReportSpace(bool hasSpace) => _core.ReportSpace(hasSpace);
 

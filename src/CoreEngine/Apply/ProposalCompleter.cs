@@ -30,7 +30,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             ReadOnlySpan<PendingEntry> waiting = proposals.Pending.Peek(last);
             if (isOneTerm && !_replies!.HasTooLarge && waiting is [{ IsPlain: true }, ..])
             {
-                AnswerPlain(waiting, ref rest);
+                CompleteFastPath(waiting, ref rest);
                 waiting = proposals.Pending.Peek(last);
             }
 
@@ -41,7 +41,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
                 break;
             }
 
-            AnswerOne(rest, entry);
+            CompleteOne(rest, entry);
         }
 
         if (proposals.Forwarded > 0)
@@ -64,7 +64,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
 
     /// <summary>Completes fast-path proposals in log order, up to the first that needs the slow path.</summary>
     /// <param name="records">Starts at or before the first proposal's entry, and is advanced to the last one's.</param>
-    private void AnswerPlain(ReadOnlySpan<PendingEntry> waiting, ref ReadOnlySpan<byte> records)
+    private void CompleteFastPath(ReadOnlySpan<PendingEntry> waiting, ref ReadOnlySpan<byte> records)
     {
         Receipts.Verify(group, waiting[^1].Index);
         ulong term = RecordHeader.TermOf(records);
@@ -97,18 +97,18 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             }
 
             count++;
-            any |= AnswerPlain(entry, records);
+            any |= CompleteFastPath(entry, records);
         }
 
         proposals.Pending.Drop(count, over);
         if (any)
         {
-            FastPathReceipts.CallAwaited(proposals, waiting[..count]);
+            FastPathReceipts.ResumeAwaited(proposals, waiting[..count]);
         }
     }
 
     /// <returns>True for a ticket.</returns>
-    private bool AnswerPlain(in PendingEntry entry, ReadOnlySpan<byte> record)
+    private bool CompleteFastPath(in PendingEntry entry, ReadOnlySpan<byte> record)
     {
         ref ProposalCell cell = ref FastPathReceipts.Take(proposals, entry.Correlation);
         cell.Level = Durability.QuorumDurable;
@@ -128,10 +128,10 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             proposals.Slots.SourceOf(entry.Correlation).KeepReply(reply);
         }
 
-        return FastPathReceipts.Give(proposals, ref cell, entry.Correlation);
+        return FastPathReceipts.Deliver(proposals, ref cell, entry.Correlation);
     }
 
-    private void AnswerOne(ReadOnlySpan<byte> records, in PendingEntry entry)
+    private void CompleteOne(ReadOnlySpan<byte> records, in PendingEntry entry)
     {
         if (proposals.Slots.Find(entry.Correlation) is not { } source)
         {
@@ -141,7 +141,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         ulong term = group.Suffix.TermAt(entry.Index);
         if (term == entry.Term)
         {
-            Answer(source, entry.Index, term, StampOf(records, entry.Index));
+            CompleteCommitted(source, entry.Index, term, StampOf(records, entry.Index));
             return;
         }
 
@@ -185,16 +185,16 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
             if (entry.Origin.Replica == group.Shard.Replica && entry.Origin.BootId == group.BootId
                 && proposals.Slots.Find(entry.Origin.Correlation) is { Stage: ProposalStage.Forwarded } source)
             {
-                Answer(source, header.Index, header.Term, entry.Stamp);
+                CompleteCommitted(source, header.Index, header.Term, entry.Stamp);
             }
         }
     }
 
-    private void Answer(ProposalSource source, ulong index, ulong term, ulong stamp)
+    private void CompleteCommitted(ProposalSource source, ulong index, ulong term, ulong stamp)
     {
-        if (sessions.HasAnswers || _replies!.HasTooLarge)
+        if (sessions.HasResults || _replies!.HasTooLarge)
         {
-            AnswerOfSession(source, index, term, stamp);
+            CompleteWithSession(source, index, term, stamp);
             return;
         }
 
@@ -202,15 +202,15 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         proposals.Decide(source, Receipts.Committed(group, index, term, stamp, reply.Length), reply);
     }
 
-    private void AnswerOfSession(ProposalSource source, ulong index, ulong term, ulong stamp)
+    private void CompleteWithSession(ProposalSource source, ulong index, ulong term, ulong stamp)
     {
-        bool isOfSession = sessions.TryFind(index, out SessionResult answer);
+        bool isOfSession = sessions.TryFind(index, out SessionResult result);
         ReadOnlySpan<byte> reply =
-            isOfSession && answer.Decision.Verdict != Protocol.Sessions.SessionVerdict.Fresh
+            isOfSession && result.Decision.Verdict != Protocol.Sessions.SessionVerdict.Fresh
                 ? sessions.ReplyOf(index)
                 : _replies!.Take(index);
         Receipt receipt = isOfSession
-            ? Receipts.Of(group, answer, sessions.Table.Keys.Scale)
+            ? Receipts.Of(group, result, sessions.Table.Keys.Scale)
             : Receipts.Committed(group, index, term);
         ulong originalIndex = receipt.Coordinate.Index;
         bool isTooLarge = _replies!.IsTooLarge(index);

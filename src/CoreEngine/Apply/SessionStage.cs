@@ -22,7 +22,7 @@ internal sealed class SessionStage
 
     private ReplyBuffer? _kept;
     private SessionTable? _table;
-    private SessionResult[] _answers = [];
+    private SessionResult[] _results = [];
     private int _count;
     private int _runStart;
 
@@ -124,7 +124,7 @@ internal sealed class SessionStage
         return new CommittedBatch(records[..length], RecordHeader.IndexOf(records), entries, progress);
     }
 
-    internal void EndRun(ReplyBuffer replies) => Answer(_runStart, replies);
+    internal void EndRun(ReplyBuffer replies) => StoreReplies(_runStart, replies);
 
     /// <summary>Whether the state machine must not see an entry, such as a session control or a duplicate.</summary>
     internal bool Hides(EntryFlags flags, ulong index)
@@ -132,30 +132,30 @@ internal sealed class SessionStage
         EntryFlags kind = flags & EntryFlags.Key;
         return kind == EntryFlags.SessionControl
             || (kind != EntryFlags.None && Find(index) is int position and >= 0
-                && _answers[position].Decision.Verdict != SessionVerdict.Fresh);
+                && _results[position].Decision.Verdict != SessionVerdict.Fresh);
     }
 
     /// <summary>The shard's thread, after a batch: remembers which of its commands were hidden.</summary>
     internal void RecordSuppressed(ulong trimmed)
     {
-        foreach (ref readonly SessionResult answer in _answers.AsSpan(0, _count))
+        foreach (ref readonly SessionResult result in _results.AsSpan(0, _count))
         {
-            if (answer.Decision.Verdict != SessionVerdict.Fresh
-                && answer.Entry.Identity.Kind != EntryFlags.SessionControl)
+            if (result.Decision.Verdict != SessionVerdict.Fresh
+                && result.Entry.Identity.Kind != EntryFlags.SessionControl)
             {
-                Suppressed.Add(answer.Entry.Index, trimmed);
+                Suppressed.Add(result.Entry.Index, trimmed);
             }
         }
     }
 
     /// <summary>The last batch had an entry with a session or key.</summary>
-    internal bool HasAnswers => _count > 0;
+    internal bool HasResults => _count > 0;
 
     /// <summary>The decision on an entry of the last batch. False if it has no session or key.</summary>
-    internal bool TryFind(ulong index, out SessionResult answer)
+    internal bool TryFind(ulong index, out SessionResult result)
     {
         int position = Find(index);
-        answer = position < 0 ? default : _answers[position];
+        result = position < 0 ? default : _results[position];
         return position >= 0;
     }
 
@@ -164,10 +164,10 @@ internal sealed class SessionStage
 
     /// <summary>Classifies entries up to a control that must wait for replies, or the decompression limit.</summary>
     /// <returns>The run's length in bytes.</returns>
-    private int Judge(ReadOnlySpan<byte> records, out int entries, out bool isAnswered)
+    private int Judge(ReadOnlySpan<byte> records, out int entries, out bool needsReplies)
     {
         entries = 0;
-        isAnswered = false;
+        needsReplies = false;
         int length = 0;
         int restored = 0;
         while (length < records.Length)
@@ -176,7 +176,7 @@ internal sealed class SessionStage
             int size = RecordHeader.SizeOf(header.BodyLength);
             EntryFlags kind = (EntryFlags)header.Flags & EntryFlags.Key;
             restored += header.Codec == 0 ? 0 : RestoredBytes(header, records.Slice(length, size));
-            if ((kind == EntryFlags.SessionControl && isAnswered)
+            if ((kind == EntryFlags.SessionControl && needsReplies)
                 || (restored > DecompressedCommands.BytesMax && length > 0))
             {
                 break;
@@ -184,7 +184,7 @@ internal sealed class SessionStage
 
             if (kind != EntryFlags.None)
             {
-                isAnswered |= Judge(header, records.Slice(length, size)) == SessionVerdict.Fresh;
+                needsReplies |= Judge(header, records.Slice(length, size)) == SessionVerdict.Fresh;
             }
 
             entries++;
@@ -215,56 +215,56 @@ internal sealed class SessionStage
             decision = Table.Take(original);
         }
 
-        if (_count == _answers.Length)
+        if (_count == _results.Length)
         {
-            Array.Resize(ref _answers, int.Max(64, _count * 2));
+            Array.Resize(ref _results, int.Max(64, _count * 2));
         }
 
-        _answers[_count++] = new SessionResult(seen, decision);
+        _results[_count++] = new SessionResult(seen, decision);
         return decision.Verdict;
     }
 
     /// <summary>Stores fresh replies first, because a repeat may refer to an entry of the same run.</summary>
-    private void Answer(int from, ReplyBuffer replies)
+    private void StoreReplies(int from, ReplyBuffer replies)
     {
         for (int i = from; i < _count; i++)
         {
             // The table reports a reply that it was never given as evicted.
-            ref readonly SessionResult answer = ref _answers[i];
-            if (answer.Decision.Verdict == SessionVerdict.Fresh && !replies.IsTooLarge(answer.Entry.Index))
+            ref readonly SessionResult result = ref _results[i];
+            if (result.Decision.Verdict == SessionVerdict.Fresh && !replies.IsTooLarge(result.Entry.Index))
             {
-                Table.Answer(answer.Entry, replies.Take(answer.Entry.Index));
+                Table.RecordReply(result.Entry, replies.Take(result.Entry.Index));
             }
-            else if (answer.Decision.Verdict == SessionVerdict.Fresh && IsStrict)
+            else if (result.Decision.Verdict == SessionVerdict.Fresh && IsStrict)
             {
                 // The ring grows as it does on a replica whose release gives a shorter reply.
-                Table.Keys.GrowReplies(answer.Entry.Identity.KeyScale);
+                Table.Keys.GrowReplies(result.Entry.Identity.KeyScale);
             }
         }
 
         for (int i = from; i < _count; i++)
         {
-            Keep(ref _answers[i]);
+            Keep(ref _results[i]);
         }
     }
 
-    private void Keep(ref SessionResult answer)
+    private void Keep(ref SessionResult result)
     {
         _kept ??= new ReplyBuffer();
-        ulong index = answer.Entry.Index;
-        if (answer.Decision.Verdict == SessionVerdict.Done)
+        ulong index = result.Entry.Index;
+        if (result.Decision.Verdict == SessionVerdict.Done)
         {
             BinaryPrimitives.WriteUInt64LittleEndian(
-                _kept.Reserve(index, ControlReplyBytes), answer.Decision.Highest);
+                _kept.Reserve(index, ControlReplyBytes), result.Decision.Highest);
         }
-        else if (answer.Decision.Verdict == SessionVerdict.Repeat)
+        else if (result.Decision.Verdict == SessionVerdict.Repeat)
         {
-            EntryIdentity asked = answer.Entry.Identity;
-            EntryIdentity identity = asked.Kind == EntryFlags.SessionControl
-                ? EntryIdentity.OfSession(asked.Session, asked.Second)
-                : asked;
+            EntryIdentity requested = result.Entry.Identity;
+            EntryIdentity identity = requested.Kind == EntryFlags.SessionControl
+                ? EntryIdentity.OfSession(requested.Session, requested.Second)
+                : requested;
             bool held = Table.TryFindReply(identity, out ReplyRing ring, out ulong position, out int length);
-            answer = answer with { IsReplyEvicted = !held };
+            result = result with { IsReplyEvicted = !held };
             if (held)
             {
                 ring.CopyTo(position, _kept.Reserve(index, length));
@@ -276,7 +276,7 @@ internal sealed class SessionStage
     {
         // Lookups mostly come in log order.
         int next = _found + 1;
-        if (next < _count && _answers[next].Entry.Index == index)
+        if (next < _count && _results[next].Entry.Index == index)
         {
             _found = next;
             return next;
@@ -287,7 +287,7 @@ internal sealed class SessionStage
         while (low <= high)
         {
             int middle = (low + high) / 2;
-            ulong at = _answers[middle].Entry.Index;
+            ulong at = _results[middle].Entry.Index;
             if (at == index)
             {
                 _found = middle;

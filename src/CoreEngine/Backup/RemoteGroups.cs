@@ -20,7 +20,7 @@ internal static class RemoteGroups
     private const int NamesMax = 1024;
 
     internal static void Serve(IEngineHost host) =>
-        _ = host.Shards[0].Rpc!.Handlers.Register(Service, (_, request, _) => new(Answer(host, request.Span)));
+        _ = host.Shards[0].Rpc!.Handlers.Register(Service, (_, request, _) => new(Reply(host, request.Span)));
 
     internal static async Task RequireNoneAsync(
         IEngineHost host, IEnumerable<uint> groups, IGroupOwner[] owners, CancellationToken cancellationToken)
@@ -48,7 +48,7 @@ internal static class RemoteGroups
         }
     }
 
-    private static ReadOnlyMemory<byte> Answer(IEngineHost host, ReadOnlySpan<byte> request)
+    private static ReadOnlyMemory<byte> Reply(IEngineHost host, ReadOnlySpan<byte> request)
     {
         HashSet<uint> known = [];
         for (var reader = new FieldReader(request); reader.IsValid && !reader.IsComplete;)

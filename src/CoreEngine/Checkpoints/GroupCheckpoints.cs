@@ -122,7 +122,7 @@ internal sealed class GroupCheckpoints
             _isStarting = false;
             if (_ledger.IsByzantine && _group.Shard.Snapshots.Newest(_group.Id) is { Certificate.IsEmpty: true })
             {
-                _snapshots.Ask(null);
+                _snapshots.Request(null);
             }
         }
     }
@@ -132,7 +132,7 @@ internal sealed class GroupCheckpoints
         if (_lackedHistory && _ledger.History is not null)
         {
             // A member that received the snapshot without a ledger would restart the history again.
-            _snapshots.Ask(null);
+            _snapshots.Request(null);
         }
 
         CertifyRestoredState();

@@ -12,7 +12,7 @@ internal sealed class GroupView
     private long _version;
     private FrontierValues _frontiers;
     private CoreStatus _status;
-    private ProgressSample _notes;
+    private ProgressSample _sample;
     private bool _isStopped;
 
     internal bool IsStopped => Volatile.Read(ref _isStopped);
@@ -27,13 +27,13 @@ internal sealed class GroupView
     internal void Stop(in FrontierValues frontiers, long nowNs)
     {
         CoreStatus status = _status with { Role = Role.Follower, Leader = 0, Mode = Mode.Floor };
-        CoreProgress core = _notes.Core with { IsLeased = false, LagMax = 0 };
-        Publish(frontiers, status, _notes with { TurnNs = nowNs, LeaderlessSinceNs = nowNs, Core = core });
+        CoreProgress core = _sample.Core with { IsLeased = false, LagMax = 0 };
+        Publish(frontiers, status, _sample with { TurnNs = nowNs, LeaderlessSinceNs = nowNs, Core = core });
         Volatile.Write(ref _isStopped, true);
     }
 
     /// <summary>The shard's thread only.</summary>
-    internal void Publish(in FrontierValues frontiers, in CoreStatus status, in ProgressSample notes)
+    internal void Publish(in FrontierValues frontiers, in CoreStatus status, in ProgressSample sample)
     {
         if (_isStopped)
         {
@@ -45,7 +45,7 @@ internal sealed class GroupView
         Interlocked.MemoryBarrier();
         _frontiers = frontiers;
         _status = status;
-        _notes = notes;
+        _sample = sample;
         Volatile.Write(ref _version, version + 2);
     }
 
@@ -53,7 +53,7 @@ internal sealed class GroupView
     internal ref readonly CoreStatus Status => ref _status;
 
     /// <summary>The shard's thread only.</summary>
-    internal ref readonly ProgressSample Notes => ref _notes;
+    internal ref readonly ProgressSample Sample => ref _sample;
 
     internal (FrontierValues Frontiers, CoreStatus Status) Read()
     {
@@ -71,11 +71,11 @@ internal sealed class GroupView
             {
                 FrontierValues frontiers = _frontiers;
                 CoreStatus status = _status;
-                ProgressSample notes = _notes;
+                ProgressSample sample = _sample;
                 Interlocked.MemoryBarrier();
                 if (Volatile.Read(ref _version) == before)
                 {
-                    return (frontiers, status, notes);
+                    return (frontiers, status, sample);
                 }
             }
 

@@ -61,18 +61,18 @@ internal sealed class Roster(EngineOptions options, uint[] stored)
 
         lock (_gate)
         {
-            bool isNews = false;
+            bool hasChanged = false;
             foreach (ConfigurationMember row in after.Members)
             {
-                isNews |= CollectionsMarshal.GetValueRefOrAddDefault(_uses, row, out _)++ == 0;
+                hasChanged |= CollectionsMarshal.GetValueRefOrAddDefault(_uses, row, out _)++ == 0;
             }
 
             foreach (ConfigurationMember row in before.Members)
             {
-                isNews |= --_uses[row] == 0 && _uses.Remove(row);
+                hasChanged |= --_uses[row] == 0 && _uses.Remove(row);
             }
 
-            if (isNews && _uses.Count > 0)
+            if (hasChanged && _uses.Count > 0)
             {
                 _rows = [.. _uses.Keys.OrderBy(static row => row.Replica).ThenBy(static it => it.Address is [])];
                 _voters = [.. _rows.Where(static row => row.IsVoter).Select(static row => row.Replica).Distinct()];

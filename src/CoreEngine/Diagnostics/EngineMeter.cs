@@ -259,8 +259,8 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
         long sum = 0;
         foreach (GroupRuntime group in _groups)
         {
-            (_, CoreStatus status, ProgressSample notes) = group.View.ReadAll();
-            sum += of(notes, status);
+            (_, CoreStatus status, ProgressSample sample) = group.View.ReadAll();
+            sum += of(sample, status);
         }
 
         return sum;
@@ -268,8 +268,8 @@ internal sealed class EngineMeter : IThreadPoolWorkItem
 
     private long Max(Func<ProgressSample, CoreStatus, long> of) => MaxOf(group =>
     {
-        (_, CoreStatus status, ProgressSample notes) = group.View.ReadAll();
-        return of(notes, status);
+        (_, CoreStatus status, ProgressSample sample) = group.View.ReadAll();
+        return of(sample, status);
     });
 
     private long MaxOf(Func<GroupRuntime, long> of)

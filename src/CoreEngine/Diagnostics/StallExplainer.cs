@@ -37,17 +37,17 @@ internal static class StallExplainer
     internal static ProgressReport Explain(GroupContext group, long nowNs)
     {
         EngineFault? fault = group.Fault;
-        (FrontierValues at, CoreStatus status, ProgressSample notes) = group.View.ReadAll();
+        (FrontierValues at, CoreStatus status, ProgressSample sample) = group.View.ReadAll();
         if (fault is not null)
         {
-            return Report(ProgressCondition.Stopped, nowNs - notes.TurnNs, $"the group has stopped: {fault.Reason}");
+            return Report(ProgressCondition.Stopped, nowNs - sample.TurnNs, $"the group has stopped: {fault.Reason}");
         }
 
         StallTimeouts timeouts = StallTimeouts.Of(group.EngineOptions);
         ShardContext shard = group.Shard;
         GroupContext? inline = shard.Calls.Inline;
         long blockedSince = inline?.InlineSince ?? shard.Completions.InlineSince;
-        (ProgressCondition failing, long since) = Find(status, notes, blockedSince, timeouts, nowNs);
+        (ProgressCondition failing, long since) = Find(status, sample, blockedSince, timeouts, nowNs);
         if (IsOver(blockedSince, timeouts.ContactNs, nowNs))
         {
             string text = inline is null ? BlockedShard.ContinuationText : BlockedShard.Describe(inline);
@@ -59,7 +59,7 @@ internal static class StallExplainer
             return Report(ProgressCondition.Apply, failing == ProgressCondition.Apply ? nowNs - since : 0, pause);
         }
 
-        ulong missing = notes.Core.MissingInitialMembers;
+        ulong missing = sample.Core.MissingInitialMembers;
         string? conflict = group.Configuration.Epoch == 0 ? group.BootstrapConflict : null;
         bool isBootstrapping = missing != 0 || conflict is not null;
         if (isBootstrapping && failing is ProgressCondition.Quorum or ProgressCondition.Authority)
@@ -68,14 +68,14 @@ internal static class StallExplainer
             return Report(failing, nowNs - since, string.Join("; ", causes.OfType<string>()));
         }
 
-        return Report(failing, failing == ProgressCondition.None ? 0 : nowNs - since, Text(failing, at, status, notes));
+        return Report(failing, failing == ProgressCondition.None ? 0 : nowNs - since, Text(failing, at, status, sample));
     }
 
     /// <summary>Returns the failing condition and when it began.</summary>
     internal static (ProgressCondition Failing, long SinceNs) Find(
-        in CoreStatus status, in ProgressSample notes, long inlineSinceNs, in StallTimeouts timeouts, long nowNs)
+        in CoreStatus status, in ProgressSample sample, long inlineSinceNs, in StallTimeouts timeouts, long nowNs)
     {
-        CoreProgress core = notes.Core;
+        CoreProgress core = sample.Core;
         if (IsOver(inlineSinceNs, timeouts.ContactNs, nowNs))
         {
             return (ProgressCondition.Apply, inlineSinceNs);
@@ -93,21 +93,21 @@ internal static class StallExplainer
             return (ProgressCondition.Quorum, core.QuorumHeardNs);
         }
 
-        if (IsOver(notes.LeaderlessSinceNs, timeouts.LeaderNs, nowNs))
+        if (IsOver(sample.LeaderlessSinceNs, timeouts.LeaderNs, nowNs))
         {
             // Every live member replies to a candidate, so silence means that they are unreachable.
             bool isReached = nowNs - core.QuorumHeardNs < 2 * timeouts.LeaderNs;
-            return (isReached ? ProgressCondition.Authority : ProgressCondition.Quorum, notes.LeaderlessSinceNs);
+            return (isReached ? ProgressCondition.Authority : ProgressCondition.Quorum, sample.LeaderlessSinceNs);
         }
 
-        if (IsOver(notes.ApplyWaitsSinceNs, timeouts.ApplyNs, nowNs))
+        if (IsOver(sample.ApplyWaitsSinceNs, timeouts.ApplyNs, nowNs))
         {
-            return (ProgressCondition.Apply, notes.ApplyWaitsSinceNs);
+            return (ProgressCondition.Apply, sample.ApplyWaitsSinceNs);
         }
 
-        bool isHeld = IsOver(notes.QueueHeldSinceNs, timeouts.ContactNs, nowNs);
-        return isHeld || notes.IsLogFull
-            ? (ProgressCondition.Room, isHeld ? notes.QueueHeldSinceNs : notes.TurnNs)
+        bool isHeld = IsOver(sample.QueueHeldSinceNs, timeouts.ContactNs, nowNs);
+        return isHeld || sample.IsLogFull
+            ? (ProgressCondition.Room, isHeld ? sample.QueueHeldSinceNs : sample.TurnNs)
             : (ProgressCondition.None, 0);
     }
 
@@ -118,7 +118,7 @@ internal static class StallExplainer
         sinceNs != 0 && nowNs - sinceNs >= timeoutNs;
 
     private static string Text(
-        ProgressCondition failing, in FrontierValues at, in CoreStatus status, in ProgressSample notes)
+        ProgressCondition failing, in FrontierValues at, in CoreStatus status, in ProgressSample sample)
     {
         return failing switch
         {
@@ -131,7 +131,7 @@ internal static class StallExplainer
             ProgressCondition.Apply =>
                 $"the state machine is stalled ({at.Applied} of {at.Committed} committed entries applied); "
                 + "check whether Apply is blocked",
-            ProgressCondition.Room => notes.IsLogFull
+            ProgressCondition.Room => sample.IsLogFull
                 ? "the disk is too full for another log segment; free space on it"
                 : $"the group is at capacity ({at.Appended - at.Committed} entries uncommitted); check for slow peers",
             _ => string.Empty,

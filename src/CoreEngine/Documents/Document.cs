@@ -279,11 +279,11 @@ public sealed class Document
 
     /// <summary>Reads an object between two changes.</summary>
     /// <param name="path">Empty for the keyspace.</param>
-    /// <param name="look">Gets the store and the object's row, which is -1 if the object is empty.</param>
+    /// <param name="reader">Gets the store and the object's row, which is -1 if the object is empty.</param>
     internal ValueTask<Reading<T>> ReadAsync<T>(
-        byte[] path, Func<DotStore, int, T> look, DocumentRead read, CancellationToken cancellationToken) =>
+        byte[] path, Func<DotStore, int, T> reader, DocumentRead read, CancellationToken cancellationToken) =>
         new ObjectRead<Func<DotStore, int, T>, T>(
-            _replication, _log, path, look, static (store, row, inner) => inner(store, row), read, cancellationToken)
+            _replication, _log, path, reader, static (store, row, inner) => inner(store, row), read, cancellationToken)
         {
             Scope = _scope,
         }.QueryAsync();
@@ -292,10 +292,10 @@ public sealed class Document
     internal ValueTask<Reading<T>> PeekAsync<TArgument, T>(
         byte[] path,
         TArgument argument,
-        Func<DotStore, int, TArgument, T> look,
+        Func<DotStore, int, TArgument, T> reader,
         DocumentRead read,
         CancellationToken cancellationToken) =>
-        new ObjectRead<TArgument, T>(_replication, _log, path, argument, look, read, cancellationToken)
+        new ObjectRead<TArgument, T>(_replication, _log, path, argument, reader, read, cancellationToken)
         {
             Scope = _scope,
         }.PeekAsync();

@@ -119,14 +119,14 @@ internal sealed class DocumentDirectory
             }
             else if (top != last)
             {
-                NoteIfDeleted(top);
+                RecordIfDeleted(top);
             }
 
             last = top;
         }
     }
 
-    private void NoteIfDeleted(int top)
+    private void RecordIfDeleted(int top)
     {
         ObjectTable objects = _state.Store.Objects;
         var key = new ByteReader(objects.NameOf(top));
@@ -169,7 +169,7 @@ internal sealed class DocumentDirectory
         var registers = new List<int>();
         for (int top = objects[0].FirstChild; top != 0; top = objects[top].NextSibling)
         {
-            NoteIfDeleted(top);
+            RecordIfDeleted(top);
             if (objects[top].Kind == ObjectKind.MaxRegister)
             {
                 registers.Add(top);

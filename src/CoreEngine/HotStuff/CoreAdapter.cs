@@ -59,7 +59,7 @@ internal sealed class CoreAdapter(EngineLoop loop, RecoveredLedger recovered, Le
     {
     }
 
-    public void CreditNoted(int inflightBytes)
+    public void ReportCredit(int inflightBytes)
     {
     }
 

@@ -21,7 +21,7 @@ internal sealed class OrderedReads(ShardContext shard, GroupContext group, OwnBa
         _waiting.Enqueue((id, _newestBatch, shard.Now));
     }
 
-    internal void Refuse(ulong id, Refusal refusal) => group.Outputs.AnswerRead(new(id, 0, default, refusal));
+    internal void Refuse(ulong id, Refusal refusal) => group.Outputs.CompleteRead(new(id, 0, default, refusal));
 
     internal void Grant()
     {
@@ -31,7 +31,7 @@ internal sealed class OrderedReads(ShardContext shard, GroupContext group, OwnBa
             var proof = new ReadCertificate(
                 commit.Contract, commit.Group, commit.ConfigEpoch, commit.Term, commit.Index, batches.LastCommitted,
                 commit.Voters, ReadProof.QuorumBarrier, 0, commit.Stamp);
-            group.Outputs.AnswerRead(new(_waiting.Dequeue().Id, commit.Index, proof, default));
+            group.Outputs.CompleteRead(new(_waiting.Dequeue().Id, commit.Index, proof, default));
         }
     }
 

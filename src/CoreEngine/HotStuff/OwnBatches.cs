@@ -59,7 +59,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
                 continue;
             }
 
-            _ = hasIdentity ? group.Proposals.Departs(proposal) : null;
+            _ = hasIdentity ? group.Proposals.Dequeue(proposal) : null;
             CommandBatch.WriteCommand(batch.Body, proposal.Kind, proposal.Payload);
             batch.Waiters.Add((correlation, hasIdentity));
         }
@@ -117,7 +117,7 @@ internal sealed class OwnBatches(EngineLoop loop, GroupRuntime group)
             else if (group.Slots.Find(correlation) is { Stage: ProposalStage.Queued } source)
             {
                 loop.Proposals.Leave(source, ProposalStage.InLog);
-                (source.Note.LastIndex, source.Note.LastTerm) = (index, term);
+                (source.Details.LastIndex, source.Details.LastTerm) = (index, term);
                 group.Pending.Add(new PendingEntry(index, term, correlation));
             }
 

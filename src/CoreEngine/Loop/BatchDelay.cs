@@ -54,7 +54,7 @@ internal sealed class BatchDelay(EngineLoop loop)
     /// <summary>Whether a group's small batch must wait for more proposals.</summary>
     internal bool Holds(GroupRuntime group) =>
         loop.Shard.Now < _hostUntil
-        || (_round.Lasts(loop.Shard.Now) && group.Pending.Undecided + group.Proposals.NotedInLog > 0)
+        || (_round.Lasts(loop.Shard.Now) && group.Pending.Undecided + group.Proposals.TrackedInLog > 0)
         || IsForHosts;
 
     /// <summary>Records that a group's proposals were dequeued in this turn.</summary>
@@ -78,7 +78,7 @@ internal sealed class BatchDelay(EngineLoop loop)
 
     /// <summary>Proposals completed in this turn, and their callers resume at its end.</summary>
     /// <remarks>This never extends a running delay, or an exhausted thread pool would hold up all proposals.</remarks>
-    internal void Answered()
+    internal void ProposalsCompleted()
     {
         if (loop.Shard.Now >= _resumedUntil && loop.Schedule.LedAwake <= GroupsMax)
         {

@@ -46,7 +46,7 @@ internal static class Closing
     private static bool IsHopeless(EngineLoop loop, UndecidedProposals proposals)
     {
         GroupProposals? known = null;
-        for (ProposalSource? waiting = proposals.First; waiting is not null; waiting = waiting.Note.Later)
+        for (ProposalSource? waiting = proposals.First; waiting is not null; waiting = waiting.Details.Later)
         {
             GroupProposals group = waiting.Owner!.Group;
             if (group != known && !IsAlone(loop, group.Context))

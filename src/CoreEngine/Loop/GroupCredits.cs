@@ -37,7 +37,7 @@ internal static class GroupCredits
     {
         GroupSchedule schedule = loop.Schedule;
         int led = schedule.LedAwake - (group.Schedule.IsLedAwake ? 1 : 0);
-        group.Core.CreditNoted(led == 0 ? int.MaxValue : LinkShare(led + 1));
+        group.Core.ReportCredit(led == 0 ? int.MaxValue : LinkShare(led + 1));
         group.Suffix.Limit(SuffixBytes / int.Max(1, schedule.Awake));
         group.Suffix.Keep((KeptBytes / int.Max(1, schedule.Awake)) + (group.Feed?.UncopiedBytesMax ?? 0));
     }

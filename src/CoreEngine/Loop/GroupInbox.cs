@@ -76,7 +76,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
 
         // Built early and by a call. If its fields had just been stored, copying it on return would stall until the
         // stores to the queue had finished.
-        source.GetAnswer(out ValueTask<Receipt> answer);
+        source.GetCompletion(out ValueTask<Receipt> task);
         source.Cell.Level = level;
         source.Cell.IsInline = terms.Resumption == Resumption.Inline;
         source.Cell.IsSampled = terms.Identity.Kind != EntryFlags.SessionControl && IsSampled(source.Correlation);
@@ -89,7 +89,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
         Hurry(level);
         loop.Parking.ProposalArrived(group);
         isQueued = true;
-        return answer;
+        return task;
     }
 
     /// <summary>Any thread: completes a proposal that was not queued.</summary>
@@ -102,7 +102,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>Any thread: proposes from within an async method.</summary>
-    internal ValueTask<Receipt> AskAsync(
+    internal ValueTask<Receipt> ProposeMemoryAsync(
         in ProposalTerms terms,
         ReadOnlyMemory<byte> command,
         Memory<byte> reply,
@@ -165,7 +165,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>Any thread: starts a membership operation in the group's next turn.</summary>
-    internal void AskShard(
+    internal void PostToShard(
         Action<TaskCompletionSource<MembershipOutcome>> start,
         TaskCompletionSource<MembershipOutcome> done)
     {

@@ -195,7 +195,7 @@ internal sealed class GroupRuntime : IGroupControl
 
     public void Interrupt() => Applier.Interrupt();
 
-    public void ProposalsCompleted() => _loop.BatchDelay.Answered();
+    public void ProposalsCompleted() => _loop.BatchDelay.ProposalsCompleted();
 
     /// <summary>Any thread: the status of the other members, or none if the group has stopped.</summary>
     internal Task<IReadOnlyList<PeerStatus>> GetPeersAsync(CancellationToken cancellationToken) =>
@@ -250,9 +250,9 @@ internal sealed class GroupRuntime : IGroupControl
         }
 
         RepairStatus last = _lastStatus.Repair;
-        bool isNews = status.Repair.IsIntact != last.IsIntact || status.Repair.IsStuck != last.IsStuck
+        bool hasChanged = status.Repair.IsIntact != last.IsIntact || status.Repair.IsStuck != last.IsStuck
             || status.Repair.PossibleLoss != last.PossibleLoss;
-        if (isNews)
+        if (hasChanged)
         {
             LogEvent kind = status.Repair.IsIntact ? LogEvent.RepairCompleted : LogEvent.RepairPending;
             Context.Report(kind, $"{status.Repair}");
@@ -270,11 +270,11 @@ internal sealed class GroupRuntime : IGroupControl
 
         Inbox.Compressor.Agreed(Suffix.Configurations.Base);
         FrontierValues frontiers = Frontiers.Values;
-        ProgressSample notes = View.Notes.Next(_loop.Shard.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince);
+        ProgressSample sample = View.Sample.Next(_loop.Shard.Now, _lastFrontiers, Context, status.Leader, QueueHeldSince);
         _lastFrontiers = frontiers;
-        BootstrapWait.Log(_loop.Shard, Context, View.Notes, notes);
-        _loop.Shard.Counters.Count(View.Notes.Core, notes.Core);
-        View.Publish(frontiers, status, notes);
+        BootstrapWait.Log(_loop.Shard, Context, View.Sample, sample);
+        _loop.Shard.Counters.Count(View.Sample.Core, sample.Core);
+        View.Publish(frontiers, status, sample);
         Waiters.Advance(Frontiers.Values);
         PublishEvents();
     }

@@ -117,7 +117,7 @@ internal sealed class GroupSchedule
         _ = _byId.Remove(group.Id);
         _ = _waiting.Remove(group);
         _deadlines.Set(group, long.MaxValue);
-        NoteLed(group);
+        UpdateLed(group);
         UpdateQuiescent(group);
         return position;
     }
@@ -241,7 +241,7 @@ internal sealed class GroupSchedule
         {
             GroupRuntime group = groups[i];
             _deadlines.Set(group, DeadlineOf(group));
-            NoteLed(group);
+            UpdateLed(group);
             ulong end = group.Schedule.AwaitedEnd = GroupWork.AwaitedEnd(group);
 
             // A group whose turn began before the log's events were taken has missed them.
@@ -284,7 +284,7 @@ internal sealed class GroupSchedule
         : group.Applier.IsRunning || group.Snapshots.HoldsApply ? long.Min(group.Deadline, group.Applier.StallDeadline)
         : long.Min(group.Deadline, group.Reads.Deadline);
 
-    private void NoteLed(GroupRuntime group)
+    private void UpdateLed(GroupRuntime group)
     {
         bool isLedAwake = group.Fault is null && group.IsLeader && !group.Driver.IsQuiescent;
         if (isLedAwake != group.Schedule.IsLedAwake)

@@ -137,8 +137,8 @@ internal static class Ingress
     private static bool Dispatch(EngineLoop loop, in FrameHeader header, ReadOnlySpan<byte> body)
     {
         // Without a witness, a rejected peer may vouch for its own incarnation (see IncarnationResolver).
-        bool isAnswer = (MessageType)header.Type == MessageType.LifeReply && loop.Peers.AsksRefused;
-        if (!isAnswer && loop.Peers.IsSilenced(header.From))
+        bool isReply = (MessageType)header.Type == MessageType.LifeReply && loop.Peers.QueriesRefused;
+        if (!isReply && loop.Peers.IsSilenced(header.From))
         {
             loop.Shard.Counters.FramesForUnknownGroup++;
             return true;

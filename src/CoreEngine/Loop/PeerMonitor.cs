@@ -17,7 +17,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     private const long PeriodNs = 500_000_000;
     private const long SilenceNs = 3_000_000_000;
 
-    private readonly Contact _neverHeard = new(0) { HeardNs = shard.FreshNow() };
+    private readonly Contact _noContact = new(0) { ContactNs = shard.FreshNow() };
     private Contact[] _contacts = [];
     private long _nextNs;
 
@@ -26,7 +26,7 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
         if (change.Connected)
         {
             _contacts = Find(change.Peer) is null ? [.. _contacts, new(change.Peer)] : _contacts;
-            Find(change.Peer)!.Hear(shard.Now);
+            Find(change.Peer)!.RecordContact(shard.Now);
         }
 
         Find(change.Peer)?.IsConnected = change.Connected;
@@ -47,16 +47,16 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     /// <summary>Records any frame. Returns true if it is only a keep-alive.</summary>
     internal bool Absorb(in FrameHeader header)
     {
-        Find(header.From)?.Hear(shard.Now);
+        Find(header.From)?.RecordContact(shard.Now);
         return header is { Type: (byte)MessageType.Call, Sequence: 0, Correlation: 0 };
     }
 
     /// <summary>Any thread.</summary>
     internal ReplicaStatus StatusOf(uint replica)
     {
-        (Contact contact, long now) = (Find(replica) ?? _neverHeard, shard.FreshNow());
+        (Contact contact, long now) = (Find(replica) ?? _noContact, shard.FreshNow());
         bool isUp = contact.IsReachable(now);
-        long ageNs = now - (isUp ? contact.UpNs : contact.HeardNs);
+        long ageNs = now - (isUp ? contact.UpNs : contact.ContactNs);
         return new(replica, isUp, DateTimeOffset.UtcNow.AddTicks(-ageNs / 100));
     }
 
@@ -106,12 +106,12 @@ internal sealed class PeerMonitor(ShardContext shard) : IShardService
     private sealed class Contact(uint replica)
     {
         internal readonly uint Replica = replica;
-        internal long HeardNs;
+        internal long ContactNs;
         internal long UpNs;
         internal bool IsConnected;
 
-        internal bool IsReachable(long nowNs) => IsConnected && nowNs - HeardNs < SilenceNs;
+        internal bool IsReachable(long nowNs) => IsConnected && nowNs - ContactNs < SilenceNs;
 
-        internal void Hear(long nowNs) => (UpNs, HeardNs) = (IsReachable(nowNs) ? UpNs : nowNs, nowNs);
+        internal void RecordContact(long nowNs) => (UpNs, ContactNs) = (IsReachable(nowNs) ? UpNs : nowNs, nowNs);
     }
 }

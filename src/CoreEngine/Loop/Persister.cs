@@ -128,7 +128,7 @@ internal static class Persister
         bool staged = StageMark(loop, group, item, RecordType.Trim);
         if (staged)
         {
-            loop.Shard.Log.NoteTrim();
+            loop.Shard.Log.RequestTrim();
         }
 
         return staged;

@@ -185,7 +185,7 @@ internal sealed class TurnStages(EngineLoop loop)
         bool any = group.Driver.Step();
         any |= group.Releases?.Step(mayAppend: !(loop.Shard.IsLogFull && group.IsLeader)) == true;
         any |= !group.Applier.IsStalled && group.Reads.Drain();
-        group.Reads.AskHeld();
+        group.Reads.RequestHeld();
         any |= group.Driver.ServeRequests();
         any |= loop.Work.TakeProposals(group);
         return any;
@@ -210,7 +210,7 @@ internal sealed class TurnStages(EngineLoop loop)
             {
                 Persister.Collect(group);
                 any |= Egress.Send(loop.Shard, group);
-                group.Log.StartAsked();
+                group.Log.StartLoads();
             }
         }
 
@@ -266,7 +266,7 @@ internal sealed class TurnStages(EngineLoop loop)
         }
 
         loop.Latencies?.Completed(group, loop.Shard.Now);
-        group.Reads.Answer();
+        group.Reads.ReceiveResults();
         group.Driver.EndTurn();
         group.Outputs.Clear();
         group.KeyTable.Check();

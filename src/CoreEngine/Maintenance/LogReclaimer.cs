@@ -49,7 +49,7 @@ internal sealed class LogReclaimer(EngineLoop loop, GroupRecovery recovery) : IS
             {
                 Report(_jobs[i]);
                 _jobs.RemoveAt(i--);
-                loop.Shard.Log.NoteTrim();
+                loop.Shard.Log.RequestTrim();
                 loop.Shard.TurnAgain = true;
             }
         }

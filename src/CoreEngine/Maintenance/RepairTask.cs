@@ -17,7 +17,7 @@ internal sealed class RepairTask(GroupRuntime group, LogCorruption? corruption, 
 {
     /// <summary>The entries before this index have been handled.</summary>
     private ulong _next;
-    private bool _isSnapshotAsked;
+    private bool _wantsSnapshot;
 
     internal GroupRuntime Group => group;
 
@@ -112,12 +112,12 @@ internal sealed class RepairTask(GroupRuntime group, LogCorruption? corruption, 
             return;
         }
 
-        if (!_isSnapshotAsked && !group.Core.Unreadable(_next, ulong.Min(until, suffix.FirstCached - 1), group.Outputs))
+        if (!_wantsSnapshot && !group.Core.Unreadable(_next, ulong.Min(until, suffix.FirstCached - 1), group.Outputs))
         {
             // No peer has the entries, but a snapshot can replace them if they were applied.
-            _isSnapshotAsked = true;
+            _wantsSnapshot = true;
             IsStuck = true;
-            group.Snapshots.Ask(null);
+            group.Snapshots.Request(null);
             group.Context.Report(
                 LogEvent.CorruptionFound,
                 $"entry {_next} cannot be read any more and no other replica can "

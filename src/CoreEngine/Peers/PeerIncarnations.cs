@@ -34,7 +34,7 @@ internal sealed class PeerIncarnations
     private readonly HashSet<uint> _silenced = [];
     private readonly Queue<(uint Replica, ulong Incarnation)> _unwritten = new();
     private volatile bool _hasRefused;
-    private volatile bool _asksRefused;
+    private volatile bool _queriesRefused;
     private volatile bool _acceptsAll;
 
     /// <summary>Some replica came with an unexpected incarnation that has not been accepted since.</summary>
@@ -44,14 +44,14 @@ internal sealed class PeerIncarnations
     /// No accepted peer can vouch for the rejected incarnations. They may then connect, but stay silenced except for
     /// saying whether a group has added them.
     /// </summary>
-    internal bool AsksRefused
+    internal bool QueriesRefused
     {
-        get => _asksRefused;
-        set => _asksRefused = value;
+        get => _queriesRefused;
+        set => _queriesRefused = value;
     }
 
     /// <summary>Any thread: whether a replica may connect.</summary>
-    internal bool Admits(uint replica, ulong incarnation) => CheckAndRecord(replica, incarnation) || _asksRefused;
+    internal bool Admits(uint replica, ulong incarnation) => CheckAndRecord(replica, incarnation) || _queriesRefused;
 
     /// <summary>Records a connection attempt. False if the replica is known under another incarnation.</summary>
     internal bool CheckAndRecord(uint replica, ulong incarnation)

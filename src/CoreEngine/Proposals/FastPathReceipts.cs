@@ -49,8 +49,8 @@ internal static class FastPathReceipts
     }
 
     /// <summary>Delivers the receipt in a cell. A waiting caller resumes at the end of the turn.</summary>
-    /// <returns>True for a ticket, which needs <see cref="CallAwaited"/> afterwards.</returns>
-    internal static bool Give(GroupProposals group, ref ProposalCell cell, ulong correlation)
+    /// <returns>True for a ticket, which needs <see cref="ResumeAwaited"/> afterwards.</returns>
+    internal static bool Deliver(GroupProposals group, ref ProposalCell cell, ulong correlation)
     {
         if (cell.IsSampled)
         {
@@ -77,10 +77,10 @@ internal static class FastPathReceipts
     }
 
     /// <summary>Resumes the callers that await any of these tickets.</summary>
-    internal static void CallAwaited(GroupProposals group, ReadOnlySpan<PendingEntry> answered)
+    internal static void ResumeAwaited(GroupProposals group, ReadOnlySpan<PendingEntry> completed)
     {
         Interlocked.MemoryBarrier();
-        foreach (ref readonly PendingEntry entry in answered)
+        foreach (ref readonly PendingEntry entry in completed)
         {
             if (!group.Slots.HasAwaited)
             {

@@ -40,10 +40,10 @@ internal sealed class GroupProposals
     internal int Forwarded { get; set; }
 
     /// <summary>The number of undecided proposals in this replica's log that are not on the fast path.</summary>
-    internal int NotedInLog { get; set; }
+    internal int TrackedInLog { get; set; }
 
     /// <summary>Returns a dequeued proposal's source; null for a retry that was decided meanwhile.</summary>
-    internal ProposalSource? Departs(in Proposal proposal)
+    internal ProposalSource? Dequeue(in Proposal proposal)
     {
         ProposalSource? source = Slots.Find(proposal.Origin.Correlation);
         if (source is not { Stage: ProposalStage.Queued })
@@ -52,9 +52,9 @@ internal sealed class GroupProposals
             return null;
         }
 
-        if (source.Retry is { } note)
+        if (source.Retry is { } retry)
         {
-            note.Attempts++;
+            retry.Attempts++;
         }
 
         return source;
@@ -79,7 +79,7 @@ internal sealed class GroupProposals
 
         if (source.Stage is ProposalStage.InLog or ProposalStage.Forwarded)
         {
-            Tracker.NoteAwaitsQuorum(source, source.Stage == ProposalStage.InLog ? -1 : 0);
+            Tracker.AddTrackedInLog(source, source.Stage == ProposalStage.InLog ? -1 : 0);
             Tracker.Undecided.Remove(source);
         }
         else if (source.Stage == ProposalStage.Retrying)
@@ -99,10 +99,10 @@ internal sealed class GroupProposals
             return;
         }
 
-        Receipt answer = receipt;
-        if (!SessionRetry.TakesOver(this, source, ref answer))
+        Receipt outcome = receipt;
+        if (!SessionRetry.TakesOver(this, source, ref outcome))
         {
-            End(source, answer, reply);
+            End(source, outcome, reply);
         }
     }
 

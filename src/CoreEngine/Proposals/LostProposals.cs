@@ -23,7 +23,7 @@ internal sealed class LostProposals(ShardContext shard)
         ProposalSource? next = undecided.First;
         while (next is { } source)
         {
-            next = source.Note.Later;
+            next = source.Details.Later;
             if (source.Retry is not null || source.Stage == ProposalStage.Forwarded)
             {
                 _needsScan |= Check(source, hasLinkChanged);
@@ -35,20 +35,20 @@ internal sealed class LostProposals(ShardContext shard)
     private bool Check(ProposalSource source, bool hasLinkChanged)
     {
         GroupContext group = source.Owner!.Group.Context;
-        ProposalDetails note = source.Note;
+        ProposalDetails details = source.Details;
         bool isForwarded = source.Stage == ProposalStage.Forwarded;
         bool isRetried = source.Retry is not null;
-        if (note.SuspectedSince == 0)
+        if (details.SuspectedSince == 0)
         {
-            ulong term = isForwarded ? note.ForwardedTerm : note.LastTerm;
+            ulong term = isForwarded ? details.ForwardedTerm : details.LastTerm;
             bool isSuspect = HasAppliedLaterTerm(group, term) || (hasLinkChanged && isForwarded && isRetried);
-            note.SuspectedSince = isSuspect ? shard.Now : 0;
+            details.SuspectedSince = isSuspect ? shard.Now : 0;
             return isSuspect || term < group.Core.Status.Term;
         }
 
         // A leader that handed over in good order may still return the proposal.
         long graceNs = isRetried ? ShardContext.Nanoseconds(shard.Options.ElectionMin) : shard.LeaderlessTimeoutNs;
-        if (shard.Now - note.SuspectedSince < graceNs)
+        if (shard.Now - details.SuspectedSince < graceNs)
         {
             return true;
         }

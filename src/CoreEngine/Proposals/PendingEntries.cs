@@ -83,7 +83,7 @@ internal sealed class PendingEntries
     /// <summary>Takes the fields separately, so that the entry is built directly in the ring.</summary>
     internal void Add(ulong index, ulong term, ulong correlation, long deadline)
     {
-        Note(deadline != 0 ? 1 : 0);
+        AddUndecided(deadline != 0 ? 1 : 0);
         if (_tail - _head < _ring.Length && index > _lastIndex)
         {
             _lastIndex = index;
@@ -117,10 +117,10 @@ internal sealed class PendingEntries
     }
 
     /// <summary>Skips entries from <see cref="PeekLocal"/>, of which some have been completed.</summary>
-    internal void PassLocal(int count, int answered)
+    internal void PassLocal(int count, int completed)
     {
         _local += count;
-        Note(-answered);
+        AddUndecided(-completed);
     }
 
     /// <summary>Handles a full or unallocated ring, and a log index that is being reused.</summary>
@@ -170,7 +170,7 @@ internal sealed class PendingEntries
     internal void Drop(int count, int over = 0)
     {
         _head += count;
-        Note(over - count);
+        AddUndecided(over - count);
     }
 
     /// <summary>Times out one proposal. Its entry stays listed, because it may still be applied.</summary>
@@ -220,7 +220,7 @@ internal sealed class PendingEntries
 
         entry = _ring[(int)(_head & (_ring.Length - 1))];
         _head++;
-        Note(entry.IsOpen ? -1 : 0);
+        AddUndecided(entry.IsOpen ? -1 : 0);
         return true;
     }
 
@@ -253,11 +253,11 @@ internal sealed class PendingEntries
     private ulong Expire(ref PendingEntry entry)
     {
         entry = entry.ToOver();
-        Note(-1);
+        AddUndecided(-1);
         return entry.Correlation;
     }
 
-    private void Note(int change)
+    private void AddUndecided(int change)
     {
         Undecided += change;
         _undecided.InLog += change;
@@ -303,8 +303,8 @@ internal sealed class PendingEntries
         entry.IsOpen
         || (!entry.IsOver
         && _slots.Find(entry.Correlation) is { Stage: ProposalStage.InLog } source
-        && source.Note.LastIndex == entry.Index
-        && source.Note.LastTerm == entry.Term);
+        && source.Details.LastIndex == entry.Index
+        && source.Details.LastTerm == entry.Term);
 
     private bool TryTakeAside(ulong applied, out PendingEntry entry)
     {
@@ -321,7 +321,7 @@ internal sealed class PendingEntries
         if (lowest >= 0)
         {
             _aside.RemoveAt(lowest);
-            Note(entry.IsOpen ? -1 : 0);
+            AddUndecided(entry.IsOpen ? -1 : 0);
         }
 
         return lowest >= 0;

@@ -20,7 +20,7 @@ internal enum QueueMarks : byte
     Packed = 1,
 
     /// <summary>The shard already tracks the proposal, so it must not take the fast path.</summary>
-    Noted = 2,
+    Tracked = 2,
 }
 
 /// <summary>The result of an enqueue.</summary>
@@ -134,9 +134,9 @@ internal sealed class ProposalRing
         var origin = new EntryOrigin(0, 0, correlation);
         ProposalReader.WriteAllButState(_ring.AsSpan(offset, size), origin, identity, command);
         uint state = ProposalReader.StateOf(identity, level, (marks & QueueMarks.Packed) != 0);
-        uint note = (marks & QueueMarks.Noted) != 0 ? ProposalReader.NotedBit : 0U;
+        uint tracked = (marks & QueueMarks.Tracked) != 0 ? ProposalReader.TrackedBit : 0U;
         Volatile.Write(
-            ref WordAt(offset + ProposalReader.StateOffset), (int)(state | note | ProposalReader.PublishedBit));
+            ref WordAt(offset + ProposalReader.StateOffset), (int)(state | tracked | ProposalReader.PublishedBit));
         return RingResult.Queued;
     }
 

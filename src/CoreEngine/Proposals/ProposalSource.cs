@@ -36,7 +36,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
     private CancellationTokenRegistration _registration;
 
     /// <summary>Created on first use, then kept for the slot's later uses.</summary>
-    private ProposalDetails? _note;
+    private ProposalDetails? _details;
 
     /// <summary>The continuation's state, usually the caller's async method; null until it awaits.</summary>
     private object? _waiter;
@@ -60,7 +60,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
     internal ProposalSlots? Owner { get; set; }
 
     /// <summary>The tracking state and receipt of a proposal that is not on the fast path.</summary>
-    internal ProposalDetails Note => _note ??= new ProposalDetails();
+    internal ProposalDetails Details => _details ??= new ProposalDetails();
 
     internal uint Generation => Cell.Generation;
 
@@ -72,7 +72,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
     }
 
     /// <summary>Null unless the proposal may be retried. Owned by the shard once the proposal is queued.</summary>
-    internal RetryState? Retry => _note?.Retry;
+    internal RetryState? Retry => _details?.Retry;
 
     /// <summary>Identifies this use of the slot in the queue, in the log and to peers.</summary>
     internal ulong Correlation => ((ulong)Cell.Generation << 32) | (uint)Slot;
@@ -90,16 +90,16 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
     /// <summary>The caller's side, before the enqueue: keeps a copy of the command for retries.</summary>
     internal void KeepForRetry(Session? owner, in EntryIdentity identity, ReadOnlySpan<byte> command)
     {
-        Note.Retry = Note.KeptRetry ??= new RetryState();
-        Note.Retry.Keep(owner, identity, command);
+        Details.Retry = Details.KeptRetry ??= new RetryState();
+        Details.Retry.Keep(owner, identity, command);
     }
 
     /// <summary>The caller's side: the task to await, once.</summary>
-    internal ValueTask<Receipt> Answer => new(this, _core.Version);
+    internal ValueTask<Receipt> Completion => new(this, _core.Version);
 
-    /// <inheritdoc cref="Answer"/>
+    /// <inheritdoc cref="Completion"/>
     [MethodImpl(MethodImplOptions.NoInlining)]
-    internal void GetAnswer(out ValueTask<Receipt> answer) => answer = Answer;
+    internal void GetCompletion(out ValueTask<Receipt> task) => task = Completion;
 
     /// <summary>The caller's side, before the enqueue: registers for cancellation.</summary>
     internal void Await(CancellationToken cancellationToken)
@@ -130,8 +130,8 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
         ref ProposalCell cell = ref Cell;
         Invariant.Holds(cell.Stage != ProposalStage.Free);
         Invariant.Holds(receipt.ReplyLength == reply.Length);
-        Note.IsReturned = false;
-        Note.Receipt = receipt;
+        Details.IsReturned = false;
+        Details.Receipt = receipt;
         cell.HasReceipt = true;
         KeepReply(reply);
         cell.Stage = ProposalStage.Decided;
@@ -184,11 +184,11 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
             return;
         }
 
-        Note.KeepReply(reply);
+        Details.KeepReply(reply);
     }
 
     /// <summary>The shard's side: prefetches the details.</summary>
-    internal void ExpectNote() => Prefetch.Object(_note, ProposalDetails.Bytes);
+    internal void ExpectNote() => Prefetch.Object(_details, ProposalDetails.Bytes);
 
     public void Expect()
     {
@@ -221,9 +221,9 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
             int length = int.Min(Cell.ReplyLength, GrowableReply.CapacityOf(_callerReply));
             byte[] reply = length == 0 ? [] : new byte[length];
             Take(reply, out Receipt receipt);
-            var note = new ProposalDetails { Receipt = receipt };
-            note.KeepReply(reply);
-            _note = note;
+            var details = new ProposalDetails { Receipt = receipt };
+            details.KeepReply(reply);
+            _details = details;
         }
         catch (OutOfMemoryException)
         {
@@ -237,7 +237,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
         Claim.EndDetach();
     }
 
-    /// <summary>The caller's side: starts to await a ticket, through <see cref="Answer"/>.</summary>
+    /// <summary>The caller's side: starts to await a ticket, through <see cref="Completion"/>.</summary>
     /// <remarks>
     /// The caller announces its wait and then checks for the receipt, while the shard publishes the receipt and then
     /// checks for a waiter. So at least one sees the other.
@@ -298,8 +298,8 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
 
         if (isDetached)
         {
-            Note.LongReply.CopyTo(GrowableReply.Fit(_callerReply, Note.LongReply.Length));
-            return Note.Receipt;
+            Details.LongReply.CopyTo(GrowableReply.Fit(_callerReply, Details.LongReply.Length));
+            return Details.Receipt;
         }
 
         try
@@ -340,9 +340,9 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
             return;
         }
 
-        receipt = cell.HasReceipt ? Note.Receipt : cell.ToReceipt();
+        receipt = cell.HasReceipt ? Details.Receipt : cell.ToReceipt();
         int length = cell.ReplyLength;
-        ReadOnlySpan<byte> kept = length <= ProposalCell.ShortReplyBytes ? cell.Reply : Note.LongReply;
+        ReadOnlySpan<byte> kept = length <= ProposalCell.ShortReplyBytes ? cell.Reply : Details.LongReply;
         kept[..int.Min(length, reply.Length)].CopyTo(reply);
     }
 
@@ -382,7 +382,7 @@ internal sealed class ProposalSource(int slot, ProposalCells cells, int cellInde
         if (Retry is { } last)
         {
             last.Release();
-            Note.Retry = null;
+            Details.Retry = null;
         }
 
         _waiter = null;

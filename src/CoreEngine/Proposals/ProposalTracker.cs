@@ -18,7 +18,7 @@ internal sealed class ProposalTracker(ShardContext shard)
     internal UndecidedProposals Undecided { get; } = new();
 
     /// <summary>Proposals of all kinds that are in this replica's log and wait for a quorum.</summary>
-    internal long InLog => Undecided.InLog + Undecided.NotedInLog;
+    internal long InLog => Undecided.InLog + Undecided.TrackedInLog;
 
     /// <summary>The groups that may have fast-path proposals in the log.</summary>
     internal ProposingGroups Proposing { get; } = new();
@@ -37,18 +37,18 @@ internal sealed class ProposalTracker(ShardContext shard)
     {
         Invariant.Holds(stage is ProposalStage.InLog or ProposalStage.Forwarded);
         source.Stage = stage;
-        NoteAwaitsQuorum(source, stage == ProposalStage.InLog ? 1 : 0);
-        source.Note.Deadline = source.Note.IsReturned ? source.Note.Deadline : shard.Now + shard.ProposalTimeoutNs;
-        source.Note.IsReturned = false;
-        source.Note.SuspectedSince = 0;
+        AddTrackedInLog(source, stage == ProposalStage.InLog ? 1 : 0);
+        source.Details.Deadline = source.Details.IsReturned ? source.Details.Deadline : shard.Now + shard.ProposalTimeoutNs;
+        source.Details.IsReturned = false;
+        source.Details.SuspectedSince = 0;
         Undecided.Add(source);
     }
 
     /// <summary>Counts proposals in the log off the fast path. See <see cref="PendingEntries.Undecided"/>.</summary>
-    internal void NoteAwaitsQuorum(ProposalSource source, int change)
+    internal void AddTrackedInLog(ProposalSource source, int change)
     {
-        source.Owner!.Group.NotedInLog += change;
-        Undecided.NotedInLog += change;
+        source.Owner!.Group.TrackedInLog += change;
+        Undecided.TrackedInLog += change;
     }
 
     /// <summary>Completes timed-out proposals as Unknown, and retries those of sessions.</summary>
@@ -56,12 +56,12 @@ internal sealed class ProposalTracker(ShardContext shard)
     {
         Proposing.Expire(shard.Now);
         _lost.Expire(Undecided);
-        while (Undecided.First is { } source && source.Note.Deadline <= shard.Now)
+        while (Undecided.First is { } source && source.Details.Deadline <= shard.Now)
         {
             End(source);
         }
 
-        while (Retrying.First is { } source && source.Note.Deadline <= shard.Now)
+        while (Retrying.First is { } source && source.Details.Deadline <= shard.Now)
         {
             SessionRetry.TryAgain(source);
         }
@@ -82,7 +82,7 @@ internal sealed class ProposalTracker(ShardContext shard)
         while (next is not null)
         {
             ProposalSource source = next;
-            next = source.Note.Later;
+            next = source.Details.Later;
             if (source.Owner == group.Slots)
             {
                 End(source);

@@ -37,10 +37,10 @@ internal static class Receipts
         level == Durability.Memory ? MediumClass.Process : group.Medium;
 
     /// <summary>Turns the session table's decision into a receipt.</summary>
-    internal static Receipt Of(GroupContext group, in SessionResult answer, int keyScale)
+    internal static Receipt Of(GroupContext group, in SessionResult result, int keyScale)
     {
-        SessionDecision decision = answer.Decision;
-        EntryIdentity identity = answer.Entry.Identity;
+        SessionDecision decision = result.Decision;
+        EntryIdentity identity = result.Entry.Identity;
         if (decision.Verdict is SessionVerdict.Fresh or SessionVerdict.Repeat or SessionVerdict.Done)
         {
             KeySpaces keys = identity.Kind == EntryFlags.Key ? KeySpaces.Tokens : KeySpaces.Sessions;
@@ -48,7 +48,7 @@ internal static class Receipts
             {
                 Idempotence = Idempotence.Idem(keys, decision.RetentionSeconds),
                 IsRepeat = decision.Verdict == SessionVerdict.Repeat,
-                IsReplyEvicted = answer.IsReplyEvicted,
+                IsReplyEvicted = result.IsReplyEvicted,
             };
         }
 

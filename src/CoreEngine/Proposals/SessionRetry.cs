@@ -14,9 +14,9 @@ internal static class SessionRetry
     /// <summary>Returns true if the proposal will be retried instead of completed.</summary>
     internal static bool TakesOver(GroupProposals group, ProposalSource source, ref Receipt receipt)
     {
-        RetryState note = source.Retry!;
-        note.MayCommit |= receipt.Outcome == Outcome.Unknown;
-        bool isFirst = note.Attempts <= 1;
+        RetryState retry = source.Retry!;
+        retry.MayCommit |= receipt.Outcome == Outcome.Unknown;
+        bool isFirst = retry.Attempts <= 1;
         if (receipt.Outcome == Outcome.Refused && !isFirst && IsForgetful(receipt.Refusal.Code))
         {
             // The session table no longer knows the outcome of an earlier copy.
@@ -25,19 +25,19 @@ internal static class SessionRetry
         else if (!IsDecided(receipt, isFirst) && MayRetry(group, source))
         {
             source.Stage = ProposalStage.Retrying;
-            source.Note.Deadline = group.Shard.Now;
+            source.Details.Deadline = group.Shard.Now;
             group.Tracker.Retrying.Add(source);
             return true;
         }
 
-        if (note.MayCommit && receipt.Outcome == Outcome.Refused && !IsByTable(receipt.Refusal.Code))
+        if (retry.MayCommit && receipt.Outcome == Outcome.Refused && !IsByTable(receipt.Refusal.Code))
         {
             // Only the retry was refused. A caller that took this for final would apply the command twice.
             receipt = receipt with { Outcome = Outcome.Unknown };
         }
 
-        receipt = receipt with { Sequence = note.Sequence };
-        note.Owner?.Ended(receipt);
+        receipt = receipt with { Sequence = retry.Sequence };
+        retry.Owner?.Ended(receipt);
         return false;
     }
 
@@ -53,8 +53,8 @@ internal static class SessionRetry
         }
 
         group.Tracker.Retrying.Remove(source);
-        RetryState note = source.Retry!;
-        if (group.Queue.TryEnqueue(source.Correlation, note.Identity, note.Command))
+        RetryState retry = source.Retry!;
+        if (group.Queue.TryEnqueue(source.Correlation, retry.Identity, retry.Command))
         {
             source.Stage = ProposalStage.Queued;
             group.Context.Control.Signal();
@@ -62,7 +62,7 @@ internal static class SessionRetry
         }
         else
         {
-            source.Note.Deadline = group.Shard.Now + ProposalTracker.PeriodNs;
+            source.Details.Deadline = group.Shard.Now + ProposalTracker.PeriodNs;
             group.Tracker.Retrying.Add(source);
         }
     }

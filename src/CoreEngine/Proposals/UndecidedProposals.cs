@@ -17,19 +17,19 @@ internal sealed class UndecidedProposals
     internal int InLog { get; set; }
 
     /// <summary>Counts the proposals in this list that are in this replica's own log.</summary>
-    internal int NotedInLog { get; set; }
+    internal int TrackedInLog { get; set; }
 
     internal void Add(ProposalSource source)
     {
         ProposalSource? earlier = _last;
-        while (earlier is not null && earlier.Note.Deadline > source.Note.Deadline)
+        while (earlier is not null && earlier.Details.Deadline > source.Details.Deadline)
         {
-            earlier = earlier.Note.Earlier;
+            earlier = earlier.Details.Earlier;
         }
 
-        ProposalSource? later = earlier is null ? First : earlier.Note.Later;
-        source.Note.Earlier = earlier;
-        source.Note.Later = later;
+        ProposalSource? later = earlier is null ? First : earlier.Details.Later;
+        source.Details.Earlier = earlier;
+        source.Details.Later = later;
         Link(earlier, source);
         Link(source, later);
         if (earlier is null)
@@ -49,31 +49,31 @@ internal sealed class UndecidedProposals
     {
         Invariant.Holds(Count > 0);
         Count--;
-        Link(source.Note.Earlier, source.Note.Later);
+        Link(source.Details.Earlier, source.Details.Later);
         if (First == source)
         {
-            First = source.Note.Later;
+            First = source.Details.Later;
         }
 
         if (_last == source)
         {
-            _last = source.Note.Earlier;
+            _last = source.Details.Earlier;
         }
 
-        source.Note.Earlier = null;
-        source.Note.Later = null;
+        source.Details.Earlier = null;
+        source.Details.Later = null;
     }
 
     private static void Link(ProposalSource? earlier, ProposalSource? later)
     {
         if (earlier is not null)
         {
-            earlier.Note.Later = later;
+            earlier.Details.Later = later;
         }
 
         if (later is not null)
         {
-            later.Note.Earlier = earlier;
+            later.Details.Earlier = earlier;
         }
     }
 }

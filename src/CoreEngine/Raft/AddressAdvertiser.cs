@@ -43,6 +43,6 @@ internal sealed class AddressAdvertiser(EngineLoop loop, string address) : IShar
     {
         var done = new TaskCompletionSource<MembershipOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
         _inFlight.Add(group, done.Task);
-        group.Inbox.AskShard(source => group.Driver.ChangeMembers(change, source), done);
+        group.Inbox.PostToShard(source => group.Driver.ChangeMembers(change, source), done);
     }
 }

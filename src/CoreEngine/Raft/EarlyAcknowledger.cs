@@ -23,7 +23,7 @@ namespace CoreEngine.Raft;
 internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
 {
     private const int HeaderBytes = 8;
-    private const int AnswerBytes = 24;
+    private const int ItemBytes = 24;
 
     /// <summary>Proposals that wait for the leader's fsync, in log order. Bounded by its uncommitted entries.</summary>
     private readonly Queue<Waiting> _waiting = new();
@@ -32,26 +32,26 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
     internal bool IsWaiting => _waiting.Count > 0 || group.Pending.HasLocal;
 
     /// <summary>Handles a local fast-path proposal that the leader has just appended.</summary>
-    internal void NotePlain(Durability level, in PendingEntry entry)
+    internal void AddFastPath(Durability level, in PendingEntry entry)
     {
         if (level == Durability.LocalDurable)
         {
             group.Pending.Add(entry);
             group.Pending.ExpectLocal();
         }
-        else if (AnswerPlain(level, entry))
+        else if (AcknowledgeFastPath(level, entry))
         {
-            FastPathReceipts.CallAwaited(group.Proposals, new ReadOnlySpan<PendingEntry>(in entry));
+            FastPathReceipts.ResumeAwaited(group.Proposals, new ReadOnlySpan<PendingEntry>(in entry));
         }
     }
 
     /// <summary>Completes the fast-path proposals that have become durable on this replica.</summary>
-    private void ReleasePlain()
+    private void ReleaseFastPath()
     {
         while (group.Pending.PeekLocal(group.Frontiers.Durable) is { IsEmpty: false } written)
         {
             bool any = false;
-            int answered = 0;
+            int completed = 0;
             for (int i = 0; i < written.Length; i++)
             {
                 FastPathReceipts.Expect(group.Proposals, written, i);
@@ -60,23 +60,23 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
                     && group.Slots.CellOf(entry.Correlation).Level == Durability.LocalDurable
                     && !IsGone(entry.Index, entry.Term))
                 {
-                    any |= AnswerPlain(Durability.LocalDurable, entry);
+                    any |= AcknowledgeFastPath(Durability.LocalDurable, entry);
                     written[i] = entry.ToOver();
-                    answered++;
+                    completed++;
                 }
             }
 
-            group.Pending.PassLocal(written.Length, answered);
+            group.Pending.PassLocal(written.Length, completed);
             if (any)
             {
-                FastPathReceipts.CallAwaited(group.Proposals, written);
+                FastPathReceipts.ResumeAwaited(group.Proposals, written);
             }
         }
     }
 
     /// <summary>Handles any other proposal that the leader has just appended.</summary>
     /// <param name="origin">The proposer. Replica 0 means this replica.</param>
-    internal void Note(Durability level, in EntryOrigin origin, ulong index, ulong term)
+    internal void Add(Durability level, in EntryOrigin origin, ulong index, ulong term)
     {
         if (level == Durability.QuorumDurable)
         {
@@ -86,7 +86,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
         var waiting = new Waiting(origin, index, term);
         if (level == Durability.Memory)
         {
-            Answer(waiting, level);
+            Acknowledge(waiting, level);
         }
         else
         {
@@ -99,7 +99,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
     {
         if (group.Pending.HasLocal)
         {
-            ReleasePlain();
+            ReleaseFastPath();
         }
 
         while (_waiting.TryPeek(out Waiting waiting))
@@ -113,16 +113,16 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
             _ = _waiting.Dequeue();
             if (!isGone)
             {
-                Answer(waiting, Durability.LocalDurable);
+                Acknowledge(waiting, Durability.LocalDurable);
             }
         }
     }
 
     /// <summary>Receives the leader's ForwardAnswer for proposals that this replica forwarded.</summary>
-    internal void Take(in FrameHeader header, ReadOnlySpan<byte> body)
+    internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         bool isSound = body.Length > HeaderBytes
-            && (body.Length - HeaderBytes) % AnswerBytes == 0
+            && (body.Length - HeaderBytes) % ItemBytes == 0
             && BinaryPrimitives.ReadUInt32LittleEndian(body) < (uint)Durability.QuorumDurable
             && BinaryPrimitives.ReadUInt32LittleEndian(body[4..]) == 0;
         if (!isSound || header.Correlation != group.Context.BootId)
@@ -132,7 +132,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
         }
 
         var level = (Durability)BinaryPrimitives.ReadUInt32LittleEndian(body);
-        for (body = body[HeaderBytes..]; !body.IsEmpty; body = body[AnswerBytes..])
+        for (body = body[HeaderBytes..]; !body.IsEmpty; body = body[ItemBytes..])
         {
             ulong correlation = BinaryPrimitives.ReadUInt64LittleEndian(body);
             ulong index = BinaryPrimitives.ReadUInt64LittleEndian(body[8..]);
@@ -149,7 +149,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
         index > group.Suffix.LastIndex || index < group.Suffix.BaseIndex || group.Suffix.TermAt(index) != term;
 
     /// <returns>True for a ticket.</returns>
-    private bool AnswerPlain(Durability level, in PendingEntry entry)
+    private bool AcknowledgeFastPath(Durability level, in PendingEntry entry)
     {
         ref ProposalCell cell = ref FastPathReceipts.Take(group.Proposals, entry.Correlation);
         cell.Level = level;
@@ -158,10 +158,10 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
         cell.Term = entry.Term;
         cell.ReplyLength = 0;
         cell.Proof = new CommitCertificate(0, group.Id, group.CommitProof.ConfigEpoch, 0, 0, 0, 0);
-        return FastPathReceipts.Give(group.Proposals, ref cell, entry.Correlation);
+        return FastPathReceipts.Deliver(group.Proposals, ref cell, entry.Correlation);
     }
 
-    private void Answer(in Waiting waiting, Durability level)
+    private void Acknowledge(in Waiting waiting, Durability level)
     {
         EntryOrigin origin = waiting.Origin;
         if (origin.Replica == 0 || origin.Replica == shard.Replica)
@@ -171,7 +171,7 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
             return;
         }
 
-        Span<byte> body = stackalloc byte[HeaderBytes + AnswerBytes];
+        Span<byte> body = stackalloc byte[HeaderBytes + ItemBytes];
         BinaryPrimitives.WriteUInt32LittleEndian(body, (uint)level);
         BinaryPrimitives.WriteUInt32LittleEndian(body[4..], 0);
         BinaryPrimitives.WriteUInt64LittleEndian(body[8..], origin.Correlation);

@@ -16,7 +16,7 @@ namespace CoreEngine.Raft;
 internal sealed class FaultedGroups(EngineLoop loop)
 {
     /// <summary>Groups notified per node heartbeat. The rest follow with later heartbeats.</summary>
-    private const int ToldMax = 64;
+    private const int NoticesPerBeatMax = 64;
 
     /// <summary>Notices for a group that has left the shard. A peer that misses them all has also missed the node's
     /// heartbeats, which wakes it too.</summary>
@@ -37,9 +37,9 @@ internal sealed class FaultedGroups(EngineLoop loop)
     }
 
     /// <summary>Sends the notices that accompany one node heartbeat.</summary>
-    internal void Tell()
+    internal void Notify()
     {
-        for (int told = 0; told < int.Min(ToldMax, _groups.Count); told++)
+        for (int sent = 0; sent < int.Min(NoticesPerBeatMax, _groups.Count); sent++)
         {
             _next = _next + 1 < _groups.Count ? _next + 1 : 0;
             Notice notice = _groups[_next];
@@ -50,11 +50,11 @@ internal sealed class FaultedGroups(EngineLoop loop)
                 continue;
             }
 
-            Tell(_groups[_next]);
+            Notify(_groups[_next]);
         }
     }
 
-    private void Tell(Notice group)
+    private void Notify(Notice group)
     {
         Span<byte> body = stackalloc byte[QuiesceBody.Bytes];
         new QuiesceBody(loop.Shard.Log.Identity.Incarnation, QuiesceKind.Wake).Write(body);

@@ -40,7 +40,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
 
         Span<byte> reason = stackalloc byte[HeaderBytes];
         RefusalCodec.Write(reason, refusal);
-        var answer = new FrameHeader(
+        var reply = new FrameHeader(
             (byte)MessageType.ForwardReturn,
             0,
             header.Group,
@@ -49,13 +49,13 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             header.Term,
             header.Sequence,
             header.Correlation);
-        bool isSent = loop.Shard.Transport.TrySend(header.From, Lane.Bulk, answer, reason, refused);
+        bool isSent = loop.Shard.Transport.TrySend(header.From, Lane.Bulk, reply, reason, refused);
         loop.Shard.FlushNeeded |= isSent;
         return isSent;
     }
 
     /// <summary>On the origin: queues returned proposals again.</summary>
-    internal ReceiveResult Take(in FrameHeader header, ReadOnlySpan<byte> body)
+    internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         if (body.Length <= HeaderBytes || !RefusalCodec.TryRead(body, out Refusal refusal) || !MayPass(refusal.Code))
         {
@@ -74,7 +74,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         while (reader.TryRead(out Proposal proposal))
         {
             ProposalSource? source = group.Slots.Find(proposal.Origin.Correlation);
-            if (source is { Stage: ProposalStage.Forwarded } && source.Note.ForwardedIn == header.Sequence)
+            if (source is { Stage: ProposalStage.Forwarded } && source.Details.ForwardedIn == header.Sequence)
             {
                 any = true;
                 TakeBack(source, proposal, refusal);
@@ -85,7 +85,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>Whether this leader has just returned proposals and must not be sent more yet.</summary>
-    internal bool IsGivingWay(uint leader) =>
+    internal bool IsBackingOff(uint leader) =>
         _backoff.Leader == leader
         && _backoff.Term == group.Core.Status.Term
         && loop.Shard.Now < _backoff.UntilNs;
@@ -100,9 +100,9 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         EntryIdentity identity = EntryIdentity.Read(proposal.Kind, proposal.Payload);
         ReadOnlySpan<byte> command = proposal.Payload[identity.Bytes..];
         QueueMarks packed = (proposal.Kind & EntryFlags.Packed) != 0 ? QueueMarks.Packed : QueueMarks.None;
-        bool isInTime = loop.Shard.Now < source.Note.Deadline;
+        bool isInTime = loop.Shard.Now < source.Details.Deadline;
         if (!isInTime || !group.Queue.TryEnqueue(
-            source.Correlation, identity, command, proposal.Level, packed | QueueMarks.Noted))
+            source.Correlation, identity, command, proposal.Level, packed | QueueMarks.Tracked))
         {
             group.Proposals.Decide(source.Correlation, Receipts.Refused(refusal), default);
             return;
@@ -111,12 +111,12 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
         loop.Proposals.Undecided.Remove(source);
         group.Proposals.Forwarded--;
         Invariant.Holds(group.Proposals.Forwarded >= 0);
-        if (source.Retry is { } note)
+        if (source.Retry is { } retry)
         {
-            note.Attempts--;
+            retry.Attempts--;
         }
 
         source.Stage = ProposalStage.Queued;
-        source.Note.IsReturned = true;
+        source.Details.IsReturned = true;
     }
 }

@@ -33,7 +33,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
     /// <summary>Sends a batch to the leader. Returns the bytes sent; 0 if it cannot be forwarded now.</summary>
     internal int Send(Span<byte> batch, uint leader)
     {
-        bool isReady = leader != 0 && leader != loop.Shard.Replica && !Returns.IsGivingWay(leader);
+        bool isReady = leader != 0 && leader != loop.Shard.Replica && !Returns.IsBackingOff(leader);
         if (!isReady || !(group.Options.Forward || IsAboutReleases(batch)))
         {
             return 0;
@@ -54,11 +54,11 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         var reader = new ProposalReader(batch);
         while (reader.TryRead(out Proposal proposal))
         {
-            if (group.Proposals.Departs(proposal) is { } source)
+            if (group.Proposals.Dequeue(proposal) is { } source)
             {
                 loop.Proposals.Leave(source, ProposalStage.Forwarded);
-                source.Note.ForwardedIn = _framesSent;
-                source.Note.ForwardedTerm = term;
+                source.Details.ForwardedIn = _framesSent;
+                source.Details.ForwardedTerm = term;
                 group.Proposals.Forwarded++;
             }
         }
@@ -92,7 +92,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             ? new ProposeResult(0, 0, 0, new Refusal(group.IsClosing ? RefusalCode.Closing : RefusalCode.LogFull))
             : core.Propose(new ProposalReader(body), group.Outputs);
         loop.Shard.Counters.Proposals += result.Accepted;
-        NoteEarly(body, result);
+        AcknowledgeEarly(body, result);
         if (result.Accepted < count)
         {
             Refuse(header, body, result);
@@ -120,7 +120,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         return _seen.IsNew(slot, header.Correlation, header.Sequence);
     }
 
-    private void NoteEarly(ReadOnlySpan<byte> body, in ProposeResult result)
+    private void AcknowledgeEarly(ReadOnlySpan<byte> body, in ProposeResult result)
     {
         var reader = new ProposalReader(body);
         for (int i = 0; i < result.Accepted && reader.TryRead(out Proposal proposal); i++)
@@ -128,7 +128,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             if (proposal.Level != Model.Durability.QuorumDurable)
             {
                 ulong index = result.FirstIndex + (ulong)i;
-                early.Note(proposal.Level, proposal.Origin, index, result.Term);
+                early.Add(proposal.Level, proposal.Origin, index, result.Term);
             }
         }
     }
@@ -182,7 +182,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             }
         }
 
-        FrameHeader answer = header with
+        FrameHeader replyHeader = header with
         {
             Type = (byte)MessageType.ForwardReply,
             From = loop.Shard.Replica,
@@ -190,8 +190,8 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         };
 
         // The overload that causes a refusal often fills the bulk lane too.
-        if (loop.Shard.Transport.TrySend(header.From, Lane.Bulk, answer, reply[..length], default)
-            || loop.Shard.Transport.TrySend(header.From, Lane.Control, answer, reply[..length], default))
+        if (loop.Shard.Transport.TrySend(header.From, Lane.Bulk, replyHeader, reply[..length], default)
+            || loop.Shard.Transport.TrySend(header.From, Lane.Control, replyHeader, reply[..length], default))
         {
             loop.Shard.FlushNeeded = true;
         }
@@ -221,7 +221,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         {
             ulong correlation = BinaryPrimitives.ReadUInt64LittleEndian(body);
             if (group.Slots.Find(correlation) is { Stage: ProposalStage.Forwarded } source
-                && (!namesFrame || source.Note.ForwardedIn == header.Sequence))
+                && (!namesFrame || source.Details.ForwardedIn == header.Sequence))
             {
                 group.Proposals.Decide(source, namesFrame ? Receipts.Refused(refusal) : Receipts.Unknown(), default);
             }

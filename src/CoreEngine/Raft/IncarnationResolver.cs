@@ -31,7 +31,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
     private const int WitnessRounds = 4;
 
     /// <summary>Reply flag: the same configuration contains the requester's connected incarnation.</summary>
-    private const ushort NamesAsker = 1;
+    private const ushort NamesRequester = 1;
 
     private readonly List<(uint Replica, ulong Incarnation)> _refused = [];
     private readonly List<uint> _accepted = [];
@@ -53,11 +53,11 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
     public bool Turn()
     {
-        AskIfDue();
+        RequestIfDue();
         return false;
     }
 
-    private void AskIfDue()
+    private void RequestIfDue()
     {
         if (!loop.Peers.HasRefused)
         {
@@ -73,10 +73,10 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         _nextNs = loop.Shard.Now + PeriodNs;
         loop.Peers.CopyRefused(_refused);
         loop.Peers.CopyAccepted(_accepted);
-        bool asksRefused = _accepted.Count == 0 || (_rounds >= WitnessRounds && IsBootstrapped());
+        bool queriesRefused = _accepted.Count == 0 || (_rounds >= WitnessRounds && IsBootstrapped());
         _rounds = int.Min(_rounds + 1, WitnessRounds);
-        Openings += asksRefused && !loop.Peers.AsksRefused ? 1 : 0;
-        loop.Peers.AsksRefused = asksRefused;
+        Openings += queriesRefused && !loop.Peers.QueriesRefused ? 1 : 0;
+        loop.Peers.QueriesRefused = queriesRefused;
         foreach ((uint replica, ulong incarnation) in _refused)
         {
             // This shard may have no group that names it, and need it for a new one.
@@ -86,7 +86,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
                 Readmit(replica, incarnation);
             }
 
-            if (asksRefused && loop.Peers.IsLinked(replica))
+            if (queriesRefused && loop.Peers.IsLinked(replica))
             {
                 uint led = FindLedGroup(replica, incarnation);
                 Send(MessageType.LifeRequest, 0, led, replica, 0, new IncarnationBody(replica, incarnation));
@@ -152,11 +152,11 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         }
 
         return isRequest
-            ? Answer(header.From, body)
+            ? Reply(header.From, body)
             : Learn(header, body);
     }
 
-    private ReceiveResult Answer(uint asker, in IncarnationBody body)
+    private ReceiveResult Reply(uint requester, in IncarnationBody body)
     {
         foreach (GroupRuntime group in loop.Groups)
         {
@@ -169,9 +169,9 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
             bool isNamed = agreed.Find(body.Replica) is { } row && row.Incarnation == body.Incarnation;
             if (isNamed && agreed.Epoch != 0 && agreed.ForcedEpoch == 0)
             {
-                bool namesAsker = agreed.Find(asker) is { } own && own.Incarnation == loop.Peers.LinkedIncarnation(asker);
-                ushort flags = namesAsker ? NamesAsker : (ushort)0;
-                Send(MessageType.LifeReply, flags, group.Id, asker, agreed.Epoch, body);
+                bool namesRequester = agreed.Find(requester) is { } own && own.Incarnation == loop.Peers.LinkedIncarnation(requester);
+                ushort flags = namesRequester ? NamesRequester : (ushort)0;
+                Send(MessageType.LifeReply, flags, group.Id, requester, agreed.Epoch, body);
                 return ReceiveResult.Accepted;
             }
         }
@@ -189,7 +189,7 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
 
         // A rejected replica may vouch only for itself, and only as a fellow member.
         bool isWitnessed = !loop.Peers.IsSilenced(header.From) && body.Replica != header.From;
-        if (!isWitnessed && ((header.Flags & NamesAsker) == 0 || body.Replica != header.From))
+        if (!isWitnessed && ((header.Flags & NamesRequester) == 0 || body.Replica != header.From))
         {
             return ReceiveResult.Stranger;
         }
@@ -223,10 +223,10 @@ internal sealed class IncarnationResolver(EngineLoop loop) : IShardService
         }
     }
 
-    private void Send(MessageType type, ushort flags, uint group, uint to, ulong epoch, in IncarnationBody told)
+    private void Send(MessageType type, ushort flags, uint group, uint to, ulong epoch, in IncarnationBody content)
     {
         Span<byte> body = stackalloc byte[IncarnationBody.Bytes];
-        told.Write(body);
+        content.Write(body);
         var frame = new FrameHeader((byte)type, flags, group, loop.Shard.Replica, to, 0, epoch, 0);
         _ = loop.Shard.TrySend(Lane.Control, frame, body);
     }

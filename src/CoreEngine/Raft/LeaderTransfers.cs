@@ -16,7 +16,7 @@ internal sealed class LeaderTransfers
     private readonly Lock _lock = new();
     private readonly List<Waiting> _waiting = [];
     private ulong _lastId;
-    private int _unasked;
+    private int _unsubmitted;
 
     /// <summary>Any thread. Whether a caller is waiting.</summary>
     internal bool IsPending
@@ -31,7 +31,7 @@ internal sealed class LeaderTransfers
     }
 
     /// <summary>Any thread. Whether some request has not been passed to the core yet.</summary>
-    internal bool HasUnasked => Volatile.Read(ref _unasked) > 0;
+    internal bool HasUnsubmitted => Volatile.Read(ref _unsubmitted) > 0;
 
     /// <summary>Any thread. Returns null if too many requests are waiting.</summary>
     internal Task<TransferResult>? TryAdd(uint target, long withinNs)
@@ -45,15 +45,15 @@ internal sealed class LeaderTransfers
 
             var waiting = new Waiting(++_lastId, target, withinNs);
             _waiting.Add(waiting);
-            _unasked++;
+            _unsubmitted++;
             return waiting.Source.Task;
         }
     }
 
     /// <summary>The shard's thread: passes new requests to the core.</summary>
-    internal bool Ask(IRaftCore core, Outputs outputs)
+    internal bool Submit(IRaftCore core, Outputs outputs)
     {
-        if (!HasUnasked)
+        if (!HasUnsubmitted)
         {
             return false;
         }
@@ -62,10 +62,10 @@ internal sealed class LeaderTransfers
         {
             foreach (Waiting waiting in _waiting)
             {
-                if (!waiting.IsAsked)
+                if (!waiting.IsSubmitted)
                 {
-                    waiting.IsAsked = true;
-                    _unasked--;
+                    waiting.IsSubmitted = true;
+                    _unsubmitted--;
                     core.Transfer(waiting.Id, waiting.Target, waiting.WithinNs, outputs);
                 }
             }
@@ -75,7 +75,7 @@ internal sealed class LeaderTransfers
     }
 
     /// <summary>The shard's thread: completes the requests that the core has decided.</summary>
-    internal void Answer(Outputs outputs)
+    internal void Complete(Outputs outputs)
     {
         foreach (ref readonly TransferOutcome outcome in outputs.Transfers)
         {
@@ -101,7 +101,7 @@ internal sealed class LeaderTransfers
             }
 
             _waiting.Clear();
-            _unasked = 0;
+            _unsubmitted = 0;
         }
     }
 
@@ -113,7 +113,7 @@ internal sealed class LeaderTransfers
 
         internal long WithinNs { get; } = withinNs;
 
-        internal bool IsAsked { get; set; }
+        internal bool IsSubmitted { get; set; }
 
         internal TaskCompletionSource<TransferResult> Source { get; } =
             new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -28,7 +28,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
 
     private readonly List<Waiting> _waiting = [];
     private Dictionary<uint, ulong>? _taken;
-    private uint _asked;
+    private uint _attempts;
 
     internal bool Any => _waiting.Count > 0;
 
@@ -60,7 +60,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
     internal void Force(TaskCompletionSource<MembershipOutcome> done)
     {
         var waiting = new Waiting(new MemberChange(), done, shard.Now + shard.ProposalTimeoutNs);
-        Note(waiting, core.ForceRecovery(group.Outputs));
+        RecordResult(waiting, core.ForceRecovery(group.Outputs));
         if (!done.Task.IsCompleted)
         {
             _waiting.Add(waiting);
@@ -85,7 +85,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
             {
                 Judge(waiting);
             }
-            else if (!waiting.IsForwarded && shard.Now >= waiting.NextAsk)
+            else if (!waiting.IsForwarded && shard.Now >= waiting.NextAttemptNs)
             {
                 Start(waiting);
             }
@@ -137,7 +137,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
         }
 
         waiting.IsForwarded = false;
-        Note(waiting, new ChangeResult(
+        RecordResult(waiting, new ChangeResult(
             BinaryPrimitives.ReadUInt64LittleEndian(body),
             BinaryPrimitives.ReadUInt64LittleEndian(body[8..]),
             new Refusal(
@@ -184,8 +184,8 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
     private void Start(Waiting waiting)
     {
         // Without a leader the refusal is immediate, so retries need a pause.
-        waiting.NextAsk = shard.Now + PeriodNs;
-        waiting.Correlation = ((ulong)group.BootId << 32) | unchecked(shard.Options.CounterStart + ++_asked);
+        waiting.NextAttemptNs = shard.Now + PeriodNs;
+        waiting.Correlation = ((ulong)group.BootId << 32) | unchecked(shard.Options.CounterStart + ++_attempts);
         ChangeResult result = core.ChangeMembers(MemberDefaults.Complete(peers, group, waiting.Change), group.Outputs);
         if (result.Refusal.Code == RefusalCode.NotLeader && result.Refusal.First != shard.Replica)
         {
@@ -204,11 +204,11 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
             return;
         }
 
-        Note(waiting, result);
+        RecordResult(waiting, result);
     }
 
     /// <summary>Records a result. A refusal is final unless a leader or its no-op commit is missing.</summary>
-    private static void Note(Waiting waiting, in ChangeResult result)
+    private static void RecordResult(Waiting waiting, in ChangeResult result)
     {
         bool isTransient = result.Refusal.Code is RefusalCode.NoLeader or RefusalCode.NotLeader or RefusalCode.NoAnchor;
         if (result.Refusal.Code == RefusalCode.None)
@@ -299,7 +299,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
         internal ulong Correlation { get; set; }
 
         /// <summary>The earliest time for a retry. Monotonic nanoseconds.</summary>
-        internal long NextAsk { get; set; }
+        internal long NextAttemptNs { get; set; }
 
         /// <summary>Monotonic nanoseconds.</summary>
         internal long Deadline => deadline;

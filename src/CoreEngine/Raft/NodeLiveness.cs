@@ -22,7 +22,7 @@ namespace CoreEngine.Raft;
 internal sealed class NodeLiveness : IShardService, IPeerObserver
 {
     /// <summary>The most groups visited in one step, and the most of them that may wake.</summary>
-    private const int ToldPerStep = 256;
+    private const int VisitedPerStep = 256;
     private const int WokenPerStep = 16;
     private const int ExcusedPeriods = 3;
     private const long StepNs = WokenPerStep * CampaignPace.PeriodNs;
@@ -64,13 +64,13 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
     /// <summary>When the next beat or step is due. Monotonic nanoseconds.</summary>
     public long NextDeadline => !IsOn || _nodes.Count == 0 || _loop.Groups.IsEmpty ? long.MaxValue
-        : IsTelling ? long.Min(_nextBeatNs, _nextStepNs)
+        : IsVisiting ? long.Min(_nextBeatNs, _nextStepNs)
         : _nextBeatNs;
 
     /// <summary>This process's boot ID as sent in heartbeats; never 0.</summary>
     private ulong OwnBootId => (1UL << 32) | _loop.Shard.BootId;
 
-    private bool IsTelling => _visited < _loop.Groups.Length;
+    private bool IsVisiting => _visited < _loop.Groups.Length;
 
     public void PeerAdded(uint replica)
     {
@@ -83,14 +83,14 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
 
         // Assume that the node is alive, so that groups opening now are not told that it is silent.
-        _nodes.Add(new Node(replica) { HeardNs = _loop.Shard.Now, EchoedNs = _loop.Shard.Now });
+        _nodes.Add(new Node(replica) { ContactNs = _loop.Shard.Now, EchoedNs = _loop.Shard.Now });
         _nodes.Sort(static (one, other) => one.Replica.CompareTo(other.Replica));
     }
 
     public void PeerRemoved(uint replica) => _nodes.RemoveAll(node => node.Replica == replica);
 
     /// <summary>Repeats the nodes' liveness after a membership change, since the core tracks only members.</summary>
-    internal void TellAgain(GroupRuntime group)
+    internal void ReportAgain(GroupRuntime group)
     {
         foreach (Node node in _nodes)
         {
@@ -102,7 +102,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     }
 
     /// <summary>Reports the changes since the given <see cref="Version"/> to a core whose turn has begun.</summary>
-    internal void Tell(IRaftCore core, long since)
+    internal void ReportChanges(IRaftCore core, long since)
     {
         foreach (Node node in _nodes)
         {
@@ -127,7 +127,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
             Beat();
         }
 
-        if (!IsTelling || _loop.Shard.Now < _nextStepNs)
+        if (!IsVisiting || _loop.Shard.Now < _nextStepNs)
         {
             return false;
         }
@@ -160,7 +160,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
         // After a quick restart, heartbeats of the two boots may be reordered. The live one keeps sending.
         bool isSameBoot = header.Correlation == node.BootId;
-        bool isSilent = _loop.Shard.Now - node.HeardNs >= _timeoutNs;
+        bool isSilent = _loop.Shard.Now - node.ContactNs >= _timeoutNs;
         bool isLate = isSameBoot ? header.Sequence <= node.Round
             : header.Correlation == node.EarlierBootId && (!isSilent || header.Sequence <= node.EarlierRound);
         if (isLate)
@@ -174,7 +174,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
             : (node.BootId, node.Round);
         node.BootId = header.Correlation;
         node.Round = header.Sequence;
-        node.HeardNs = _loop.Shard.Now;
+        node.ContactNs = _loop.Shard.Now;
         node.IsExcused = false;
 
         // Progress counts, not the round trip: a busy node answers late, and more heartbeats would slow it further.
@@ -210,14 +210,14 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
 
         _excusedRound = _round;
-        long heardNs = _loop.Shard.Now - long.Max(0, _timeoutNs - (ExcusedPeriods * _periodNs));
+        long contactNs = _loop.Shard.Now - long.Max(0, _timeoutNs - (ExcusedPeriods * _periodNs));
         foreach (Node node in _nodes)
         {
             if (node.Level == PeerLiveness.Alive && !node.IsExcused)
             {
                 node.IsExcused = true;
-                node.HeardNs = long.Max(node.HeardNs, heardNs);
-                node.EchoedNs = long.Max(node.EchoedNs, heardNs);
+                node.ContactNs = long.Max(node.ContactNs, contactNs);
+                node.EchoedNs = long.Max(node.EchoedNs, contactNs);
             }
         }
     }
@@ -226,7 +226,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     {
         _nextBeatNs = _loop.Shard.Now + _periodNs;
         _round++;
-        Faulted.Tell();
+        Faulted.Notify();
         Span<byte> body = stackalloc byte[NodeBeatBody.Bytes];
         foreach (Node node in _nodes)
         {
@@ -244,9 +244,9 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
 
     private void Judge(Node node, bool hasRestarted)
     {
-        bool isHeard = _loop.Shard.Now - node.HeardNs < _timeoutNs;
-        bool hearsUs = _loop.Shard.Now - node.EchoedNs < _timeoutNs;
-        PeerLiveness level = !isHeard ? PeerLiveness.Silent : hearsUs ? PeerLiveness.Alive : PeerLiveness.Heard;
+        bool isReceived = _loop.Shard.Now - node.ContactNs < _timeoutNs;
+        bool isEchoed = _loop.Shard.Now - node.EchoedNs < _timeoutNs;
+        PeerLiveness level = !isReceived ? PeerLiveness.Silent : isEchoed ? PeerLiveness.Alive : PeerLiveness.Heard;
         if (level == node.Level && !hasRestarted)
         {
             return;
@@ -261,7 +261,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
     private void Visit()
     {
         ReadOnlySpan<GroupRuntime> groups = _loop.Groups;
-        int end = int.Min(groups.Length, _visited + ToldPerStep);
+        int end = int.Min(groups.Length, _visited + VisitedPerStep);
         for (int woken = 0; _visited < end && woken < WokenPerStep;)
         {
             GroupRuntime group = groups[_visited++];
@@ -292,7 +292,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         internal ulong Round { get; set; }
 
         /// <summary>When its newest heartbeat arrived.</summary>
-        internal long HeardNs { get; set; }
+        internal long ContactNs { get; set; }
 
         /// <summary>The newest local round that it has echoed.</summary>
         internal ulong EchoedRound { get; set; }

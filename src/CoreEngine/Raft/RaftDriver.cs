@@ -40,7 +40,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     public long Deadline =>
         long.Min(Sessions?.Deadline ?? long.MaxValue, _memberChanges?.DeadlineAfter(loop.Shard.Now) ?? long.MaxValue);
 
-    public bool HasWork => Volatile.Read(ref _transfers) is { HasUnasked: true };
+    public bool HasWork => Volatile.Read(ref _transfers) is { HasUnsubmitted: true };
 
     public bool IsQuiescent => core.IsQuiescent;
 
@@ -85,7 +85,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     {
         if (HasMissedNodeChanges)
         {
-            _nodes.Tell(core, _nodesVersion);
+            _nodes.ReportChanges(core, _nodesVersion);
             _nodesVersion = _nodes.Version;
         }
     }
@@ -112,7 +112,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         bool isCrowded = led >= loop.Shard.Options.CrowdedGroups && loop.Shard.Options.QuiesceAfter > TimeSpan.Zero;
         bool isBusy = isCrowded && loop.Proposals.InLog >= loop.Shard.Options.CrowdedGroups;
         long slowNs = SlowHeartbeats.Factor * ShardContext.Nanoseconds(loop.Shard.Options.Heartbeat);
-        core.LoadNoted(isCrowded, isBusy ? long.Min(led * NoticeNsPerGroup, slowNs) : 0);
+        core.ReportLoad(isCrowded, isBusy ? long.Min(led * NoticeNsPerGroup, slowNs) : 0);
         if (core.IsCampaignDue(loop.Shard.Now) && !loop.Campaigns.TryTake(loop.Schedule.LedAtFullRate, loop.Shard.Now))
         {
             core.HoldCampaign(loop.Shard.Now);
@@ -125,10 +125,10 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
         switch ((MessageType)header.Type)
         {
             case MessageType.ForwardAnswer:
-                Early.Take(header, body);
+                Early.Receive(header, body);
                 break;
             case MessageType.ForwardReturn:
-                loop.Shard.Counters.Count(Submitter.Forwarding.Returns.Take(header, body));
+                loop.Shard.Counters.Count(Submitter.Forwarding.Returns.Receive(header, body));
                 break;
             case MessageType.Forward or MessageType.ForwardReply:
                 Submitter.Forwarding.Receive(header, body);
@@ -153,14 +153,14 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     public bool Step()
     {
         TakeNodeChanges();
-        _ = group.Configuration.Epoch == 0 && FollowRoster(isAsked: false);
+        _ = group.Configuration.Epoch == 0 && FollowRoster(isRequested: false);
         _memberChanges?.Advance();
         bool any = Sessions?.Expire() == true;
         _early?.Release();
         return any;
     }
 
-    public bool ServeRequests() => HasWork && Transfers.Ask(core, group.Outputs);
+    public bool ServeRequests() => HasWork && Transfers.Submit(core, group.Outputs);
 
     public int Submit(Span<byte> batch, out Refusal refusal) => Submitter.Submit(batch, out refusal);
 
@@ -168,7 +168,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
 
     public bool TryStage(in PersistItem item) => RaftRecords.TryStage(loop, group.Context, item);
 
-    public void EndTurn() => _transfers?.Answer(group.Outputs);
+    public void EndTurn() => _transfers?.Complete(group.Outputs);
 
     public ulong EndOfBatch(ulong first, ulong last) => _digests.EndOf(first, last);
 
@@ -193,7 +193,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     public void MembersChanged(Configuration before, Configuration after)
     {
         Incarnations.MembersChanged(before, after, core.Status.Leader);
-        _nodes.TellAgain(group);
+        _nodes.ReportAgain(group);
     }
 
     public ulong Rewrite(ulong first, ulong last) => core.Rewrite(first, last, group.Outputs);
@@ -259,7 +259,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     /// <remarks>A replica that opened the group in order to join may just not have been added yet. It bootstraps only
     /// if another replica tries to, if it was added to all groups, or if its options list exactly the voters.</remarks>
     /// <returns>Whether the group follows the roster.</returns>
-    private bool FollowRoster(bool isAsked)
+    private bool FollowRoster(bool isRequested)
     {
         if (loop.Shard.Roster is not { Voters: var voters } roster || !Roster.Spans(group.Options)
             || voters.Length > Limits.ReplicasMax || !voters.Contains(loop.Shard.Replica) || core is not RaftCore raft)
@@ -267,7 +267,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             return false;
         }
 
-        bool mayBegin = isAsked || roster.WasAdded
+        bool mayBegin = isRequested || roster.WasAdded
             || (!loop.Shard.Options.Join && voters.SequenceEqual(roster.Configured));
         Bootstrap.Replan(raft.State, voters, int.Min(loop.Shard.Options.FeatureLevel, FeatureLevels.Newest), mayBegin);
         return true;
@@ -276,7 +276,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
     private void ReceiveBootstrap(in FrameHeader header, ReadOnlySpan<byte> body)
     {
         bool wasWaiting = group.Suffix.Configurations.Latest.Epoch == 0 && core.Status.RemovedAt == 0;
-        bool mayDiffer = FollowRoster(isAsked: (MessageType)header.Type == MessageType.FoundRequest);
+        bool mayDiffer = FollowRoster(isRequested: (MessageType)header.Type == MessageType.FoundRequest);
         ReceiveResult result = PassToCore(header, body);
         if (result == ReceiveResult.Stranger && !mayDiffer && core.Progress.MissingInitialMembers != 0)
         {

@@ -40,7 +40,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
                 }
                 else
                 {
-                    Early.NotePlain(level, new(index, result.Term, correlation, deadline));
+                    Early.AddFastPath(level, new(index, result.Term, correlation, deadline));
                 }
 
                 continue;
@@ -48,7 +48,7 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
 
             bool read = reader.TryRead(out Proposal proposal);
             Invariant.Holds(read);
-            Note(proposal, index, result.Term);
+            Track(proposal, index, result.Term);
         }
 
         loop.Proposals.Proposing.Add(group.Proposals);
@@ -58,20 +58,20 @@ internal sealed class RaftSubmitter(EngineLoop loop, GroupRuntime group, IRaftCo
     }
 
     /// <summary>Starts to track an appended proposal that is not on the fast path.</summary>
-    private void Note(in Proposal proposal, ulong index, ulong term)
+    private void Track(in Proposal proposal, ulong index, ulong term)
     {
-        if (group.Proposals.Departs(proposal) is not { } source)
+        if (group.Proposals.Dequeue(proposal) is not { } source)
         {
             return;
         }
 
         loop.Proposals.Leave(source, ProposalStage.InLog);
-        source.Note.LastIndex = index;
-        source.Note.LastTerm = term;
+        source.Details.LastIndex = index;
+        source.Details.LastTerm = term;
         group.Pending.Add(new PendingEntry(index, term, proposal.Origin.Correlation));
         if (proposal.Level != Model.Durability.QuorumDurable)
         {
-            Early.Note(proposal.Level, proposal.Origin, index, term);
+            Early.Add(proposal.Level, proposal.Origin, index, term);
         }
     }
 }

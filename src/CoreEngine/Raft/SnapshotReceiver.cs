@@ -59,7 +59,7 @@ internal sealed class SnapshotReceiver
     }
 
     /// <summary>Records the sending leader, which is now owed a progress reply.</summary>
-    internal void Hear(in FrameHeader header)
+    internal void RecordLeader(in FrameHeader header)
     {
         _leader = header.From;
         _term = header.Term;

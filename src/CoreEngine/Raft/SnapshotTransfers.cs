@@ -83,7 +83,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
             return;
         }
 
-        _receiving!.Hear(header);
+        _receiving!.RecordLeader(header);
         if (body.Offset > 0)
         {
             _receiving.Take(body.Offset, piece);

@@ -75,7 +75,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
 
     internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        if (!DigestBody.TryRead(body, out DigestBody told))
+        if (!DigestBody.TryRead(body, out DigestBody notice))
         {
             return ReceiveResult.Malformed;
         }
@@ -86,20 +86,20 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
             return ReceiveResult.Stranger;
         }
 
-        if (!IsOn || BoardOf().Open(told.Index) is not { } point)
+        if (!IsOn || BoardOf().Open(notice.Index) is not { } point)
         {
             return ReceiveResult.Stale;
         }
 
-        point.Hear(header.From, told.Digest);
+        point.Receive(header.From, notice.Digest);
         if (point.Own is not { } own)
         {
             return ReceiveResult.Accepted;
         }
 
-        if (own != told.Digest && told.Kind == DigestKind.Notice)
+        if (own != notice.Digest && notice.Kind == DigestKind.Notice)
         {
-            Send(header.From, new DigestBody(told.Index, own, DigestKind.Answer));
+            Send(header.From, new DigestBody(notice.Index, own, DigestKind.Reply));
         }
 
         Judge(point, members);
@@ -118,21 +118,21 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
     private void Judge(DigestPoint point, Configuration members)
     {
         DigestFinding finding = point.Judge(shard.Replica, members);
-        DigestFinding before = point.Told;
+        DigestFinding before = point.Reported;
         if (!finding.Differs || finding == before)
         {
             return;
         }
 
-        point.Told = finding;
+        point.Reported = finding;
         shard.Counters.DigestDivergences += before.Differs ? 0 : 1;
         shard.Counters.DigestTies += finding.Verdict == DigestVerdict.Tie && before.Verdict != finding.Verdict ? 1 : 0;
-        string what = Describe(point);
+        string digests = Describe(point);
         if (finding.Verdict == DigestVerdict.Minority)
         {
             group.Fail(new EngineFault(
                 $"the state of group '{group.Name}' after index {point.Index} has diverged from that of most voters: "
-                + $"{what}; this replica has stopped: find what is not deterministic in its machine, or restore it "
+                + $"{digests}; this replica has stopped: find what is not deterministic in its machine, or restore it "
                 + "from its peers",
                 null));
             return;
@@ -144,14 +144,14 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
             DigestVerdict.Tie => "no majority holds one state, so nobody stops: compare the replicas' states by hand",
             _ => "too few replicas have reported to determine a majority",
         };
-        group.Context.Report(LogEvent.StateDiverged, $"states differ after index {point.Index}: {what}; {outcome}");
+        group.Context.Report(LogEvent.StateDiverged, $"states differ after index {point.Index}: {digests}; {outcome}");
     }
 
     private string Describe(DigestPoint point)
     {
         var text = new StringBuilder();
         _ = text.Append(CultureInfo.InvariantCulture, $"replica {shard.Replica} {point.Own:x16}");
-        foreach ((uint replica, ulong digest) in point.Said)
+        foreach ((uint replica, ulong digest) in point.Received)
         {
             _ = text.Append(CultureInfo.InvariantCulture, $", replica {replica} {digest:x16}");
         }
@@ -159,12 +159,12 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
         return text.ToString();
     }
 
-    private void Send(uint to, in DigestBody told)
+    private void Send(uint to, in DigestBody notice)
     {
         Span<byte> body = stackalloc byte[DigestBody.Bytes];
-        told.Write(body);
+        notice.Write(body);
         var frame = new FrameHeader(
-            (byte)MessageType.DigestNotice, 0, group.Id, shard.Replica, to, 1, told.Index, group.IdentityHash);
+            (byte)MessageType.DigestNotice, 0, group.Id, shard.Replica, to, 1, notice.Index, group.IdentityHash);
         _ = shard.TrySend(Lane.Control, frame, body);
     }
 }

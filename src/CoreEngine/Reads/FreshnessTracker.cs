@@ -16,36 +16,36 @@ internal sealed class FreshnessTracker(ClockBound clock)
     private Point _next;
 
     /// <summary>Records a confirmed read index and the local time at which it was requested.</summary>
-    internal void Note(in ReadCertificate proof, long askedNs)
+    internal void Record(in ReadCertificate proof, long requestedNs)
     {
-        var point = new Point(proof, askedNs);
+        var point = new Point(proof, requestedNs);
         if (!_pending.Proof.IsValid)
         {
             _pending = point;
         }
-        else if (askedNs > _next.AskedNs)
+        else if (requestedNs > _next.RequestedNs)
         {
             _next = point;
         }
     }
 
     /// <summary>Finds the newest read index that has been applied. Returns false if there is none.</summary>
-    internal bool TryFind(ulong applied, out ReadCertificate proof, out long askedNs)
+    internal bool TryFind(ulong applied, out ReadCertificate proof, out long requestedNs)
     {
         while (_pending.Proof.IsValid && _pending.Proof.Index <= applied)
         {
-            _covered = _pending.AskedNs >= _covered.AskedNs || !_covered.Proof.IsValid ? _pending : _covered;
+            _covered = _pending.RequestedNs >= _covered.RequestedNs || !_covered.Proof.IsValid ? _pending : _covered;
             _pending = _next;
             _next = default;
         }
 
         proof = _covered.Proof;
-        askedNs = _covered.AskedNs;
+        requestedNs = _covered.RequestedNs;
         return proof.IsValid;
     }
 
     /// <summary>An upper bound on the real time elapsed since a reading of the local clock.</summary>
     internal long AgeNs(long sinceNs, long nowNs) => clock.ElapsedMax(nowNs - sinceNs);
 
-    private readonly record struct Point(ReadCertificate Proof, long AskedNs);
+    private readonly record struct Point(ReadCertificate Proof, long RequestedNs);
 }

@@ -37,18 +37,18 @@ internal sealed class ReadBatch
 
     internal ReadClass Class { get; set; }
 
-    internal bool IsAnswered { get; set; }
+    internal bool HasResult { get; set; }
 
-    internal bool IsAsked { get; set; }
+    internal bool IsRequested { get; set; }
 
     /// <summary>The term of the last request. It is not repeated to the same term's leader.</summary>
-    internal ulong? AskedTerm { get; set; }
+    internal ulong? RequestedTerm { get; set; }
 
     /// <summary>When the batch was created. Monotonic nanoseconds.</summary>
     internal long WaitsSince { get; set; }
 
     /// <summary>No later than when the request was made to the core. Monotonic nanoseconds.</summary>
-    internal long AskedNs { get; set; }
+    internal long RequestedNs { get; set; }
 
     /// <summary>The read index: the batch runs once it is applied.</summary>
     internal ulong Index { get; set; }
@@ -71,11 +71,11 @@ internal sealed class ReadBatch
     {
         Id = id;
         Class = kind;
-        IsAnswered = false;
-        IsAsked = false;
-        AskedTerm = null;
+        HasResult = false;
+        IsRequested = false;
+        RequestedTerm = null;
         WaitsSince = nowNs;
-        AskedNs = nowNs;
+        RequestedNs = nowNs;
         Index = 0;
         Slack = ulong.MaxValue;
         Proof = default;

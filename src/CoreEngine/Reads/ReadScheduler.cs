@@ -52,7 +52,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         {
             foreach (ReadBatch batch in _batches)
             {
-                if (!batch.IsAsked && !batch.IsAnswered)
+                if (!batch.IsRequested && !batch.HasResult)
                 {
                     return true;
                 }
@@ -78,7 +78,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         {
             foreach (ReadBatch batch in _batches)
             {
-                if (batch.IsAnswered)
+                if (batch.HasResult)
                 {
                     return batch.WaitsSince + shard.ProposalTimeoutNs;
                 }
@@ -107,25 +107,25 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     }
 
     /// <summary>Requests read indexes for new batches. Like proposals, batches wait for a leader.</summary>
-    internal void AskHeld()
+    internal void RequestHeld()
     {
         PumpIfDue();
         long expiredBefore = shard.Now - shard.LeaderlessTimeoutNs;
         for (int i = 0; i < _batches.Count; i++)
         {
             ReadBatch batch = _batches[i];
-            if (!batch.IsAsked && !batch.IsAnswered && (HasLeaderFor(batch) || batch.WaitsSince <= expiredBefore))
+            if (!batch.IsRequested && !batch.HasResult && (HasLeaderFor(batch) || batch.WaitsSince <= expiredBefore))
             {
-                batch.IsAsked = true;
-                batch.AskedTerm = group.Core.Status.Term;
-                batch.AskedNs = shard.Now;
+                batch.IsRequested = true;
+                batch.RequestedTerm = group.Core.Status.Term;
+                batch.RequestedNs = shard.Now;
                 group.Core.Read(batch.Id, group.Outputs, KindOf(batch.Class));
             }
         }
     }
 
     /// <summary>Processes the core's read results of this turn.</summary>
-    internal void Answer()
+    internal void ReceiveResults()
     {
         foreach (ref readonly ReadOutcome outcome in group.Outputs.Reads)
         {
@@ -135,7 +135,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
                 continue;
             }
 
-            batch.IsAnswered = true;
+            batch.HasResult = true;
             batch.Index = outcome.Index;
             batch.Proof = outcome.Proof;
             batch.Refusal = BootstrapWait.Annotate(group, outcome.Refusal);
@@ -145,7 +145,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
             }
             else if (batch.IsGranted && outcome.Proof.Proof == ReadProof.QuorumBarrier)
             {
-                Freshness.Note(outcome.Proof, batch.AskedNs);
+                Freshness.Record(outcome.Proof, batch.RequestedNs);
             }
 
             if (batch.Class == ReadClass.Pump)
@@ -163,7 +163,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         foreach ((IReadRequest request, Refusal refusal) in _now)
         {
             ready.Add(refusal.Code != RefusalCode.None ? new ReadyRead(request, ReadResult.Refused(refusal))
-                : request.Level.Level == ReadLevel.Stale ? AnswerStale(request)
+                : request.Level.Level == ReadLevel.Stale ? CompleteStale(request)
                 : new ReadyRead(request, ReadProofs.Local(group, AgeOf(shard.Now))));
         }
 
@@ -173,14 +173,14 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         for (int i = _batches.Count - 1; i >= 0; i--)
         {
             ReadBatch batch = _batches[i];
-            bool isLate = batch.IsAnswered && batch.IsGranted
+            bool isLate = batch.HasResult && batch.IsGranted
                 && shard.Now - batch.WaitsSince >= shard.ProposalTimeoutNs;
             if (isLate && batch.Index > applied + SlackOf(batch, applied))
             {
                 batch.Refusal = new Refusal(RefusalCode.NotReached, applied, batch.Index);
             }
 
-            bool isDue = batch.IsAnswered && batch.Class != ReadClass.Pump
+            bool isDue = batch.HasResult && batch.Class != ReadClass.Pump
                 && (!batch.IsGranted || batch.Index <= applied + SlackOf(batch, applied));
             if (isDue)
             {
@@ -260,7 +260,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     };
 
     private bool HasLeaderFor(ReadBatch batch) =>
-        group.Core.Status is { Leader: not 0 } status && status.Term != batch.AskedTerm;
+        group.Core.Status is { Leader: not 0 } status && status.Term != batch.RequestedTerm;
 
     /// <summary>Reads that a change of leader has interrupted wait for the next leader, as new ones would.</summary>
     private bool TryHoldAgain(ReadBatch batch, RefusalCode code)
@@ -271,7 +271,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         if (isHeld)
         {
             // The same leader may become reachable again, unless it has reported that it no longer leads.
-            (batch.IsAsked, batch.AskedTerm) = (false, code == RefusalCode.NotLeader ? batch.AskedTerm : null);
+            (batch.IsRequested, batch.RequestedTerm) = (false, code == RefusalCode.NotLeader ? batch.RequestedTerm : null);
         }
 
         return isHeld;
@@ -388,7 +388,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
         ulong applied = group.Frontiers.Applied;
         while (batch.TryTake(out IReadRequest? request))
         {
-            ready.Add(batch.Class == ReadClass.Stale ? AnswerStale(request)
+            ready.Add(batch.Class == ReadClass.Stale ? CompleteStale(request)
                 : !batch.IsGranted ? new ReadyRead(request, ReadResult.Refused(batch.Refusal))
                 : batch.Class == ReadClass.Lease && !group.HoldsLease(shard.Now)
                     ? new ReadyRead(request, LeaseLost())
@@ -397,7 +397,7 @@ internal sealed class ReadScheduler(ShardContext shard, GroupContext group)
     }
 
     /// <summary>Grants or refuses a bounded-staleness read by the state's age, even if its barrier failed.</summary>
-    private ReadyRead AnswerStale(IReadRequest request)
+    private ReadyRead CompleteStale(IReadRequest request)
     {
         if (TryStale(request, out ReadyRead ready))
         {

@@ -62,19 +62,19 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             return $"replica {_self} is not a member of a group that has formed. Make the call on one that is";
         }
 
-        ChangeReply[] replies = await AskAsync(ChangeStage.Check).ConfigureAwait(false);
+        ChangeReply[] replies = await RequestAsync(ChangeStage.Check).ConfigureAwait(false);
         _degraded = [.. replies.SelectMany(static reply => reply.Groups)];
         _dropped = string.Join("', '", replies.SelectMany(static reply => reply.Dropped ?? []).Distinct().Order());
         string? obstacle = ObstacleIn(replies) ?? FindUnopened([.. replies.SelectMany(static reply => reply.Joins)]);
-        return obstacle ?? (hasBegun ? null : Objection ?? await AskOwnersAsync(isCheck: true).ConfigureAwait(false));
+        return obstacle ?? (hasBegun ? null : Objection ?? await CallOwnersAsync(isCheck: true).ConfigureAwait(false));
     }
 
     /// <summary>Takes the next steps after a check, and returns what is left, or null.</summary>
     internal async Task<string?> StepAsync() =>
-        ObstacleIn(await AskAsync(ChangeStage.Purge).ConfigureAwait(false))
-        ?? ObstacleIn(await AskAsync(ChangeStage.Add).ConfigureAwait(false))
-        ?? await AskOwnersAsync(isCheck: false).ConfigureAwait(false)
-        ?? ObstacleIn(await AskAsync(ChangeStage.Remove).ConfigureAwait(false));
+        ObstacleIn(await RequestAsync(ChangeStage.Purge).ConfigureAwait(false))
+        ?? ObstacleIn(await RequestAsync(ChangeStage.Add).ConfigureAwait(false))
+        ?? await CallOwnersAsync(isCheck: false).ConfigureAwait(false)
+        ?? ObstacleIn(await RequestAsync(ChangeStage.Remove).ConfigureAwait(false));
 
     /// <summary>Recovers the groups without a quorum, and returns them with what is left, or null.</summary>
     internal async Task<(uint[] Groups, string? Obstacle)> ForceAsync()
@@ -84,7 +84,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
             return ([], unfit);
         }
 
-        ChangeReply[] replies = await AskAsync(ChangeStage.Force).ConfigureAwait(false);
+        ChangeReply[] replies = await RequestAsync(ChangeStage.Force).ConfigureAwait(false);
         return ([.. replies.SelectMany(static reply => reply.Groups)], ObstacleIn(replies));
     }
 
@@ -138,15 +138,15 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     private async Task<string?> SurveyAsync()
     {
         _members = [.. host.Members.Select(static member => member.Replica)];
-        uint[] asked = [.. host.ConfiguredReplicas().Prepend(_self).Union(plan.Add.Select(static it => it.Replica))];
-        CallResult[] results = await CallAsync(asked, ChangeStage.Survey, SurveyTimeout).ConfigureAwait(false);
-        _surveys = asked.Zip(results).Where(static call => call.Second.Status == CallStatus.Replied)
+        uint[] replicas = [.. host.ConfiguredReplicas().Prepend(_self).Union(plan.Add.Select(static it => it.Replica))];
+        CallResult[] results = await CallAsync(replicas, ChangeStage.Survey, SurveyTimeout).ConfigureAwait(false);
+        _surveys = replicas.Zip(results).Where(static call => call.Second.Status == CallStatus.Replied)
             .ToDictionary(static call => call.First, static call => Decode(call.Second));
 
         // A replica is often retired because a group has stopped on it.
-        _running = [.. asked.Where(id => _surveys.TryGetValue(id, out ChangeReply? survey)
+        _running = [.. replicas.Where(id => _surveys.TryGetValue(id, out ChangeReply? survey)
             && !(plan.Retires(id) && plan.Groups.Except(survey.Groups).Any()))];
-        return asked.Zip(results)
+        return replicas.Zip(results)
             .Where(call => call.Second.Status is CallStatus.NoHandler or CallStatus.HandlerFailed
                 && Counts(call.First))
             .Select(static call => $"replica {call.First} cannot take part ({call.Second.Error}). If it runs an older "
@@ -173,7 +173,7 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
         return $"group '{name ?? $"{missing}"}' is not running on replica {at}. Open it there, or retire that replica";
     }
 
-    private async Task<string?> AskOwnersAsync(bool isCheck)
+    private async Task<string?> CallOwnersAsync(bool isCheck)
     {
         foreach (IGroupOwner owner in host.Owners.All)
         {
@@ -190,14 +190,14 @@ internal sealed class ChangeRun(IEngineHost host, ChangePlan plan, CancellationT
     /// <summary>A replica outside the cluster may still lead a group, but what it knows is not up to date.</summary>
     private bool Counts(uint replica) => _members.Contains(replica) || plan.Adds(replica);
 
-    private async Task<ChangeReply[]> AskAsync(ChangeStage stage)
+    private async Task<ChangeReply[]> RequestAsync(ChangeStage stage)
     {
         TimeSpan timeout = SurveyTimeout + (4 * host.Options.ElectionMax);
-        uint[] asked = [.. _surveys.Keys];
-        CallResult[] results = await CallAsync(asked, stage, timeout).ConfigureAwait(false);
+        uint[] replicas = [.. _surveys.Keys];
+        CallResult[] results = await CallAsync(replicas, stage, timeout).ConfigureAwait(false);
         ChangeReply[] replies =
         [
-            .. from call in asked.Zip(results)
+            .. from call in replicas.Zip(results)
                where stage == ChangeStage.Force
                    || (Counts(call.First) && !(stage == ChangeStage.Remove && plan.Retires(call.First)))
                select call.Second.Status == CallStatus.Replied

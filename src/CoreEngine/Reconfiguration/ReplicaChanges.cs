@@ -78,7 +78,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
                 .Select(static group => group.Number)],
             [.. host.Owners.All.Select(static owner => owner.Name)],
             [.. host.Roster.Rows.Select(static row => row.Incarnation)]);
-        string note = string.Concat(change.Remove.Except(host.Members.Select(static member => member.Replica))
+        string warning = string.Concat(change.Remove.Except(host.Members.Select(static member => member.Replica))
             .Select(static id => $" Replica {id} was not a member."));
         (ReplicaChange pending, Line line) = Attach(plan, hasBegun: false);
         if ($"{pending}" != $"{plan.ToChange()}")
@@ -99,7 +99,7 @@ internal sealed class ReplicaChanges(IEngineHost host, DocumentOpenings document
             }
         }
 
-        return new(line.Outcome.Value, line.Outcome == Outcome.Committed ? line.Text + note : line.Text);
+        return new(line.Outcome.Value, line.Outcome == Outcome.Committed ? line.Text + warning : line.Text);
     }
 
     /// <summary>A leader needs an election timeout to notice that it has lost its quorum, so this retries.</summary>

@@ -36,7 +36,7 @@ internal static class FreshStart
         }
 
         recovered.BeginAnew(term);
-        shard.Log.NoteTrim();
+        shard.Log.RequestTrim();
         return true;
     }
 }

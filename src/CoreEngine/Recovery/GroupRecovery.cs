@@ -175,7 +175,7 @@ internal sealed class GroupRecovery(
                 group.Restart(header.Index, header.Term);
                 break;
             case RecordType.Trim:
-                group.NoteTrim(header.Index, header.Term);
+                group.RecordTrim(header.Index, header.Term);
                 break;
             case RecordType.Tombstone:
                 Delete(header.Group);

@@ -25,7 +25,7 @@ internal static class LostRecords
                 group.Restart(run.First, run.Term);
                 break;
             case RecordType.Trim:
-                group.NoteTrim(run.First, run.Term);
+                group.RecordTrim(run.First, run.Term);
                 break;
             case RecordType.Doubt:
                 group.PossibleLoss |= (StateLoss)run.First & StateLoss.All;
@@ -47,7 +47,7 @@ internal static class LostRecords
     {
         group.PossibleLoss = StateLoss.All;
         group.IsGap = true;
-        group.Copies?.NoteGap();
+        group.Copies?.RecordGap();
     }
 
     /// <summary>Replays the record that a leader had confirmed this replica's log.</summary>

@@ -75,7 +75,7 @@ internal sealed class RecoveredCopies(RecoveredGroup group)
     }
 
     /// <summary>Unknown records are missing at this point of the scan.</summary>
-    internal void NoteGap() => _hasCopiesBeforeGap = !_terms.All.IsEmpty;
+    internal void RecordGap() => _hasCopiesBeforeGap = !_terms.All.IsEmpty;
 
     internal void TruncateTo(ulong index)
     {

@@ -117,7 +117,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     internal ulong VoidTerm { get; private set; }
 
     /// <summary>Replays a trim marker: entries up to the index may have been deleted.</summary>
-    internal void NoteTrim(ulong index, ulong term)
+    internal void RecordTrim(ulong index, ulong term)
     {
         Trimmed = index >= Trimmed.Index ? (index, term) : Trimmed;
         if (Suffix.LastIndex < index)

@@ -35,7 +35,7 @@ internal sealed class RebuildRequests(
     {
         if ((_shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0) < index)
         {
-            snapshots.Ask(null);
+            snapshots.Request(null);
         }
     }
 

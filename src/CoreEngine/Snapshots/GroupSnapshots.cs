@@ -11,7 +11,7 @@ using CoreEngine.Protocol.Log;
 namespace CoreEngine.Snapshots;
 
 /// <summary>Schedules the taking, transfer and restoring of one group's snapshots.</summary>
-/// <remarks>Shard's thread only, except for <see cref="Ask"/>. An idle group costs a few fields.</remarks>
+/// <remarks>Shard's thread only, except for <see cref="Request"/>. An idle group costs a few fields.</remarks>
 internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, Applier applier) : ISnapshotGate
 {
     /// <summary>Further concurrent callers are refused. Requests are rare, and share one snapshot.</summary>
@@ -24,7 +24,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     private SnapshotFile? _arrived;
     private bool _isFromElsewhere;
     private bool _hasNone;
-    private bool _isAsked;
+    private bool _isRequested;
     private long _bytes;
     private long _sinceNs;
     private SnapshotRetry _retry;
@@ -56,7 +56,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     /// <summary>Work is pending or in flight, so the group takes part in every turn.</summary>
     public bool IsBusy => _taking is not null || _restoring is not null || _arrived is not null
         || _requests.HasNew || IsDue || Transfer.IsBusy || Signed?.Agreement?.IsPending == true
-        || (ReclaimIndex > 0 && !_isAsked);
+        || (ReclaimIndex > 0 && !_isRequested);
 
     /// <summary>The number of snapshots taken here that became durable.</summary>
     internal long Taken { get; private set; }
@@ -89,7 +89,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         long.Min(AgeDeadline, _retry.Deadline), long.Min(Transfer.Deadline, Retention?.Deadline ?? long.MaxValue));
 
     /// <summary>Any thread: requests a snapshot now. The waiter is null if nobody needs the result.</summary>
-    internal void Ask(TaskCompletionSource<SnapshotResult>? waiter)
+    internal void Request(TaskCompletionSource<SnapshotResult>? waiter)
     {
         _requests.Add(waiter);
         group.Control.RequestArrived();
@@ -99,7 +99,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal void Reclaim(ulong index, bool maySnapshot)
     {
         ReclaimIndex = index;
-        _isAsked |= maySnapshot && index > (shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0);
+        _isRequested |= maySnapshot && index > (shard.Snapshots.Newest(group.Id)?.Manifest.Index ?? 0);
     }
 
     /// <summary>Called after the state machine has applied these records.</summary>
@@ -126,7 +126,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         bool any = AcceptRequests();
-        _isAsked |= _retry.TakeIfDue(shard.Now);
+        _isRequested |= _retry.TakeIfDue(shard.Now);
         RefuseIfBlocked();
         Retention?.Expire();
         any |= Transfer.Step();
@@ -158,7 +158,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         if (ReclaimIndex > 0)
         {
             TrimRule.TrimThrough(shard, group, ReclaimIndex);
-            ReclaimIndex = _isAsked ? ReclaimIndex : 0;
+            ReclaimIndex = _isRequested ? ReclaimIndex : 0;
         }
     }
 
@@ -185,14 +185,14 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     {
         group.Report(LogEvent.CorruptionFound, $"{corrupt.Name} is corrupt on this disk; taking a new snapshot");
         shard.Snapshots.Discard(corrupt);
-        _isAsked = true;
+        _isRequested = true;
     }
 
     private bool IsWanted()
     {
         if (_hasNone)
         {
-            if (_isAsked)
+            if (_isRequested)
             {
                 Refuse(new Refusal(RefusalCode.NoSnapshots));
             }
@@ -202,7 +202,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
 
         SnapshotOptions policy = group.Options.Snapshots;
         bool isLarge = policy.LogBytes > 0 && _bytes >= policy.LogBytes;
-        if (!(IsDue || _isAsked || isLarge || shard.Now >= AgeDeadline))
+        if (!(IsDue || _isRequested || isLarge || shard.Now >= AgeDeadline))
         {
             return false;
         }
@@ -213,9 +213,9 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             // The newest snapshot, perhaps a peer's, covers everything applied, so reset the triggers.
             _bytes = 0;
             _sinceNs = 0;
-            if (_isAsked && newest > 0)
+            if (_isRequested && newest > 0)
             {
-                Answer(shard.Snapshots.Newest(group.Id)!);
+                Complete(shard.Snapshots.Newest(group.Id)!);
             }
 
             return false;
@@ -230,7 +230,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Refusal refusal = agreement.Want(IsDue);
         if (IsDue)
         {
-            (IsDue, _isAsked, _bytes, _sinceNs) = (false, true, 0, 0);
+            (IsDue, _isRequested, _bytes, _sinceNs) = (false, true, 0, 0);
         }
 
         if (refusal.Code != RefusalCode.None)
@@ -287,7 +287,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         Signed?.Agreement?.End();
         if (ended is { File: null, Refusal.Code: RefusalCode.None })
         {
-            _isAsked = true;
+            _isRequested = true;
             return true;
         }
 
@@ -304,7 +304,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         shard.Counters.SnapshotBytesWritten += ended.File.Manifest.FileBytes;
         shard.Counters.SnapshotBytesCaptured += ended.File.Manifest.RawBytes;
         Trim(ended.File);
-        Answer(ended.File);
+        Complete(ended.File);
         return true;
     }
 
@@ -341,7 +341,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         SnapshotFile? newest = shard.Snapshots.Newest(group.Id);
         if (newest is null || newest.Manifest.Index < last)
         {
-            _isAsked = true;
+            _isRequested = true;
             return;
         }
 
@@ -428,7 +428,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         return true;
     }
 
-    private void Answer(SnapshotFile file) => End(new SnapshotResult
+    private void Complete(SnapshotFile file) => End(new SnapshotResult
     {
         Index = file.Manifest.Index,
         StateDigest = file.Manifest.StateDigest,
@@ -445,7 +445,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         _requests.Accept(group.Frontiers.Applied);
-        _isAsked = true;
+        _isRequested = true;
         _hasNone &= !_requests.HasWaiters;
         return true;
     }
@@ -458,7 +458,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
             return;
         }
 
-        long leaderless = group.View.Notes.LeaderlessSinceNs;
+        long leaderless = group.View.Sample.LeaderlessSinceNs;
         if (applier.IsStalled)
         {
             _requests.Reply(new SnapshotResult { Refusal = applier.BusyRefusal() });
@@ -478,6 +478,6 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         _requests.Reply(result);
-        _isAsked = _requests.HasWaiters;
+        _isRequested = _requests.HasWaiters;
     }
 }

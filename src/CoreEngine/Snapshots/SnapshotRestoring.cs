@@ -44,7 +44,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private Task? _decoded;
     private bool _isRestored;
     private bool _isCompleted;
-    private bool _hasAsked;
+    private bool _isReading;
 
     internal SnapshotRestoring(
         ShardContext shard, GroupContext group, PersistentStore? store, LoopBell bell, SnapshotFile file)
@@ -192,14 +192,14 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
             return false;
         }
 
-        if (!_hasAsked)
+        if (!_isReading)
         {
-            _hasAsked = true;
+            _isReading = true;
             _source.Read(_next);
             return true;
         }
 
-        _hasAsked = false;
+        _isReading = false;
         ReadOnlySpan<byte> bytes = _source.Bytes;
         if (!SnapshotChunk.TryReadHeader(bytes, out SnapshotChunk chunk) || chunk.Size > bytes.Length)
         {

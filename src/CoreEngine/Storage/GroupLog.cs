@@ -64,7 +64,7 @@ internal sealed class GroupLog(ShardContext shard, GroupContext group)
     }
 
     /// <summary>Starts the log reads that the core requested in this turn.</summary>
-    internal void StartAsked()
+    internal void StartLoads()
     {
         foreach (ref readonly LoadRequest load in group.Outputs.Loads)
         {

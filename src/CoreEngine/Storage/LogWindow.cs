@@ -159,7 +159,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
         _isLoading = false;
         if (_cursor!.State == CursorState.Faulted)
         {
-            NoteUnreadable(_cursor.Fault!);
+            ReportUnreadable(_cursor.Fault!);
         }
 
         // After the requested range the cache serves the rest, so the cursor's buffers and file are released.
@@ -171,7 +171,7 @@ internal sealed class LogWindow(ShardContext shard, GroupContext group, uint pee
     }
 
     /// <summary>Asks the core to fetch a corrupt entry from peers. If it cannot, stops the group.</summary>
-    private void NoteUnreadable(CursorFault fault)
+    private void ReportUnreadable(CursorFault fault)
     {
         if (group.Core.Unreadable(Last + 1, _wanted, group.Outputs))
         {

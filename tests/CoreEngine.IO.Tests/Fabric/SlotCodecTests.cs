@@ -118,7 +118,7 @@ public sealed class SlotCodecTests
             mirror.Span.Slice(start, count).CopyTo(inbox.Span[start..]);
             Assert.Equal(FrameStatus.Frame, Take(reader, inbox, out _));
             reader.Release();
-            Assert.True(sender.TryAcknowledge(reader.Tell()));
+            Assert.True(sender.TryAcknowledge(reader.Report()));
         }
 
         (int At, int Length) skip = Next(sender, mirror, Left);
@@ -201,7 +201,7 @@ public sealed class SlotCodecTests
                 reader.Release();
                 if (reader.OwesCredit)
                 {
-                    Assert.True(sender.TryAcknowledge(reader.Tell()));
+                    Assert.True(sender.TryAcknowledge(reader.Report()));
                 }
             }
         }

@@ -51,7 +51,7 @@ public class CarriedRecordsTests
         BinaryPrimitives.WriteUInt64LittleEndian(
             record.AsSpan(RecordHeader.Bytes + 8), type == RecordType.Peer ? term : index);
         RecordHeader.Seal(record, 16, type, 0, Group, index, term);
-        _records.Note(RecordHeader.Read(record), record, lsn);
+        _records.Record(RecordHeader.Read(record), record, lsn);
     }
 
     private Dictionary<RecordType, byte[]> Carried()

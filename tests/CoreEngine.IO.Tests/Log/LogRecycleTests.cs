@@ -303,7 +303,7 @@ public class LogRecycleTests
             if (log.TryAppend(LogHarness.Entry(index, 0, type: RecordType.Trim)))
             {
                 _trimmed = index;
-                log.NoteTrim();
+                log.RequestTrim();
             }
         }
     }

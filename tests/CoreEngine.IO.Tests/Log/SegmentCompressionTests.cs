@@ -110,7 +110,7 @@ public class SegmentCompressionTests
 
             isReplaced = log.Compression.Segments > 0;
             LogHarness.Append(log, run.Ring, LogHarness.Entry(run.Last, 0, type: RecordType.Trim));
-            log.NoteTrim();
+            log.RequestTrim();
             LogHarness.Flush(log, run.Ring);
             LogHarness.Settle(log, run.Ring);
             run.Compress(log);

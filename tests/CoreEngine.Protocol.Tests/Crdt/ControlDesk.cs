@@ -104,20 +104,20 @@ internal sealed class ControlDesk
 
         public ulong Applied => node.Applied;
 
-        public bool IsAsking => _asked is not null;
+        public bool IsRequesting => _asked is not null;
 
-        public long AnswerByNs => IsAsking ? desk._world.Now + (5 * SyncWorld.Ms) : long.MaxValue;
+        public long ReplyByNs => IsRequesting ? desk._world.Now + (5 * SyncWorld.Ms) : long.MaxValue;
 
-        public bool MayAnswer() => desk.IsReached(node);
+        public bool MayReply() => desk.IsReached(node);
 
-        public void Ask(byte[] command)
+        public void Request(byte[] command)
         {
             _asked = command;
             _answer = null;
             Send();
         }
 
-        public bool TryTakeAnswer(out ControlReply reply, out ulong index)
+        public bool TryTakeReply(out ControlReply reply, out ulong index)
         {
             (reply, index) = _answer ?? default;
             bool isThere = _answer is not null;
@@ -132,7 +132,7 @@ internal sealed class ControlDesk
             return true;
         }
 
-        public void Say(string text) => desk.Said.Add(text);
+        public void Log(string text) => desk.Said.Add(text);
 
         public void Stop(string reason) => Xunit.Assert.Fail(reason);
 

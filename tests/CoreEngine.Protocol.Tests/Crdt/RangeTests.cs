@@ -120,7 +120,7 @@ public sealed class RangeTests(ITestOutputHelper output)
         while (!comparison.IsDone)
         {
             question.Clear();
-            comparison.WriteQuestion(question);
+            comparison.WriteRequest(question);
             Assert.True(comparison.TryTake(answer.Written) || answer.Length == 0);
             answer.Clear();
             var reader = new ByteReader(question.Written);

@@ -108,7 +108,7 @@ internal sealed class Cluster
         foreach (Node node in Nodes.Where(n => n.IsUp && n.Id != id && n.Role != Role.Leader))
         {
             node.Tick();
-            node.NowNs = Math.Max(node.NowNs, node.State.LeaderHeardNs + node.Options.ElectionMinNs);
+            node.NowNs = Math.Max(node.NowNs, node.State.LeaderContactNs + node.Options.ElectionMinNs);
         }
 
         Node candidate = this[id];

@@ -55,7 +55,7 @@ public sealed class PartTests
         var cluster = new Cluster(3, change: options => options with { First = first, QuiesceAfterNs = long.MaxValue });
         cluster.Elect(1);
         Assert.Equal(RefusalCode.None, cluster[1].Change(Change.Learn(3)).Refusal.Code);
-        cluster[1].Core.LoadNoted(isCrowded: true, 0);
+        cluster[1].Core.ReportLoad(isCrowded: true, 0);
         cluster.Run(1000);
         RaftState leader = cluster[1].State;
         for (int step = 0; step < 50 && leader.NowNs - leader.Peers[2].ContactNs < 400_000_000; step++)

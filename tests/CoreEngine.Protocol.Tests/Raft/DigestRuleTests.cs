@@ -69,11 +69,11 @@ public sealed class DigestRuleTests
         Configuration members = Configuration.OfVoters([1, 2, 3]);
         DigestPoint point = new DigestBoard(1).Open(1)!;
         point.Own = 1;
-        point.Hear(2, 7);
-        point.Hear(2, 7);
-        point.Hear(9, 7);
+        point.Receive(2, 7);
+        point.Receive(2, 7);
+        point.Receive(9, 7);
         Assert.Equal(DigestVerdict.Open, point.Judge(1, members).Verdict);
-        point.Hear(3, 7);
+        point.Receive(3, 7);
         Assert.Equal(new DigestFinding(DigestVerdict.Minority, true, 7), point.Judge(1, members));
     }
 
@@ -81,7 +81,7 @@ public sealed class DigestRuleTests
     public void Body_ReadsWhatWasWrittenAndNothingElse()
     {
         byte[] bytes = new byte[DigestBody.Bytes];
-        var body = new DigestBody(0x0102030405060708, 9, DigestKind.Answer);
+        var body = new DigestBody(0x0102030405060708, 9, DigestKind.Reply);
         body.Write(bytes);
         Assert.Equal("0807060504030201" + "0900000000000000" + "0200000000000000", Convert.ToHexString(bytes));
         Assert.True(DigestBody.TryRead(bytes, out DigestBody read));

@@ -98,8 +98,8 @@ public sealed class LeaseGridTests
 
         cluster.Isolate(1);
         cluster[2].State.ElectionDeadlineNs = cluster[2].NowNs;
-        cluster[2].State.LeaderHeardNs -= cluster[2].Options.ElectionMinNs;
-        cluster[3].State.LeaderHeardNs -= cluster[3].Options.ElectionMinNs;
+        cluster[2].State.LeaderContactNs -= cluster[2].Options.ElectionMinNs;
+        cluster[3].State.LeaderContactNs -= cluster[3].Options.ElectionMinNs;
         cluster[2].Tick();
         cluster.Settle();
         Assert.Equal(Role.Leader, cluster[2].Role);

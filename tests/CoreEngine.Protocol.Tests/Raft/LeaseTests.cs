@@ -264,7 +264,7 @@ public sealed class LeaseTests
     {
         foreach (Node node in cluster.Nodes)
         {
-            node.State.LeaderHeardNs -= node.Options.ElectionMinNs;
+            node.State.LeaderContactNs -= node.Options.ElectionMinNs;
         }
 
         cluster[id].State.ElectionDeadlineNs = cluster[id].NowNs;

@@ -140,7 +140,7 @@ public sealed class ReadTests
         // The other side elects and commits while the old leader still believes in itself.
         foreach (Node node in cluster.Nodes.Where(n => n.Id >= 3))
         {
-            node.NowNs = node.State.LeaderHeardNs + node.Options.ElectionMinNs;
+            node.NowNs = node.State.LeaderContactNs + node.Options.ElectionMinNs;
         }
 
         cluster[3].NowNs += cluster[3].Options.ElectionMaxNs;

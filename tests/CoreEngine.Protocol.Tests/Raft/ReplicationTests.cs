@@ -51,7 +51,7 @@ public sealed class ReplicationTests
         cluster.Elect(1);
         const int Credit = 4000;
         string large = new('x', 1500);
-        cluster[1].Turn(static (core, _) => core.CreditNoted(Credit));
+        cluster[1].Turn(static (core, _) => core.ReportCredit(Credit));
         cluster[1].Propose([.. Enumerable.Repeat(large, 12)]);
 
         // One more may go while the credit is not used up: never two.
@@ -60,7 +60,7 @@ public sealed class ReplicationTests
         cluster.Settle();
         Assert.Equal(cluster[1].State.LastIndex, cluster[2].State.LastIndex);
         Assert.Equal(cluster[1].State.LastIndex, cluster[1].Commit);
-        cluster[1].Turn(static (core, _) => core.CreditNoted(1));
+        cluster[1].Turn(static (core, _) => core.ReportCredit(1));
         cluster[1].Propose(large, large);
         Assert.Equal(1, cluster[1].State.Peers[1].Inflights.Count);
         cluster.Settle();

@@ -32,7 +32,7 @@ public sealed class SlowHeartbeatTests
     {
         Cluster cluster = Crowded();
         cluster.Run(400);
-        cluster[1].Core.LoadNoted(isCrowded: false, 0);
+        cluster[1].Core.ReportLoad(isCrowded: false, 0);
         Assert.InRange(HeartbeatsInTwoSeconds(cluster), 39, 41);
         Assert.False(cluster[3].State.TrustsLeaderNode);
     }
@@ -57,7 +57,7 @@ public sealed class SlowHeartbeatTests
     {
         var cluster = new Cluster(3, change: static options => options with { QuiesceAfterNs = 1_000_000_000 });
         cluster.Elect(1);
-        cluster[1].Core.LoadNoted(isCrowded: true, noticeDelayNs);
+        cluster[1].Core.ReportLoad(isCrowded: true, noticeDelayNs);
         cluster.Run(idleMs - 100);
         Assert.False(cluster[1].State.IsQuiescent);
         cluster.Run(1_200);
@@ -69,7 +69,7 @@ public sealed class SlowHeartbeatTests
         var cluster = new Cluster(
             3, change: options => options with { QuiesceAfterNs = options.Replica == ignoring ? 0 : long.MaxValue });
         cluster.Elect(1);
-        cluster[1].Core.LoadNoted(isCrowded: true, 0);
+        cluster[1].Core.ReportLoad(isCrowded: true, 0);
         cluster.Run(200);
         return cluster;
     }

@@ -59,7 +59,7 @@ public class KeyCapacityTests
             foreach (SessionEntry[] batch in log.Chunk(size))
             {
                 Array.ForEach(batch, entry => table.Take(entry));
-                Array.ForEach(batch, entry => table.Answer(entry, Reply(entry.Index)));
+                Array.ForEach(batch, entry => table.RecordReply(entry, Reply(entry.Index)));
             }
 
             Assert.Equal(expected ??= Encode(table), Encode(table));

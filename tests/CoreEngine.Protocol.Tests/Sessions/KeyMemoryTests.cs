@@ -94,7 +94,7 @@ public class KeyMemoryTests(ITestOutputHelper output)
         {
             SessionEntry entry = Next(seconds);
             Assert.True(_table.Take(entry).Verdict == SessionVerdict.Fresh);
-            _table.Answer(entry, reply);
+            _table.RecordReply(entry, reply);
         }
     }
 

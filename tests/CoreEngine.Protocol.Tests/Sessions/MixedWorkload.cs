@@ -28,7 +28,7 @@ internal static class MixedWorkload
             hash = StateHash.Of(hash, (ulong)decision.Verdict, decision.Index, decision.Term, 0);
             if (decision.Verdict == SessionVerdict.Fresh)
             {
-                table.Answer(entry, reply(entry.Index));
+                table.RecordReply(entry, reply(entry.Index));
             }
             else if (decision.Verdict == SessionVerdict.Repeat
                 && table.TryFindReply(entry.Identity, out ReplyRing ring, out ulong position, out int length))

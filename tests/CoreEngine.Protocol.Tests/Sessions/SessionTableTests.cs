@@ -253,7 +253,7 @@ public sealed class SessionTableTests
         SessionEntry entry = EntryOf(EntryIdentity.OfSession(session, sequence), 1);
         if (_table.Take(entry).Verdict == SessionVerdict.Fresh)
         {
-            _table.Answer(entry, reply);
+            _table.RecordReply(entry, reply);
         }
     }
 
@@ -319,7 +319,7 @@ public sealed class SessionTableTests
                 // The reply is the machine's: a function of the entry.
                 byte[] reply = new byte[(entry.Index * 37) % (entry.Index % 40 == 0 ? 20_000UL : 700UL)];
                 BinaryPrimitives.TryWriteUInt64LittleEndian(reply, entry.Index);
-                table.Answer(entry, reply);
+                table.RecordReply(entry, reply);
             }
         }
     }
@@ -355,7 +355,7 @@ public sealed class SessionTableTests
         SessionDecision decision = _table.Take(entry);
         if (decision.Verdict == SessionVerdict.Fresh)
         {
-            _table.Answer(entry, System.Text.Encoding.ASCII.GetBytes(reply));
+            _table.RecordReply(entry, System.Text.Encoding.ASCII.GetBytes(reply));
         }
 
         return decision;

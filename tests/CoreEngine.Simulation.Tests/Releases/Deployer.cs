@@ -60,7 +60,7 @@ internal sealed class Deployer(IPlatform platform, Node[] nodes, ReleaseHistory 
         int choice = random.Below(10);
         if (choice < 2 && node.IsServing)
         {
-            node.Runtime.Snapshots.Ask(null);
+            node.Runtime.Snapshots.Request(null);
             node.Runtime.Context.Control.Signal();
             platform.Wake(node.Id);
         }

@@ -15,7 +15,7 @@ internal sealed class CredentialStore : IDisposable
     /// <summary>Expiry warnings begin this long before the certificate expires.</summary>
     private static readonly TimeSpan EndsSoon = TimeSpan.FromDays(7);
 
-    private static readonly TimeSpan TellEvery = TimeSpan.FromHours(12);
+    private static readonly TimeSpan WarnEvery = TimeSpan.FromHours(12);
 
     private readonly CredentialFiles _files;
     private readonly ClusterId _cluster;
@@ -49,7 +49,7 @@ internal sealed class CredentialStore : IDisposable
         _seen = texts.Fingerprint();
         _current = CredentialReader.Read(files, texts, cluster, replica, previous: null, DateTime.UtcNow);
         log(LogEvent.CredentialsLoaded, $"peer connections use TLS 1.3 as {_current.Text}");
-        TellOfKeyAndTime();
+        WarnOfRisks();
         _timer = new Timer(_ => Look(), state: null, every, every);
     }
 
@@ -70,7 +70,7 @@ internal sealed class CredentialStore : IDisposable
             if (fingerprint == _seen)
             {
                 _reported = null;
-                TellOfKeyAndTime();
+                WarnOfRisks();
                 return false;
             }
 
@@ -80,7 +80,7 @@ internal sealed class CredentialStore : IDisposable
             _warnedAt = null;
             Volatile.Write(ref _current, read);
             _log(LogEvent.CredentialsLoaded, $"credentials were renewed: {read.Text}");
-            TellOfKeyAndTime();
+            WarnOfRisks();
         }
 
         Changed?.Invoke();
@@ -119,7 +119,7 @@ internal sealed class CredentialStore : IDisposable
                         $"the credentials in use stay active because the new ones are unusable: {error.Message}");
                 }
 
-                TellOfKeyAndTime();
+                WarnOfRisks();
             }
         }
         catch (Exception logError)
@@ -129,9 +129,9 @@ internal sealed class CredentialStore : IDisposable
         }
     }
 
-    private void TellOfKeyAndTime()
+    private void WarnOfRisks()
     {
-        if (_warnedAt is { } last && Stopwatch.GetElapsedTime(last) < TellEvery)
+        if (_warnedAt is { } last && Stopwatch.GetElapsedTime(last) < WarnEvery)
         {
             return;
         }

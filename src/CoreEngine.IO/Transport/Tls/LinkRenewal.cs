@@ -14,28 +14,28 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
 {
     private const int Idle = 0;
     private const int Running = 1;
-    private const int Asked = 2;
+    private const int Requested = 2;
 
     private static readonly TimeSpan LookEvery = TimeSpan.FromMilliseconds(5);
 
     private int _phase;
 
     /// <summary>Requests renewal of all links that use older credentials.</summary>
-    internal void Ask()
+    internal void Request()
     {
-        if (Interlocked.Exchange(ref _phase, Asked) == Idle)
+        if (Interlocked.Exchange(ref _phase, Requested) == Idle)
         {
             state.StartOrDeferThread("coreengine-renew", Run);
         }
     }
 
     /// <summary>Handles the move request of a peer that this side dials.</summary>
-    internal void AskedBy(uint replica)
+    internal void OnMoveRequest(uint replica)
     {
         if (links.Find(replica) is { IsDialer: true } link)
         {
-            link.Asked();
-            Ask();
+            link.RecordMoveRequest();
+            Request();
         }
     }
 
@@ -47,8 +47,8 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
             if (!TryRenewAll())
             {
                 // Retry after a pause, or at once on a new request.
-                _ = Wait(() => Volatile.Read(ref _phase) == Asked);
-                Interlocked.Exchange(ref _phase, Asked);
+                _ = Wait(() => Volatile.Read(ref _phase) == Requested);
+                Interlocked.Exchange(ref _phase, Requested);
             }
         }
         while (Interlocked.CompareExchange(ref _phase, Idle, Running) != Running);
@@ -67,12 +67,12 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
 
             Credentials current = store.Current;
             long generation = current.Generation;
-            if (!link.TakeAsked() && !link.IsOlderThan(generation))
+            if (!link.TakeMoveRequest() && !link.IsOlderThan(generation))
             {
                 continue;
             }
 
-            if (link.IsDialer ? TryMove(link) : TryBeMoved(link, generation))
+            if (link.IsDialer ? TryMove(link) : TryRequestMove(link, generation))
             {
                 Interlocked.Increment(ref state.Counters.LinksRenewed);
             }
@@ -118,17 +118,17 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
     }
 
     /// <summary>Asks the dialing peer to move the link, and waits for that.</summary>
-    private bool TryBeMoved(PeerLink link, long generation)
+    private bool TryRequestMove(PeerLink link, long generation)
     {
         if (link.Standing(Lane.Control) is not { Identity.Moves: true })
         {
             return false;
         }
 
-        link.MustAsk = true;
+        link.MustRequestMove = true;
         state.Options.Wake();
         bool isMoved = Wait(() => !link.IsOlderThan(generation));
-        link.MustAsk = false;
+        link.MustRequestMove = false;
         return isMoved;
     }
 

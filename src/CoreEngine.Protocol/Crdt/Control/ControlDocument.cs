@@ -33,7 +33,7 @@ internal sealed class ControlDocument(uint id, string name)
     /// <summary>
     /// The sequence of the last announcement of a larger closed cut; 0 once it is announced as closed too.
     /// </summary>
-    private ulong _toldClosedBy;
+    private ulong _closedAnnouncedBy;
 
     internal uint Id => id;
 
@@ -228,7 +228,7 @@ internal sealed class ControlDocument(uint id, string name)
 
         _closed = AreFencesCovered(_stable) ? _open.Close(_stable, actors) ?? _closed : _closed;
         Invariant.Holds(Vectors.Covers(_stable, _closed));
-        TellCut(index, epoch);
+        AnnounceCut(index, epoch);
     }
 
     /// <summary>Announces a cut as a control event, so that every replica applies it at the same point.</summary>
@@ -236,10 +236,10 @@ internal sealed class ControlDocument(uint id, string name)
     /// Replicas fold a closed cut once its announcement is closed too, which takes one more cut. Otherwise a cut that
     /// only adds announcements is skipped, or the document would never quiesce.
     /// </remarks>
-    private void TellCut(ulong index, ulong epoch)
+    private void AnnounceCut(ulong index, ulong epoch)
     {
         bool isCloser = IsNews(_closed, Cut.Closed);
-        bool isAwaited = _toldClosedBy != 0 && Vectors.At(_closed, 0) >= _toldClosedBy;
+        bool isAwaited = _closedAnnouncedBy != 0 && Vectors.At(_closed, 0) >= _closedAnnouncedBy;
         if (!isCloser && !isAwaited && !IsNews(_stable, Cut.Vector))
         {
             return;
@@ -249,19 +249,19 @@ internal sealed class ControlDocument(uint id, string name)
         DocumentState.WriteCut(order, Vectors.ToVersion(_stable), Vectors.ToVersion(_closed));
         var events = new EventWriter();
         events.End(EventFlags.Orders, default, order.Written);
-        ulong told = Strict.Add(index, _stable, events.Count, 0, events.Written.ToArray());
+        ulong announced = Strict.Add(index, _stable, events.Count, 0, events.Written.ToArray());
         Cut = new StableCut(Cut.Number + 1, index, epoch, _stable, _closed);
         ChangedAt = index;
-        _toldClosedBy = isCloser ? told : isAwaited ? 0 : _toldClosedBy;
+        _closedAnnouncedBy = isCloser ? announced : isAwaited ? 0 : _closedAnnouncedBy;
     }
 
     /// <summary>Whether a vector has advanced past an announced one by more than announcements of cuts.</summary>
-    private bool IsNews(ReadOnlySpan<ulong> now, ReadOnlySpan<ulong> told)
+    private bool IsNews(ReadOnlySpan<ulong> now, ReadOnlySpan<ulong> announced)
     {
-        bool isNews = Vectors.At(now, 0) >= LastOrder && Vectors.At(told, 0) < LastOrder;
+        bool isNews = Vectors.At(now, 0) >= LastOrder && Vectors.At(announced, 0) < LastOrder;
         for (int actor = 1; actor < now.Length && !isNews; actor++)
         {
-            isNews = now[actor] > Vectors.At(told, actor);
+            isNews = now[actor] > Vectors.At(announced, actor);
         }
 
         return isNews;
@@ -292,7 +292,7 @@ internal sealed class ControlDocument(uint id, string name)
         Vectors.Write(target, _stable);
         Vectors.Write(target, _closed);
         target.Varint(LastOrder);
-        target.Varint(_toldClosedBy);
+        target.Varint(_closedAnnouncedBy);
         Cut.Write(target);
         _open.Write(target);
         Strict.Write(target);
@@ -329,7 +329,7 @@ internal sealed class ControlDocument(uint id, string name)
         document._stable = reader.NextVector(actorsMax);
         document._closed = reader.NextVector(actorsMax);
         document.LastOrder = reader.Next(Dot.SequenceMax);
-        document._toldClosedBy = reader.Next(Dot.SequenceMax);
+        document._closedAnnouncedBy = reader.Next(Dot.SequenceMax);
         document.Cut = StableCut.Read(ref reader, actorsMax);
         document._open.Read(ref reader, actorsMax);
         document.Strict.Read(ref reader, actorsMax);

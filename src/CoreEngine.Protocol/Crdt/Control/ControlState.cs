@@ -93,8 +93,8 @@ internal sealed class ControlState
             ControlKind.Reopen => Reopen(ref reader),
             _ => new ControlReply(ControlVerdict.Malformed),
         };
-        Note(index, Crc32C.Compute(command));
-        Note((ulong)reply.Verdict, reply.Value);
+        AddToDigest(index, Crc32C.Compute(command));
+        AddToDigest((ulong)reply.Verdict, reply.Value);
         return reply;
     }
 
@@ -359,7 +359,7 @@ internal sealed class ControlState
         }
     }
 
-    private void Note(ulong first, ulong second) =>
+    private void AddToDigest(ulong first, ulong second) =>
         Digest = unchecked((((Digest ^ first) * 0x100000001B3) ^ second) * 0x9E3779B97F4A7C15);
 
     /// <summary>Reads the members, whose IDs must ascend.</summary>

@@ -17,7 +17,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private readonly ByteBuffer _command = new(256);
 
     /// <summary>The kind of the last request. At most one is in flight.</summary>
-    private ControlKind _asked;
+    private ControlKind _requestKind;
 
     /// <summary>The number of ID requests answered with a retired ID. Selects the incarnation for the next.</summary>
     private int _assignAttempts;
@@ -57,7 +57,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
 
     // The versions of the last acknowledged report (0 after an assignment) and of the last one sent.
     private ulong _reported;
-    private ulong _toldVersion;
+    private ulong _sentVersion;
 
     /// <summary>The earliest time for the next report.</summary>
     private long _reportAtNs;
@@ -67,12 +67,12 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private long _newsAgainNs = long.MaxValue;
 
     // While reapplying: the queue length at the last proposal (else 0), Lost at the start, and when to retry.
-    private int _returningAsked;
+    private int _reapplyCount;
     private long _lostBefore;
     private long _returnAgainNs;
 
     /// <summary>True once the warning that the control group lost its state was logged.</summary>
-    private bool _hasForgotten;
+    private bool _hasWarned;
 
     /// <summary>
     /// The actor ID that was adopted without an assignment (see <see cref="OfflineStart"/>); 0 if none.
@@ -86,7 +86,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     internal bool AwaitsAllMembers { get; private set; }
 
     /// <summary>It needs nothing from the control group except updates for its own document.</summary>
-    internal bool IsIdle => MayWrite && !port.IsAsking;
+    internal bool IsIdle => MayWrite && !port.IsRequesting;
 
     /// <summary>The message that says why the document can never open; null if it can.</summary>
     internal string? Refusal { get; private set; }
@@ -116,16 +116,16 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     internal void Reopen(int actor)
     {
         // Use the control group's record, which includes reports from before a restart.
-        ControlReport? told = Control.Find(options.Document)?.ReportOf(Control.Actors.LiveOf(options.Replica));
-        bool isTold = Vectors.At(told?.Applied, actor) > State.Stable[actor];
-        _toReopen = isTold && State.Ends.ContainsKey(actor) ? actor : _toReopen;
+        ControlReport? report = Control.Find(options.Document)?.ReportOf(Control.Actors.LiveOf(options.Replica));
+        bool isReported = Vectors.At(report?.Applied, actor) > State.Stable[actor];
+        _toReopen = isReported && State.Ends.ContainsKey(actor) ? actor : _toReopen;
     }
 
     internal void Turn()
     {
-        if (port.TryTakeAnswer(out ControlReply reply, out ulong index))
+        if (port.TryTakeReply(out ControlReply reply, out ulong index))
         {
-            Take(reply, index);
+            HandleReply(reply, index);
         }
 
         TakeNews();
@@ -139,12 +139,12 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         AwaitsAllMembers = IsEnding && !State.IsRetired;
         Begin();
         ReturnEdits();
-        if (!port.IsAsking && Refusal is null)
+        if (!port.IsRequesting && Refusal is null)
         {
-            Ask();
+            Request();
         }
 
-        DeadlineNs = long.Min(port.IsAsking ? port.AnswerByNs : DueNs(), _newsAgainNs);
+        DeadlineNs = long.Min(port.IsRequesting ? port.ReplyByNs : DueNs(), _newsAgainNs);
     }
 
     /// <summary>Checks a newly assigned ID before anything is reported or written under it.</summary>
@@ -198,26 +198,26 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private bool NeedsActorId => (State.Actor == 0 || IsEnding) && _toRetire == 0 && !IsBeginning;
 
     /// <summary>Sends the most urgent request, if any.</summary>
-    private void Ask()
+    private void Request()
     {
         if (NeedsRegistration)
         {
             byte[] name = Encoding.UTF8.GetBytes(options.Name);
-            Ask(ControlKind.Document, ControlCommand.Document(options.Document, name));
+            Request(ControlKind.Document, ControlCommand.Document(options.Document, name));
         }
         else if (_toReopen != 0)
         {
-            Ask(ControlKind.Reopen, ControlCommand.Reopen(options.Document, (ushort)_toReopen));
+            Request(ControlKind.Reopen, ControlCommand.Reopen(options.Document, (ushort)_toReopen));
         }
         else if (NeedsActorId && _newId == 0)
         {
             // A retired ID is never reassigned, so each attempt uses another incarnation.
             ulong incarnation = OfflineStart.IncarnationOf(options, _assignAttempts);
-            Ask(ControlKind.Assign, ControlCommand.Assign(options.Replica, incarnation));
+            Request(ControlKind.Assign, ControlCommand.Assign(options.Replica, incarnation));
         }
         else if (_toRetire != 0)
         {
-            Ask(ControlKind.Retire, ControlCommand.Retire((ushort)_toRetire, RetireReason.Copied));
+            Request(ControlKind.Retire, ControlCommand.Retire((ushort)_toRetire, RetireReason.Copied));
         }
         else if ((MayWrite || IsStarting || (_newId != 0 && _isVetted))
             && State.Version != _reported && port.Now >= _reportAtNs)
@@ -226,10 +226,10 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
-    private void Ask(ControlKind kind, byte[] command)
+    private void Request(ControlKind kind, byte[] command)
     {
-        _asked = kind;
-        port.Ask(command);
+        _requestKind = kind;
+        port.Request(command);
     }
 
     /// <summary>
@@ -245,31 +245,31 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
 
         int actor = _newId != 0 ? (int)_newId : State.Actor;
-        _toldVersion = State.Version;
+        _sentVersion = State.Version;
         var report = new ControlReport(
             options.Document,
             (ushort)actor,
-            _toldVersion,
+            _sentVersion,
             State.Seen,
             last,
             applied.AsSpan().TrimEnd(0UL).ToArray(),
             State.BootsToReport());
-        Ask(ControlKind.Report, ControlCommand.Report(report));
+        Request(ControlKind.Report, ControlCommand.Report(report));
     }
 
-    private void Take(in ControlReply reply, ulong index)
+    private void HandleReply(in ControlReply reply, ulong index)
     {
         Refusal ??= RefusalOf(reply);
-        if (_asked == ControlKind.Report)
+        if (_requestKind == ControlKind.Report)
         {
-            TakeReport(reply);
+            HandleReportReply(reply);
             return;
         }
 
-        switch (_asked)
+        switch (_requestKind)
         {
             case ControlKind.Document:
-                TakeRegistration(reply.Verdict);
+                HandleRegistration(reply.Verdict);
                 break;
             case ControlKind.Assign when reply.Verdict == ControlVerdict.Done && reply.Value != _assumed:
                 (_newId, _newIdIndex, _isVetted) = (reply.Value, index, false);
@@ -289,7 +289,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
-    private void TakeRegistration(ControlVerdict verdict)
+    private void HandleRegistration(ControlVerdict verdict)
     {
         _isRegistered = verdict == ControlVerdict.Done;
         if (Refusal is not null && State.Actor != 0 && options.IsReserved)
@@ -298,12 +298,12 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
     }
 
-    private void TakeReport(in ControlReply reply)
+    private void HandleReportReply(in ControlReply reply)
     {
-        if (IsUnchecked && reply.Verdict == ControlVerdict.Stale && reply.Value > _toldVersion)
+        if (IsUnchecked && reply.Verdict == ControlVerdict.Stale && reply.Value > _sentVersion)
         {
             (_isOlder, _toRetire) = (true, State.Actor);
-            port.Say(
+            port.Log(
                 $"{Label}: this replica has less data than it reported earlier, so its directory is an older copy "
                 + "or has lost data. It continues under a new actor ID.");
             return;
@@ -315,16 +315,16 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         if (isForgotten)
         {
             // The control group has lost the actor, the document or some of its own events.
-            TellForgotten(reply.Verdict == ControlVerdict.Forgotten ? reply.Value : 0);
+            WarnStateLoss(reply.Verdict == ControlVerdict.Forgotten ? reply.Value : 0);
         }
 
         _isNewest |= isTaken;
-        _reported = isTaken || isForgotten ? _toldVersion : _reported;
+        _reported = isTaken || isForgotten ? _sentVersion : _reported;
         _reportAtNs = port.Now + options.ReportNs;
     }
 
     /// <summary>Why a reply means that the document can never open; null if it does not.</summary>
-    private string? RefusalOf(in ControlReply reply) => (_asked, reply.Verdict) switch
+    private string? RefusalOf(in ControlReply reply) => (_requestKind, reply.Verdict) switch
     {
         (_, ControlVerdict.NameTaken) => "its ID is registered under another name. Use that name or an unused ID.",
         (ControlKind.Document, ControlVerdict.Full) => $"the cluster has reached its limit of {reply.Value} documents.",
@@ -333,12 +333,12 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     };
 
     /// <summary>Warns once that too many members of the control group have lost their state.</summary>
-    private void TellForgotten(ulong known)
+    private void WarnStateLoss(ulong known)
     {
-        if (!_hasForgotten)
+        if (!_hasWarned)
         {
-            _hasForgotten = true;
-            port.Say(
+            _hasWarned = true;
+            port.Log(
                 $"{Label}: this replica has applied {State.Vector[0]} events of the control group, which knows of "
                 + $"{known}. Too many members lost their directories or were restored from older copies. Changes still "
                 + "replicate, but tombstones are never freed and ordered changes fail. Copy the data into a new "
@@ -368,7 +368,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         {
             actor = (int)_newId;
         }
-        else if (!TryBeginUnasked(ref actor))
+        else if (!TryBeginLocally(ref actor))
         {
             return;
         }
@@ -390,7 +390,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     /// Resumes the stored actor ID if this copy is known to be current or the control group is unreachable. In the
     /// latter case, a document without an ID may adopt the replica's.
     /// </summary>
-    private bool TryBeginUnasked(ref int actor)
+    private bool TryBeginLocally(ref int actor)
     {
         if (_hasBegun || IsEnding)
         {
@@ -398,7 +398,7 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
         }
 
         _beginAtNs = _beginAtNs == 0 ? port.Now + (2 * options.ElectionMaxNs) : _beginAtNs;
-        bool isAlone = !_isOlder && (!port.MayAnswer() || port.Now >= _beginAtNs);
+        bool isAlone = !_isOlder && (!port.MayReply() || port.Now >= _beginAtNs);
         if (actor != 0)
         {
             return _isNewest || isAlone;
@@ -415,36 +415,36 @@ internal sealed class DocumentKeeper(IKeeperPort port, KeeperOptions options)
     private void ReturnEdits()
     {
         int left = State.Returning.Count;
-        if (left == 0 && _returningAsked != 0)
+        if (left == 0 && _reapplyCount != 0)
         {
-            TellLost();
-            _returningAsked = 0;
+            WarnLostEdits();
+            _reapplyCount = 0;
         }
 
-        if (!MayWrite || left == 0 || (left == _returningAsked && port.Now < _returnAgainNs))
+        if (!MayWrite || left == 0 || (left == _reapplyCount && port.Now < _returnAgainNs))
         {
             return;
         }
 
-        if (_returningAsked == 0)
+        if (_reapplyCount == 0)
         {
             _lostBefore = State.Lost;
-            port.Say(
+            port.Log(
                 $"{Label}: this replica's actor ID was retired before all its changes had replicated. Reapplying "
                 + $"{left} changes as actor {State.Actor}.");
         }
 
         _command.Clear();
         _command.Byte((byte)DocumentCommand.Return);
-        _returningAsked = port.TryPropose(_command.Written) ? left : _returningAsked;
+        _reapplyCount = port.TryPropose(_command.Written) ? left : _reapplyCount;
         _returnAgainNs = port.Now + options.HeartbeatNs;
     }
 
-    private void TellLost()
+    private void WarnLostEdits()
     {
         if (State.Lost > _lostBefore)
         {
-            port.Say(
+            port.Log(
                 $"{Label}: {State.Lost - _lostBefore} changes were refused on being reapplied and are lost, for "
                 + "example withdrawals that this replica's rights no longer cover. See DocumentStatus.ChangesLost.");
         }

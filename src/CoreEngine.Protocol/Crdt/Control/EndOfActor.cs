@@ -59,10 +59,10 @@ internal static class EndOfActor
 
         (ulong, ulong Life) here = report.Boots!.Find(actor, common + 1);
         (ulong, ulong Life) there = best.Boots!.Find(actor, common + 1);
-        ulong told = fence.Boots?.At(actor, common + 1) ?? 0;
-        if (here.Life == told || there.Life == told)
+        ulong chosen = fence.Boots?.At(actor, common + 1) ?? 0;
+        if (here.Life == chosen || there.Life == chosen)
         {
-            return here.Life == told;
+            return here.Life == chosen;
         }
 
         ulong own = writer?.At(actor, common + 1) ?? 0;

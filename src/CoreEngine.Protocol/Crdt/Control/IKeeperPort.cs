@@ -43,27 +43,27 @@ internal interface IKeeperPort
     ulong Applied { get; }
 
     /// <summary>Whether a request is in flight. There is at most one.</summary>
-    bool IsAsking { get; }
+    bool IsRequesting { get; }
 
     /// <summary>The latest time to poll for the reply; <see cref="long.MaxValue"/> if none is awaited.</summary>
-    long AnswerByNs { get; }
+    long ReplyByNs { get; }
 
     /// <summary>False if no majority is reachable, so that waiting for an answer is pointless.</summary>
-    bool MayAnswer();
+    bool MayReply();
 
     /// <summary>Proposes a command to the control group, and retries until it is decided.</summary>
-    void Ask(byte[] command);
+    void Request(byte[] command);
 
     /// <summary>Takes the reply if it has arrived.</summary>
     /// <param name="index">The command's index in the control group's log.</param>
-    bool TryTakeAnswer(out ControlReply reply, out ulong index);
+    bool TryTakeReply(out ControlReply reply, out ulong index);
 
     /// <summary>Proposes a command to the document's local log.</summary>
     /// <returns>False if the log has no space.</returns>
     bool TryPropose(ReadOnlySpan<byte> command);
 
     /// <summary>Logs a message for the operator.</summary>
-    void Say(string text);
+    void Log(string text);
 
     /// <summary>Stops the document on this replica.</summary>
     void Stop(string reason);

@@ -156,7 +156,7 @@ internal sealed class Mutation(DocumentState state)
     }
 
     /// <summary>Writes an event that changes no entry.</summary>
-    internal void Note(EventFlags flags, ReadOnlySpan<byte> value)
+    internal void AddMarker(EventFlags flags, ReadOnlySpan<byte> value)
     {
         Invariant.Holds(_events.RemovedCount == 0);
         _ = NextDot();

@@ -80,7 +80,7 @@ internal sealed class SketchDecoder(int symbolsMax)
         }
 
         Count = first + theirs.Length;
-        Result = TryStripKnown() && TryNoteRipe(first) && TryPeel() ? Standing() : SketchResult.Contradiction;
+        Result = TryStripKnown() && TryPushPure(first) && TryPeel() ? Standing() : SketchResult.Contradiction;
         return Result;
     }
 
@@ -101,7 +101,7 @@ internal sealed class SketchDecoder(int symbolsMax)
     {
         for (int i = 0; i < _there.Items.Length; i++)
         {
-            if (!TryStrip(_there, i, -1, isNoting: false))
+            if (!TryStrip(_there, i, -1, pushesPure: false))
             {
                 return false;
             }
@@ -109,7 +109,7 @@ internal sealed class SketchDecoder(int symbolsMax)
 
         for (int i = 0; i < _here.Items.Length; i++)
         {
-            if (!TryStrip(_here, i, 1, isNoting: false))
+            if (!TryStrip(_here, i, 1, pushesPure: false))
             {
                 return false;
             }
@@ -118,11 +118,11 @@ internal sealed class SketchDecoder(int symbolsMax)
         return true;
     }
 
-    private bool TryNoteRipe(int first)
+    private bool TryPushPure(int first)
     {
         for (int i = first; i < Count; i++)
         {
-            if (IsRipe(_symbols[i], out _) && !TryNote(i))
+            if (IsRipe(_symbols[i], out _) && !TryPush(i))
             {
                 return false;
             }
@@ -145,7 +145,7 @@ internal sealed class SketchDecoder(int symbolsMax)
 
             PeeledItems side = symbol.Count > 0 ? _there : _here;
             if (_there.Items.Length + _here.Items.Length == Count
-                || !TryStrip(side, side.Add(symbol.Sum, hash), -symbol.Count, isNoting: true))
+                || !TryStrip(side, side.Add(symbol.Sum, hash), -symbol.Count, pushesPure: true))
             {
                 return false;
             }
@@ -155,7 +155,7 @@ internal sealed class SketchDecoder(int symbolsMax)
     }
 
     /// <summary>Removes an item from all received symbols that still contain it.</summary>
-    private bool TryStrip(PeeledItems side, int slot, int sign, bool isNoting)
+    private bool TryStrip(PeeledItems side, int slot, int sign, bool pushesPure)
     {
         ulong item = side.Items[slot];
         uint check = ItemPath.Check(ItemPath.Hash(item, _seed));
@@ -172,7 +172,7 @@ internal sealed class SketchDecoder(int symbolsMax)
             {
                 _filled--;
             }
-            else if (isNoting && IsRipe(symbol, out _) && !TryNote(index))
+            else if (pushesPure && IsRipe(symbol, out _) && !TryPush(index))
             {
                 return false;
             }
@@ -182,7 +182,7 @@ internal sealed class SketchDecoder(int symbolsMax)
     }
 
     /// <summary>A valid symbol becomes pure once, so more pushes than symbols are a contradiction.</summary>
-    private bool TryNote(int index)
+    private bool TryPush(int index)
     {
         if (_ripeCount == Count)
         {

@@ -100,7 +100,7 @@ internal sealed partial class DotStore
     /// <summary>The dots of the tombstones to fold at a closed cut. May include dots that were removed since.</summary>
     internal List<ulong> Marked { get; } = [];
 
-    private void NoteMark(ulong dot)
+    private void RecordMark(ulong dot)
     {
         if (Marked.Count == Marked.Capacity && Marked.Count >= 64)
         {

@@ -253,7 +253,7 @@ internal sealed partial class DotStore
         Link(slot);
         if (mark != 0 && TypeRules.IsFolded(Objects[row].Kind))
         {
-            NoteMark(dot);
+            RecordMark(dot);
         }
     }
 

@@ -7,7 +7,7 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 internal static class Acknowledging
 {
     /// <summary>Sends an acknowledgement if the peer is owed one.</summary>
-    internal static void Answer(SyncState sync, SyncPeer peer)
+    internal static void Send(SyncState sync, SyncPeer peer)
     {
         if (!peer.OwesAcknowledgement)
         {
@@ -19,7 +19,7 @@ internal static class Acknowledging
         news.Clear();
         for (int actor = 0; actor < applied.Length; actor++)
         {
-            if (applied[actor] > peer.Told[actor])
+            if (applied[actor] > peer.Acknowledged[actor])
             {
                 news[actor] = applied[actor];
             }
@@ -34,7 +34,7 @@ internal static class Acknowledging
                 return;
             }
 
-            peer.Told.Join(news);
+            peer.Acknowledged.Join(news);
         }
 
         peer.OwesAcknowledgement = !applied.Includes(sync.Proposed);

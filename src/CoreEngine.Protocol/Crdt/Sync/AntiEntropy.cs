@@ -156,7 +156,7 @@ internal sealed class AntiEntropy
             if (peer.IsUp)
             {
                 ClockCheck.Poll(_sync, peer);
-                Acknowledging.Answer(_sync, peer);
+                Acknowledging.Send(_sync, peer);
                 Pushing.Push(_sync, peer);
                 Pulling.Pull(_sync, peer);
                 Digests.Exchange(_sync, peer);

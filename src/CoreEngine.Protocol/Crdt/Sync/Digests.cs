@@ -16,10 +16,10 @@ internal static class Digests
     internal static void Begin(SyncState sync, SyncPeer peer)
     {
         peer.BeginPush(peer.PushActor);
-        peer.Told.Clear();
+        peer.Acknowledged.Clear();
         peer.ServedByNs = 0;
         peer.EqualAt = ulong.MaxValue;
-        peer.HasSpoken = false;
+        peer.HasSentDigest = false;
         peer.DigestNs = sync.Options.DigestNs;
         peer.DigestAtNs = sync.Self < peer.Id ? sync.NowNs : sync.NowNs + (peer.DigestNs / 2);
     }
@@ -27,7 +27,7 @@ internal static class Digests
     /// <summary>Sends a peer the digest reply and the digest request that are due.</summary>
     internal static void Exchange(SyncState sync, SyncPeer peer)
     {
-        if (peer.OwesDigest && TrySend(sync, peer, isAsking: false))
+        if (peer.OwesDigest && TrySend(sync, peer, isRequest: false))
         {
             peer.OwesDigest = false;
         }
@@ -45,12 +45,12 @@ internal static class Digests
             peer.DigestAtNs = sync.NowNs + WaitOf(sync, peer);
         }
 
-        if (sync.NowNs >= peer.DigestAtNs && TrySend(sync, peer, isAsking: true))
+        if (sync.NowNs >= peer.DigestAtNs && TrySend(sync, peer, isRequest: true))
         {
-            bool isStill = peer.AskedAt == sync.Changes;
-            peer.DigestNs = isStill ? long.Min(2 * peer.DigestNs, sync.Options.DigestNsMax) : sync.Options.DigestNs;
+            bool isUnchanged = peer.RequestedAt == sync.Changes;
+            peer.DigestNs = isUnchanged ? long.Min(2 * peer.DigestNs, sync.Options.DigestNsMax) : sync.Options.DigestNs;
             peer.DigestAtNs = sync.NowNs + WaitOf(sync, peer);
-            peer.AskedAt = sync.Changes;
+            peer.RequestedAt = sync.Changes;
         }
 
         if (peer.DigestAtNs > sync.NowNs)
@@ -60,9 +60,9 @@ internal static class Digests
     }
 
     /// <summary>Schedules a digest request now, unless one was sent since the last change.</summary>
-    internal static void AskSoon(SyncState sync, SyncPeer peer)
+    internal static void RequestSoon(SyncState sync, SyncPeer peer)
     {
-        if (peer.AskedAt != sync.Changes || peer.DigestAtNs == long.MaxValue)
+        if (peer.RequestedAt != sync.Changes || peer.DigestAtNs == long.MaxValue)
         {
             peer.DigestAtNs = sync.NowNs;
             sync.Wake(sync.NowNs);
@@ -73,15 +73,15 @@ internal static class Digests
     {
         var reader = new ByteReader(body);
         VersionVector theirs = sync.Scratch;
-        if (!reader.TryByte(out byte asks) || asks > 1 || !reader.TryTake(16, out ReadOnlySpan<byte> digest)
+        if (!reader.TryByte(out byte wantsReply) || wantsReply > 1 || !reader.TryTake(16, out ReadOnlySpan<byte> digest)
             || !theirs.TryRead(ref reader) || !sync.TheirBoots.TryRead(ref reader) || !reader.IsAtEnd)
         {
             sync.Counters.Malformed++;
             return;
         }
 
-        peer.OwesDigest |= asks != 0;
-        peer.HasSpoken = true;
+        peer.OwesDigest |= wantsReply != 0;
+        peer.HasSentDigest = true;
 
         // Overwrite rather than join: a replica that has lost its disk has less than before.
         if (theirs[peer.PushActor] < peer.Known[peer.PushActor])
@@ -149,12 +149,12 @@ internal static class Digests
     private static long WaitOf(SyncState sync, SyncPeer peer) =>
         sync.Self < peer.Id ? peer.DigestNs : peer.DigestNs + (sync.Options.DigestNs / 2);
 
-    private static bool TrySend(SyncState sync, SyncPeer peer, bool isAsking)
+    private static bool TrySend(SyncState sync, SyncPeer peer, bool isRequest)
     {
         ByteBuffer body = sync.Body;
         body.Clear();
         DocumentState document = sync.Document;
-        body.Byte(isAsking || NeedsConfirmation(sync, peer) ? (byte)1 : (byte)0);
+        body.Byte(isRequest || NeedsConfirmation(sync, peer) ? (byte)1 : (byte)0);
         BinaryPrimitives.WriteUInt128LittleEndian(body.Take(16), document.Store.Digest);
         document.Vector.Write(body);
         document.Boots.Write(body, document.Stable);

@@ -165,7 +165,7 @@ internal static class Pulling
                 continue;
             }
 
-            if (IsAskedElsewhere(sync, peer, actor))
+            if (IsPulledElsewhere(sync, peer, actor))
             {
                 isWaiting = true;
                 continue;
@@ -184,7 +184,7 @@ internal static class Pulling
         return count > 0;
     }
 
-    private static bool IsAskedElsewhere(SyncState sync, SyncPeer peer, int actor)
+    private static bool IsPulledElsewhere(SyncState sync, SyncPeer peer, int actor)
     {
         foreach (SyncPeer other in sync.Peers)
         {

@@ -12,7 +12,7 @@ internal static class Pushing
     {
         DocumentState document = sync.Document;
         int actor = document.Actor;
-        if (actor == 0 || !peer.HasSpoken || peer.IsApart || document.IsRetired)
+        if (actor == 0 || !peer.HasSentDigest || peer.IsApart || document.IsRetired)
         {
             return;
         }
@@ -32,7 +32,7 @@ internal static class Pushing
             if (count == 0)
             {
                 // The events are no longer retained. Our digest makes the peer request what it lacks.
-                Digests.AskSoon(sync, peer);
+                Digests.RequestSoon(sync, peer);
                 return;
             }
 
@@ -47,7 +47,7 @@ internal static class Pushing
                 peer.ResendAtNs = sync.NowNs + peer.ResendNs;
             }
 
-            peer.NotePushed(first + (ulong)count - 1, sync.Body.Length);
+            peer.RecordPushed(first + (ulong)count - 1, sync.Body.Length);
         }
 
         sync.Wake(peer.ResendAtNs);
@@ -56,7 +56,7 @@ internal static class Pushing
     /// <summary>Advances the window after the peer has reported its vector.</summary>
     internal static void OnKnown(SyncState sync, SyncPeer peer)
     {
-        if (peer.PushActor != 0 && peer.SettlePushed())
+        if (peer.PushActor != 0 && peer.DropAcknowledged())
         {
             peer.ResendNs = 0;
             peer.ResendAtNs = peer.PushedCount > 0 ? sync.NowNs + sync.Options.ResendNs : long.MaxValue;

@@ -19,8 +19,8 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 /// <param name="isByValue">
 /// True compares values too and finds the smallest differing ranges. False finds the dots that only this side has.
 /// </param>
-/// <param name="answerBytesMax">The size limit of a reply.</param>
-internal sealed class RangeComparison(RangeSums ours, bool isByValue, int answerBytesMax)
+/// <param name="replyBytesMax">The size limit of a reply.</param>
+internal sealed class RangeComparison(RangeSums ours, bool isByValue, int replyBytesMax)
 {
     /// <summary>If more ranges differ, the whole state is treated as different.</summary>
     internal const int DifferingMax = 4096;
@@ -33,7 +33,7 @@ internal sealed class RangeComparison(RangeSums ours, bool isByValue, int answer
     private readonly RangeSum[] _sums = new RangeSum[DotRange.Fan];
 
     /// <summary>The number of ranges in the last request.</summary>
-    private int _asked;
+    private int _requested;
 
     internal bool IsDone => _open.Count == 0;
 
@@ -43,15 +43,15 @@ internal sealed class RangeComparison(RangeSums ours, bool isByValue, int answer
     /// <summary>The smallest ranges that differ, ascending; or the whole range if there are too many.</summary>
     internal IReadOnlyList<DotRange> Differing => _differing;
 
-    internal void WriteQuestion(ByteBuffer target)
+    internal void WriteRequest(ByteBuffer target)
     {
         Invariant.Holds(!IsDone);
         int bytes = 0;
-        for (_asked = 0; _asked < _open.Count; _asked++)
+        for (_requested = 0; _requested < _open.Count; _requested++)
         {
-            DotRange range = _open[^(_asked + 1)];
+            DotRange range = _open[^(_requested + 1)];
             bytes += RangePage.BytesMax(range.Bits);
-            if (bytes > answerBytesMax && _asked > 0)
+            if (bytes > replyBytesMax && _requested > 0)
             {
                 return;
             }
@@ -62,15 +62,15 @@ internal sealed class RangeComparison(RangeSums ours, bool isByValue, int answer
 
     /// <summary>Processes a reply. A reply to an earlier request is ignored.</summary>
     /// <returns>False, with nothing changed, if it is malformed.</returns>
-    internal bool TryTake(ReadOnlySpan<byte> answer)
+    internal bool TryTake(ReadOnlySpan<byte> reply)
     {
         int differing = _differing.Count;
         int onlyHere = _onlyHere.Count;
         _next.Clear();
-        var reader = new ByteReader(answer);
+        var reader = new ByteReader(reply);
         bool read = true;
         bool isMeant = !IsDone;
-        for (int i = 1; i <= _asked && read && isMeant; i++)
+        for (int i = 1; i <= _requested && read && isMeant; i++)
         {
             read = RangePage.TryRead(ref reader, out RangePage page);
             isMeant = read && page.Range == _open[^i];
@@ -88,9 +88,9 @@ internal sealed class RangeComparison(RangeSums ours, bool isByValue, int answer
             return read;
         }
 
-        _open.RemoveRange(_open.Count - _asked, _asked);
+        _open.RemoveRange(_open.Count - _requested, _requested);
         _open.AddRange(_next);
-        _asked = 0;
+        _requested = 0;
         EndIfTooMany();
         return true;
     }

@@ -42,7 +42,7 @@ internal static class Receiving
         {
             // The sender may have missed our acknowledgement.
             sync.Counters.Duplicates++;
-            peer.Told[interval.Actor] = 0;
+            peer.Acknowledged[interval.Actor] = 0;
             return;
         }
 

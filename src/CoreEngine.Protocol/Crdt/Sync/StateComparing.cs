@@ -32,7 +32,7 @@ internal static class StateComparing
         StateServing.Begin(sync, sync.Fetch.Transfer);
         if (!comparison.IsDone)
         {
-            comparison.WriteQuestion(sync.Body);
+            comparison.WriteRequest(sync.Body);
             _ = sync.TrySend(sync.Fetch.Peer!, SyncMessage.Ranges);
         }
         else if (sync.Fetch.Use == StateUse.Repair)

@@ -152,7 +152,7 @@ internal static class StateFetching
             if (to != ulong.MaxValue && fetch.Received >= sync.Options.StateBytesMax / 2)
             {
                 fetch.Received -= sync.Options.StateBytesMax / 2;
-                Ask(sync, StateServing.MoreEntries, to);
+                RequestMore(sync, StateServing.MoreEntries, to);
             }
 
             TryJoin(sync);
@@ -188,7 +188,7 @@ internal static class StateFetching
         switch (fetch.Difference.Add(theirs, ours))
         {
             case SketchResult.More:
-                Ask(sync, StateServing.MoreSymbols, (ulong)fetch.Difference.Count);
+                RequestMore(sync, StateServing.MoreSymbols, (ulong)fetch.Difference.Count);
                 break;
             case SketchResult.Complete:
                 ProposeRemoved(sync);
@@ -236,7 +236,7 @@ internal static class StateFetching
         for (int i = 0; i < sync.Peers.Count; i++)
         {
             SyncPeer peer = sync.Peers[(int)((fetch.Count + (ulong)i) % (ulong)sync.Peers.Count)];
-            if (peer.IsUp && peer.HasSpoken)
+            if (peer.IsUp && peer.HasSentDigest)
             {
                 bool isReplacing = sync.Document.IsReplaceable;
                 fetch.IsWhole |= isReplacing;
@@ -286,8 +286,8 @@ internal static class StateFetching
         fetch.RetryAtNs = sync.NowNs + sync.Options.PullNs;
         StateServing.Begin(sync, fetch.Transfer);
         fetch.HasEntries = fetch.Covered.Length > 0 && document.Store.Count + staged.Store.Count > 0;
-        byte wish = fetch.HasEntries ? StateServing.WithSymbols : StateServing.Whole;
-        sync.Body.Byte(fetch.Use == StateUse.Repair ? StateServing.InRanges : wish);
+        byte mode = fetch.HasEntries ? StateServing.WithSymbols : StateServing.Whole;
+        sync.Body.Byte(fetch.Use == StateUse.Repair ? StateServing.InRanges : mode);
         sync.Body.Varint(orders);
         fetch.Covered.Write(sync.Body);
         _ = sync.TrySend(fetch.Peer!, SyncMessage.Open);
@@ -366,7 +366,7 @@ internal static class StateFetching
         if (fetch.Position != ulong.MaxValue)
         {
             fetch.Received = 0;
-            Ask(sync, StateServing.EntriesAgain, fetch.Position);
+            RequestMore(sync, StateServing.EntriesAgain, fetch.Position);
         }
 
         RetryRemoved(sync);
@@ -391,7 +391,7 @@ internal static class StateFetching
         }
         else
         {
-            Ask(sync, StateServing.MoreSymbols, (ulong)fetch.Difference.Count);
+            RequestMore(sync, StateServing.MoreSymbols, (ulong)fetch.Difference.Count);
         }
     }
 
@@ -437,7 +437,7 @@ internal static class StateFetching
         }
     }
 
-    private static void Ask(SyncState sync, byte what, ulong from)
+    private static void RequestMore(SyncState sync, byte what, ulong from)
     {
         StateServing.Begin(sync, sync.Fetch.Transfer);
         sync.Body.Byte(what);

@@ -36,7 +36,7 @@ internal static class StateServing
         var reader = new ByteReader(body);
         VersionVector covered = sync.Scratch;
         if (!reader.TryTake(sizeof(ulong), out ReadOnlySpan<byte> request)
-            || !reader.TryByte(out byte wish) || wish > InRanges || !reader.TryVarint(out ulong orders)
+            || !reader.TryByte(out byte mode) || mode > InRanges || !reader.TryVarint(out ulong orders)
             || !covered.TryRead(ref reader) || !reader.IsAtEnd)
         {
             sync.Counters.Malformed++;
@@ -67,7 +67,7 @@ internal static class StateServing
             return;
         }
 
-        var state = new ServedState(peer, served, sync.Document, covered, orders, isInRanges: wish == InRanges)
+        var state = new ServedState(peer, served, sync.Document, covered, orders, isInRanges: mode == InRanges)
         {
             Credit = sync.Options.StateBytesMax,
             EndsAtNs = sync.NowNs + sync.Options.ViewNs,
@@ -75,7 +75,7 @@ internal static class StateServing
         sync.Served.Add(state);
         sync.Counters.StatesServed++;
         _ = sync.TrySend(peer, SyncMessage.Opened);
-        if (wish == WithSymbols)
+        if (mode == WithSymbols)
         {
             SendSymbols(sync, state, 0);
         }

@@ -20,7 +20,7 @@ internal sealed class SyncPeer(uint id)
     /// Whether the peer has sent a digest since the link came up. Nothing is pushed before that, because it may already
     /// have the events, or different ones.
     /// </summary>
-    internal bool HasSpoken { get; set; }
+    internal bool HasSentDigest { get; set; }
 
     /// <summary>
     /// Whether the peer has different events under the same dots. Until that is resolved, neither side accepts the
@@ -57,7 +57,7 @@ internal sealed class SyncPeer(uint id)
     internal bool OwesAcknowledgement { get; set; }
 
     /// <summary>The events acknowledged to the peer. Reset if an acknowledgement may have been lost.</summary>
-    internal VersionVector Told { get; } = new();
+    internal VersionVector Acknowledged { get; } = new();
 
     /// <summary>Whether the peer has requested our digest.</summary>
     internal bool OwesDigest { get; set; }
@@ -72,7 +72,7 @@ internal sealed class SyncPeer(uint id)
     internal ulong EqualAt { get; set; } = ulong.MaxValue;
 
     /// <summary><see cref="SyncState.Changes"/> at the last digest request.</summary>
-    internal ulong AskedAt { get; set; } = ulong.MaxValue;
+    internal ulong RequestedAt { get; set; } = ulong.MaxValue;
 
     /// <summary>When to pull missing events from it.</summary>
     internal long PullAtNs { get; set; } = long.MaxValue;
@@ -110,7 +110,7 @@ internal sealed class SyncPeer(uint id)
     }
 
     /// <summary>Records a pushed message that ends at a sequence.</summary>
-    internal void NotePushed(ulong last, int bytes)
+    internal void RecordPushed(ulong last, int bytes)
     {
         Invariant.Holds(last > Sent);
         Invariant.Holds(PushedCount < PushSlots);
@@ -121,7 +121,7 @@ internal sealed class SyncPeer(uint id)
     }
 
     /// <summary>Removes acknowledged messages from the window, and returns whether there were any.</summary>
-    internal bool SettlePushed()
+    internal bool DropAcknowledged()
     {
         ulong known = Known[PushActor];
         bool any = false;

@@ -22,8 +22,8 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     /// <summary>Waits in flight, including cancelled ones that have not timed out yet.</summary>
     internal const int WaitsMax = 64 * 1024;
 
-    private const ulong AskVector = FirstMessage;
-    private const ulong TellVector = FirstMessage + 1;
+    private const ulong VectorRequest = FirstMessage;
+    private const ulong VectorReply = FirstMessage + 1;
 
     /// <summary>Waits that were started and that the shard has not seen yet.</summary>
     private readonly ConcurrentQueue<Wait> _arrivals = new();
@@ -81,7 +81,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
     }
 
     /// <summary>Completes the waits that are satisfied or timed out, and polls peers for the others.</summary>
-    internal void Look(long nowNs)
+    internal void Poll(long nowNs)
     {
         while (_arrivals.TryDequeue(out Wait? arrived))
         {
@@ -140,14 +140,14 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
 
         ulong round = BinaryPrimitives.ReadUInt64LittleEndian(body);
         var reader = new ByteReader(body[sizeof(ulong)..]);
-        if (header.Sequence == AskVector)
+        if (header.Sequence == VectorRequest)
         {
             _body.Clear();
             _body.Raw(body[..sizeof(ulong)]);
             machine.State.Vector.Write(_body);
-            _ = document.TrySend(header.From, TellVector, _body.Written, Lane.Control);
+            _ = document.TrySend(header.From, VectorReply, _body.Written, Lane.Control);
         }
-        else if (header.Sequence == TellVector && round <= _round && _vector.TryRead(ref reader))
+        else if (header.Sequence == VectorReply && round <= _round && _vector.TryRead(ref reader))
         {
             foreach (Wait wait in _waits)
             {
@@ -229,7 +229,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         BinaryPrimitives.WriteUInt64LittleEndian(round, ++_round);
         for (int i = 0; i < sync.Peers.Count; i++)
         {
-            _ = document.TrySend(sync.Peers[i].Id, AskVector, round, Lane.Control);
+            _ = document.TrySend(sync.Peers[i].Id, VectorRequest, round, Lane.Control);
         }
     }
 
@@ -262,7 +262,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         for (int i = 0; i < sync.Peers.Count; i++)
         {
             SyncPeer peer = sync.Peers[i];
-            bool hasAll = wait.Answered.Contains(peer.Id) || wait.Token.IsCoveredBy(peer.Known);
+            bool hasAll = wait.Replied.Contains(peer.Id) || wait.Token.IsCoveredBy(peer.Known);
             holders += hasAll && !peer.IsForked ? 1 : 0;
         }
 
@@ -302,7 +302,7 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         internal ulong Round { get; set; }
 
         /// <summary>The peers whose reply has counted.</summary>
-        internal List<uint> Answered { get; } = [];
+        internal List<uint> Replied { get; } = [];
 
         internal long DeadlineNs { get; set; }
 
@@ -319,14 +319,14 @@ internal sealed class DocumentWaits(DocumentReplication document, DocumentMachin
         {
             (Token, Copies, Holders, Missing, Refusal) = (default, 0, 1, 0, default);
             Wanted.Clear();
-            Answered.Clear();
+            Replied.Clear();
         }
 
         internal void Accept(uint peer, ulong round, VersionVector vector)
         {
-            if (NeedsVectors && round >= Round && !Answered.Contains(peer) && Token.IsCoveredBy(vector))
+            if (NeedsVectors && round >= Round && !Replied.Contains(peer) && Token.IsCoveredBy(vector))
             {
-                Answered.Add(peer);
+                Replied.Add(peer);
                 Missing--;
                 Wanted.Join(vector);
             }

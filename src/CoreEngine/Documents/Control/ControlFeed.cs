@@ -102,7 +102,7 @@ internal sealed class ControlFeed(EngineLoop loop, GroupRuntime control, Documen
             return;
         }
 
-        control.Snapshots.Ask(null);
+        control.Snapshots.Request(null);
 
         // The next check only confirms the snapshot, unless it failed or there is more to save.
         _saveAtNs = loop.Shard.Now + (4 * PauseFor(state));

@@ -59,14 +59,14 @@ internal sealed class ControlGroup
     {
         uint replica = Group.Runtime.EngineOptions.Replica;
         ulong applied = Group.Frontiers.Applied;
-        while (!await LookAsync(static (state, asked) => asked.IsMember(state), cancellationToken)
+        while (!await CheckAsync(static (state, args) => args.IsMember(state), cancellationToken)
             .ConfigureAwait(false))
         {
             await Group.WaitAsync(Frontier.Applied, applied + 1, cancellationToken).ConfigureAwait(false);
             applied = Group.Frontiers.Applied;
         }
 
-        return await AskAsync(ControlCommand.Assign(replica, incarnation), cancellationToken).ConfigureAwait(false);
+        return await RequestAsync(ControlCommand.Assign(replica, incarnation), cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Waits until a snapshot holds this replica's actor ID, so that it can open further documents alone after
@@ -88,11 +88,11 @@ internal sealed class ControlGroup
 
     /// <summary>Registers a document's ID and name. Replies NameTaken if another document has the ID.</summary>
     internal ValueTask<ControlReply> RegisterAsync(uint document, string name, CancellationToken cancellationToken) =>
-        AskAsync(ControlCommand.Document(document, Encoding.UTF8.GetBytes(name)), cancellationToken);
+        RequestAsync(ControlCommand.Document(document, Encoding.UTF8.GetBytes(name)), cancellationToken);
 
     /// <summary>Reports this replica's progress on a document. Call it when that has changed.</summary>
     internal ValueTask<ControlReply> ReportAsync(in ControlReport report, CancellationToken cancellationToken) =>
-        AskAsync(ControlCommand.Report(report), cancellationToken);
+        RequestAsync(ControlCommand.Report(report), cancellationToken);
 
     /// <summary>Reads, linearizably, the last event of a document's latest ordered change.</summary>
     internal static ValueTask<QueryResult<ulong>> LastOrderAsync(
@@ -121,8 +121,8 @@ internal sealed class ControlGroup
     {
         QueryResult<byte[]?> news = await Group
             .QueryAsync<ControlMachine, (uint Document, ulong Since, ulong Wanted), byte[]?>(
-                static (machine, asked) =>
-                    machine.ReadSince(asked.Document, asked.Since, asked.Wanted, ControlNews.BytesMax),
+                static (machine, args) =>
+                    machine.ReadSince(args.Document, args.Since, args.Wanted, ControlNews.BytesMax),
                 (document, since, wanted),
                 Read.Local,
                 cancellationToken)
@@ -139,7 +139,7 @@ internal sealed class ControlGroup
         }
     }
 
-    private async ValueTask<ControlReply> AskAsync(
+    private async ValueTask<ControlReply> RequestAsync(
         ReadOnlyMemory<byte> command, CancellationToken cancellationToken)
     {
         byte[] reply = new byte[ControlReply.Bytes];
@@ -184,13 +184,13 @@ internal sealed class ControlGroup
     }
 
     /// <summary>Evaluates a predicate on the local state, on the thread that owns it.</summary>
-    private async ValueTask<bool> LookAsync(
-        Func<ControlState, ControlGroup, bool> look, CancellationToken cancellationToken)
+    private async ValueTask<bool> CheckAsync(
+        Func<ControlState, ControlGroup, bool> check, CancellationToken cancellationToken)
     {
         QueryResult<bool> seen = await Group
             .QueryAsync<ControlMachine, (Func<ControlState, ControlGroup, bool> Look, ControlGroup Control), bool>(
-                static (machine, asked) => asked.Look(machine.State, asked.Control),
-                (look, this),
+                static (machine, args) => args.Look(machine.State, args.Control),
+                (check, this),
                 Read.Local,
                 cancellationToken)
             .ConfigureAwait(false);

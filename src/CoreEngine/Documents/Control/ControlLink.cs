@@ -24,7 +24,7 @@ internal sealed class ControlLink
     private readonly Action _follow;
     private int _isSignalled;
     private long _dialAtNs;
-    private bool _isAnswerWanted;
+    private bool _isReplyWanted;
 
     /// <param name="isHere">The control group runs in this shard, which already connects to its members.</param>
     internal ControlLink(EngineLoop loop, GroupRuntime control, bool isHere)
@@ -40,15 +40,15 @@ internal sealed class ControlLink
     }
 
     /// <summary>Monotonic nanoseconds.</summary>
-    internal long DeadlineNs => _isAnswerWanted ? _dialAtNs : long.MaxValue;
+    internal long DeadlineNs => _isReplyWanted ? _dialAtNs : long.MaxValue;
 
     /// <summary>
     /// Whether a request is worth waiting for: a majority is connected and has a leader or is electing one, or the
     /// engine has only just started to connect.
     /// </summary>
-    internal bool MayAnswer()
+    internal bool MayReply()
     {
-        _isAnswerWanted = true;
+        _isReplyWanted = true;
         if (!IsMajorityLinked())
         {
             return _loop.Shard.Now < _connectByNs;

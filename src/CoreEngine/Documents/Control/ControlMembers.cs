@@ -10,15 +10,15 @@ namespace CoreEngine.Documents;
 /// <summary>Proposes each new membership as a command, because state machines do not see configurations.</summary>
 internal sealed class ControlMembers(ShardContext shard, GroupRuntime control)
 {
-    private readonly ControlQuestion _question = new(shard, control);
+    private readonly ControlRequest _request = new(shard, control);
 
     /// <summary>The next time that a turn is needed, in monotonic nanoseconds.</summary>
-    internal long DeadlineNs => _question.DeadlineNs;
+    internal long DeadlineNs => _request.DeadlineNs;
 
     internal void Turn()
     {
-        _ = _question.TryTake(out _, out _);
-        if (_question.IsOpen || control.Fault is not null || control.Core.Status.Role != Role.Leader)
+        _ = _request.TryTake(out _, out _);
+        if (_request.IsOpen || control.Fault is not null || control.Core.Status.Role != Role.Leader)
         {
             return;
         }
@@ -26,7 +26,7 @@ internal sealed class ControlMembers(ShardContext shard, GroupRuntime control)
         Configuration agreed = control.Suffix.Configurations.At(control.Frontiers.Applied);
         if (agreed.Epoch > ((ControlMachine)control.Machine).State.Epoch)
         {
-            _question.Ask(ControlCommand.Members(agreed.Epoch, MembersOf(agreed)));
+            _request.Start(ControlCommand.Members(agreed.Epoch, MembersOf(agreed)));
         }
     }
 

@@ -143,8 +143,8 @@ internal sealed class DocumentOrder(Group log, DocumentReplication document, Gro
         }
 
         QueryResult<Refusal> made = await log.QueryAsync(
-            static (DocumentMachine machine, (Attempt Attempt, DocumentReplication Document) ask) =>
-                ask.Attempt.WorkOut(machine.State, ask.Document),
+            static (DocumentMachine machine, (Attempt Attempt, DocumentReplication Document) args) =>
+                args.Attempt.WorkOut(machine.State, args.Document),
             (attempt, document),
             Read.Local,
             cancellationToken).ConfigureAwait(false);

@@ -9,7 +9,7 @@ namespace CoreEngine.Documents;
 /// <summary>Gives a document's control client access to the clock, the local log and the control group.</summary>
 internal sealed class KeeperPort(EngineLoop loop, GroupRuntime control, DocumentReplication document) : IKeeperPort
 {
-    private readonly ControlQuestion _question = new(loop.Shard, control);
+    private readonly ControlRequest _request = new(loop.Shard, control);
 
     public long Now => loop.Shard.Now;
 
@@ -21,19 +21,19 @@ internal sealed class KeeperPort(EngineLoop loop, GroupRuntime control, Document
 
     public ulong Applied => document.Log.Frontiers.Applied;
 
-    public bool MayAnswer() => loop.Service<DocumentTurns>().Link!.MayAnswer();
+    public bool MayReply() => loop.Service<DocumentTurns>().Link!.MayReply();
 
-    public bool IsAsking => _question.IsOpen;
+    public bool IsRequesting => _request.IsOpen;
 
-    public long AnswerByNs => _question.DeadlineNs;
+    public long ReplyByNs => _request.DeadlineNs;
 
-    public void Ask(byte[] command) => _question.Ask(command);
+    public void Request(byte[] command) => _request.Start(command);
 
-    public bool TryTakeAnswer(out ControlReply reply, out ulong index) => _question.TryTake(out reply, out index);
+    public bool TryTakeReply(out ControlReply reply, out ulong index) => _request.TryTake(out reply, out index);
 
     public bool TryPropose(ReadOnlySpan<byte> command) => document.TryPropose(command);
 
-    public void Say(string text) => loop.Shard.Options.Report(LogEvent.DocumentRecovery, text);
+    public void Log(string text) => loop.Shard.Options.Report(LogEvent.DocumentRecovery, text);
 
     public void Stop(string reason)
     {

@@ -24,7 +24,7 @@ internal sealed class RightsLease
     private const int Parts = 4;
 
     /// <summary>The retry interval while the lease is not fresh.</summary>
-    private const long AgainNs = 1_000_000_000;
+    private const long RetryNs = 1_000_000_000;
 
     private readonly ShardContext _shard;
     private readonly Group _control;
@@ -62,7 +62,7 @@ internal sealed class RightsLease
     {
         get
         {
-            NoteEnds();
+            RecordRetirements();
             var locked = new List<int>();
             foreach ((int actor, long endedNs) in _endedNs)
             {
@@ -79,13 +79,13 @@ internal sealed class RightsLease
     /// <summary>Records retirements and renews the lease when due. Shard's thread.</summary>
     internal void Turn()
     {
-        NoteEnds();
+        RecordRetirements();
         if (_shard.Now >= DeadlineNs)
         {
             // Align the renewals of all the shard's documents, so that one read round serves them all.
             long period = _leaseNs / Parts;
             bool isFresh = Volatile.Read(ref _heldUntilNs) > _shard.Now + (2 * period);
-            period = isFresh ? period : long.Min(period, AgainNs);
+            period = isFresh ? period : long.Min(period, RetryNs);
             DeadlineNs = ((_shard.Now / period) + 1) * period;
             _ = RenewAsync();
         }
@@ -109,7 +109,7 @@ internal sealed class RightsLease
     /// <returns>Whether the lease, measured from before the read, is now held.</returns>
     internal async Task<bool> RenewAsync()
     {
-        long askedNs = _shard.FreshNow();
+        long requestedNs = _shard.FreshNow();
         int ends = Volatile.Read(ref _ownEnds);
         QueryResult<bool> isWriting = await _control.QueryAsync(
             static (ControlMachine control, DocumentMachine document) =>
@@ -121,7 +121,7 @@ internal sealed class RightsLease
             return false;
         }
 
-        long untilNs = _clock.SurelyWithin(askedNs, _leaseNs);
+        long untilNs = _clock.SurelyWithin(requestedNs, _leaseNs);
         lock (_gate)
         {
             if (_ownEnds != ends)
@@ -136,7 +136,7 @@ internal sealed class RightsLease
         return _shard.FreshNow() < untilNs;
     }
 
-    private void NoteEnds()
+    private void RecordRetirements()
     {
         IReadOnlyDictionary<int, ActorEnd> ends = _machine.State.Ends;
         if (ends.Count == _endedNs.Count)

@@ -10,13 +10,13 @@ namespace CoreEngine.Documents;
 
 /// <summary>One read of a document's object. Thread-safe.</summary>
 /// <param name="Path">The object; empty for the top level.</param>
-/// <param name="Look">Gets the entries, the object's row (-1 if it is empty or hidden) and the argument.</param>
+/// <param name="Reader">Gets the entries, the object's row (-1 if it is empty or hidden) and the argument.</param>
 internal readonly record struct ObjectRead<TArgument, T>(
     DocumentReplication Document,
     Group Log,
     byte[] Path,
     TArgument Argument,
-    Func<DotStore, int, TArgument, T> Look,
+    Func<DotStore, int, TArgument, T> Reader,
     DocumentRead Level,
     CancellationToken CancellationToken)
     : ICallStep<QueryResult<Reading<T>>, Reading<T>>, ICallStep<WaitResult, Reading<T>>
@@ -33,7 +33,7 @@ internal readonly record struct ObjectRead<TArgument, T>(
     private bool IsLocal => Level.Replicas <= 1 && !CancellationToken.IsCancellationRequested
         && (!Level.Token.IsValid || Level.Token.Document == Log.Number);
 
-    /// <summary>Reads on the caller's thread, unless changes are being applied. <see cref="Look"/> must be short, must
+    /// <summary>Reads on the caller's thread, unless changes are being applied. <see cref="Reader"/> must be short, must
     /// change nothing and must run no application code.</summary>
     internal ValueTask<Reading<T>> PeekAsync()
     {
@@ -107,7 +107,7 @@ internal readonly record struct ObjectRead<TArgument, T>(
                 default)
             : Refused(new Refusal(RefusalCode.Behind));
 
-    private T ValueIn(DotStore store) => Look(store, Path.Length == 0 ? 0 : DocumentView.RowOf(store, Path), Argument);
+    private T ValueIn(DotStore store) => Reader(store, Path.Length == 0 ? 0 : DocumentView.RowOf(store, Path), Argument);
 
     private ValueTask<Reading<T>> WaitAsync() => CancellationToken.IsCancellationRequested
         ? ValueTask.FromCanceled<Reading<T>>(CancellationToken)

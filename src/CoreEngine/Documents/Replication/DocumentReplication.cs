@@ -172,7 +172,7 @@ internal sealed class DocumentReplication : ISyncPort
         }
 
         _sync.Tick(_loop.Shard.Now, _loop.Shard.WallNs);
-        _waits.Look(_loop.Shard.Now);
+        _waits.Poll(_loop.Shard.Now);
         lock (ControlMachine.Gate)
         {
             Keeper?.Turn();

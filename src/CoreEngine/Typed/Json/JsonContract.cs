@@ -261,10 +261,10 @@ internal sealed class JsonContract
             }
         }
 
-        NoteRisks(contract, members);
+        RecordRisks(contract, members);
     }
 
-    private void NoteRisks(JsonTypeInfo contract, JsonMember[] members)
+    private void RecordRisks(JsonTypeInfo contract, JsonMember[] members)
     {
         bool hasParameters = members.Any(static member => member.Parameter is not null);
         NeedsReadBack |= contract.Type.IsAssignableTo(typeof(IJsonOnDeserialized))

@@ -11,7 +11,7 @@ namespace CoreEngine.Documents;
 /// A lost forwarded proposal takes many seconds to time out, so the command is proposed again earlier and late replies
 /// are discarded. Shard's thread only; never blocks.
 /// </remarks>
-internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
+internal sealed class ControlRequest(ShardContext shard, GroupRuntime control)
 {
     /// <summary>The limit on superseded proposals that are still in flight.</summary>
     private const int UndecidedMax = 8;
@@ -19,17 +19,17 @@ internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
     private readonly byte[] _reply = new byte[ControlReply.Bytes];
     private readonly List<ProposalTicket> _late = [];
     private byte[] _command = [];
-    private ProposalTicket? _asked;
-    private long _againNs;
+    private ProposalTicket? _ticket;
+    private long _retryNs;
     private long _lateNs;
 
     /// <summary>Whether a command is awaiting its reply.</summary>
     internal bool IsOpen => _command.Length > 0;
 
     /// <summary>The time of the next poll, in monotonic nanoseconds.</summary>
-    internal long DeadlineNs => IsOpen ? _againNs : long.MaxValue;
+    internal long DeadlineNs => IsOpen ? _retryNs : long.MaxValue;
 
-    internal void Ask(byte[] command)
+    internal void Start(byte[] command)
     {
         Invariant.Holds(!IsOpen);
         _command = command;
@@ -48,9 +48,9 @@ internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
             return false;
         }
 
-        if (_asked is not { } asked)
+        if (_ticket is not { } pending)
         {
-            if (shard.Now >= _againNs)
+            if (shard.Now >= _retryNs)
             {
                 Propose();
             }
@@ -58,23 +58,23 @@ internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
             return false;
         }
 
-        if (!control.Slots.TryTake(asked, _reply, out Receipt receipt))
+        if (!control.Slots.TryTake(pending, _reply, out Receipt receipt))
         {
             if (shard.Now >= _lateNs && _late.Count < UndecidedMax)
             {
-                _late.Add(asked);
+                _late.Add(pending);
                 Propose();
             }
 
-            _againNs = Soon();
+            _retryNs = Soon();
             return false;
         }
 
-        _asked = null;
+        _ticket = null;
         if (receipt.Outcome != Outcome.Committed)
         {
             // There is no leader or no majority, so retry after a pause.
-            _againNs = Soon();
+            _retryNs = Soon();
             return false;
         }
 
@@ -97,9 +97,9 @@ internal sealed class ControlQuestion(ShardContext shard, GroupRuntime control)
 
     private void Propose()
     {
-        _asked = control.Inbox.TryEnqueue(_command, out ProposalTicket ticket, out _) ? ticket : null;
+        _ticket = control.Inbox.TryEnqueue(_command, out ProposalTicket ticket, out _) ? ticket : null;
         _lateNs = shard.Now + (2 * shard.Options.ElectionMax.Ticks * 100);
-        _againNs = Soon();
+        _retryNs = Soon();
     }
 
     private long Soon() => shard.Now + (shard.Options.Heartbeat.Ticks * 100);

@@ -106,7 +106,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         target[(HeaderBytes + length)..].Clear();
     }
 
-    /// <summary>Returns false at the end, or for malformed bytes, which also clear <see cref="IsSound"/>.</summary>
+    /// <summary>Returns false at the end, or for malformed bytes, which also clear <see cref="IsValid"/>.</summary>
     internal bool TryRead(out Proposal proposal)
     {
         proposal = default;
@@ -117,7 +117,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
 
         if (_rest.Length < HeaderBytes)
         {
-            IsSound = false;
+            IsValid = false;
             return false;
         }
 
@@ -128,7 +128,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
         if (!isLong || (kind & ~(EntryFlags.Key | EntryFlags.Packed)) != 0 || below > (byte)Durability.QuorumDurable
             || SizeOf(length) > _rest.Length || !IsCommand(kind, _rest.Slice(HeaderBytes, length)))
         {
-            IsSound = false;
+            IsValid = false;
             return false;
         }
 
@@ -189,7 +189,7 @@ internal ref struct ProposalReader(ReadOnlySpan<byte> batch)
     }
 
     /// <summary>False once a proposal did not parse.</summary>
-    internal bool IsSound { get; private set; } = true;
+    internal bool IsValid { get; private set; } = true;
 
     private static bool IsCommand(EntryFlags kind, ReadOnlySpan<byte> payload) =>
         (kind & EntryFlags.Packed) == 0 || PackedHead.TryRead(payload[EntryIdentity.BytesOf(kind)..], out _);

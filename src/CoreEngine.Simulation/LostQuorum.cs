@@ -196,7 +196,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
     }
 
     /// <summary>An operator asks until he sees that it is done: an answer may be Unknown.</summary>
-    private bool Ask(Func<Task<MembershipOutcome>> ask, Func<bool> isDone, string complaint)
+    private bool Ask(Func<Task<MembershipOutcome>> ask, Func<bool> isDone, string error)
     {
         Task<MembershipOutcome>? asked = null;
         return wait(
@@ -209,7 +209,7 @@ internal sealed class LostQuorum(World world, Prng chance, Func<Func<bool>, stri
 
                 return isDone();
             },
-            complaint);
+            error);
     }
 
     private bool Commits(SimulatedReplica replica)

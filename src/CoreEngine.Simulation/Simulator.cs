@@ -285,9 +285,9 @@ internal sealed class Simulator : IDisposable
     /// <summary>Instead of a healed quorum: a lost one, and an operator's word.</summary>
     private bool LosesQuorum()
     {
-        var lost = new LostQuorum(_world, Stream(ChanceOf.LostQuorum), (condition, complaint) =>
+        var lost = new LostQuorum(_world, Stream(ChanceOf.LostQuorum), (condition, error) =>
         {
-            Wait(condition, complaint, _world.Now + _options.LivenessNs, new bool[_swarm.Replicas + 1]);
+            Wait(condition, error, _world.Now + _options.LivenessNs, new bool[_swarm.Replicas + 1]);
             return !IsOver;
         });
         return lost.TryRun();
@@ -295,10 +295,10 @@ internal sealed class Simulator : IDisposable
 
     /// <summary>Waits for what takes a leader. One who was there at once may have been deposed long ago.</summary>
     /// <returns>False when nobody can be elected any more, by no fault of the group.</returns>
-    private bool Comes(Func<bool> condition, string complaint, long end, bool[] core)
+    private bool Comes(Func<bool> condition, string error, long end, bool[] core)
     {
         bool mayElect = true;
-        Wait(() => condition() || !(mayElect = MayElect(core)), complaint, end, core);
+        Wait(() => condition() || !(mayElect = MayElect(core)), error, end, core);
         if (!mayElect)
         {
             _world.Monitors.Rare.Sometimes(RareState.QuorumOfDisksLost);
@@ -379,14 +379,14 @@ internal sealed class Simulator : IDisposable
     private bool IsMember(SimulatedReplica replica) =>
         _world.Leader?.Core.Configuration.Find(replica.Id) is not null;
 
-    private void Wait(Func<bool> condition, string complaint, long end, bool[] core)
+    private void Wait(Func<bool> condition, string error, long end, bool[] core)
     {
         while (!condition() && !IsOver)
         {
             _world.Check(
                 Monitor.Progress,
                 _world.Now < end,
-                $"{complaint} within {_options.LivenessNs} ns; {Stalled(core)}");
+                $"{error} within {_options.LivenessNs} ns; {Stalled(core)}");
             _world.Step(long.Min(end, _world.Now + RetryPeriodNs));
             ShardChecker.Check(_world);
             _world.ThrowIfBroken();

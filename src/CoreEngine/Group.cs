@@ -412,7 +412,7 @@ public sealed partial class Group
     /// <param name="refusal"><see cref="RefusalCode.BelowTrim"/> if those entries have been trimmed.</param>
     public bool CanReplayFrom(ulong index, out Refusal refusal)
     {
-        refusal = TrimBoundary.Judge(index, Frontiers.Trimmed);
+        refusal = TrimBoundary.Validate(index, Frontiers.Trimmed);
         return refusal.Code == RefusalCode.None;
     }
 

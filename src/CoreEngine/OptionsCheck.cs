@@ -299,13 +299,13 @@ internal static class OptionsCheck
             $"has more than {Limits.ReplicasMax - 1} replicas");
     }
 
-    internal static void Require([DoesNotReturnIf(false)] bool holds, string setting, string complaint)
+    internal static void Require([DoesNotReturnIf(false)] bool holds, string setting, string error)
     {
         if (!holds)
         {
             Action<string, string> report =
-                _collector ?? throw new ArgumentException($"{setting} {complaint}", setting);
-            report(setting, complaint);
+                _collector ?? throw new ArgumentException($"{setting} {error}", setting);
+            report(setting, error);
         }
     }
 

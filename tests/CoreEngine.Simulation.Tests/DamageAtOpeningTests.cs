@@ -26,7 +26,7 @@ public sealed class DamageAtOpeningTests
         recovery.OnCorruption(Damage(new Run(1, RecordType.Snapshot, 1, First: 10, Term: 2)));
         Show(recovery, 11, 2);
         RecoveredGroup found = recovery.Find(1);
-        Assert.Null(found.Complaint);
+        Assert.Null(found.Error);
         Assert.True(found.IsRestarted);
         Assert.Equal((10UL, 11UL), (found.Suffix.BaseIndex, found.Suffix.LastIndex));
     }
@@ -51,7 +51,7 @@ public sealed class DamageAtOpeningTests
         recovery.OnCorruption(Damage(new Run(1, RecordType.Snapshot, 1, First: 10, Term: 3)));
         Show(recovery, 11, 3);
         RecoveredGroup found = recovery.Find(1);
-        Assert.Null(found.Complaint);
+        Assert.Null(found.Error);
         Assert.True((found.PossibleLoss & StateLoss.Vote) != 0);
         Assert.Equal((3UL, 0U), found.Promise);
         found.SetHardState(term: 3, vote: 2, commit: 0);
@@ -68,7 +68,7 @@ public sealed class DamageAtOpeningTests
         recovery.OnRecord(RecordHeader.Read(cut), cut);
         Show(recovery, 41, 2);
         RecoveredGroup found = recovery.Find(1);
-        Assert.Null(found.Complaint);
+        Assert.Null(found.Error);
         Assert.Equal((40UL, 41UL), (found.Suffix.BaseIndex, found.Suffix.LastIndex));
     }
 

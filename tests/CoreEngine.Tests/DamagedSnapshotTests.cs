@@ -29,7 +29,7 @@ public sealed class DamagedSnapshotTests
         await cluster.StopAsync(2);
         Damage(cluster, 2);
         SnapshotVerdict verdict = Assert.Single(SnapshotInspector.Verify(cluster.Directory(2)));
-        Assert.False(verdict.IsSound);
+        Assert.False(verdict.IsIntact);
         Assert.Contains("; repairable from peers", SnapshotInspector.Describe(verdict), StringComparison.Ordinal);
 
         await cluster.StartAsync(2);

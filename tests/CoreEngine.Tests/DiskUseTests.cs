@@ -325,7 +325,7 @@ public sealed class DiskUseTests : IDisposable
 
     private async Task VerifyAllAsync()
     {
-        Assert.True(LogVerifier.Verify(Data).IsSound);
+        Assert.True(LogVerifier.Verify(Data).IsIntact);
         await using Engine engine = await OpenAsync();
         foreach (uint number in _acknowledged.Keys.Select(static key => key.Group).Distinct())
         {

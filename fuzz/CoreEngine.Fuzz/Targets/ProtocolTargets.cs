@@ -95,7 +95,7 @@ internal static class ProtocolTargets
             count++;
         }
 
-        return general.IsSound && count > 0;
+        return general.IsValid && count > 0;
     }
 
     private static byte[] ProposalBatch()

@@ -23,14 +23,14 @@ internal static class InspectCommand
 
     private static int Run(string directory)
     {
-        bool isSound = LogInspector.Dump(directory, Console.Out).IsSound;
+        bool isSound = LogInspector.Dump(directory, Console.Out).IsIntact;
         var audit = new LogAudit();
         _ = audit.Scan(directory);
         isSound &= audit.Report(Console.Out);
         foreach (SnapshotVerdict verdict in SnapshotInspector.Verify(directory))
         {
             Console.WriteLine(SnapshotInspector.Describe(verdict));
-            isSound &= verdict.IsSound;
+            isSound &= verdict.IsIntact;
         }
 
         return isSound ? ExitCode.Ok : ExitCode.Fault;

@@ -46,11 +46,11 @@ internal static class VerifyCommand
 
         bool isCertified = audit.Report(Console.Out);
         Console.WriteLine(isCertified ? verdict.Message : "The log does not match its signatures.");
-        bool isSound = verdict.IsSound && isCertified;
+        bool isSound = verdict.IsIntact && isCertified;
         foreach (SnapshotVerdict snapshot in SnapshotInspector.Verify(directory))
         {
             Console.WriteLine(SnapshotInspector.Describe(snapshot));
-            isSound &= snapshot.IsSound;
+            isSound &= snapshot.IsIntact;
         }
 
         return isSound ? ExitCode.Ok : ExitCode.Fault;

@@ -298,7 +298,7 @@ internal sealed class LogCursor : IDisposable
     private bool IsInPiece(ulong index, ulong lsn) => index <= _piece.Until
         && (_piece.CopiesFrom > 0
             ? lsn > _piece.CopiesFrom
-            : _log.Index.IsInForce(_group, index, lsn));
+            : _log.Index.IsCurrent(_group, index, lsn));
 
     /// <summary>Continues to assemble the batch, and starts a read if its next page is not in the window.</summary>
     private bool TryAssemble()

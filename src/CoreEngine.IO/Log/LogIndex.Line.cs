@@ -301,7 +301,7 @@ internal sealed partial class LogIndex
             return point >= 0 && index <= Last;
         }
 
-        internal bool IsInForce(ulong index, ulong lsn)
+        internal bool IsCurrent(ulong index, ulong lsn)
         {
             int point = PointOf(index);
             return point >= 0 && index <= Last && _points[point].Lsn <= lsn;

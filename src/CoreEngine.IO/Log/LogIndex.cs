@@ -176,8 +176,8 @@ internal sealed partial class LogIndex
     }
 
     /// <summary>Whether the entry at an LSN is current, that is, neither truncated nor overwritten.</summary>
-    internal bool IsInForce(uint group, ulong index, ulong lsn) =>
-        _lines.TryGetValue(group, out Line? line) && line.IsInForce(index, lsn);
+    internal bool IsCurrent(uint group, ulong index, ulong lsn) =>
+        _lines.TryGetValue(group, out Line? line) && line.IsCurrent(index, lsn);
 
     /// <summary>Finds where to read an entry or its newest copy; false if it is not indexed.</summary>
     internal bool TryFind(uint group, ulong index, out LogPiece piece)

@@ -124,12 +124,12 @@ internal sealed record LogVerdict(
     IReadOnlyList<ulong> Spares)
 {
     /// <summary>No acknowledged data is corrupt. A torn tail is allowed: it was never acknowledged.</summary>
-    internal bool IsSound => Status == LogOpenStatus.Opened;
+    internal bool IsIntact => Status == LogOpenStatus.Opened;
 
     /// <summary>1 if the log ends in a torn write, else 0. Batches after the tear are not counted.</summary>
     internal int Torn => Report.IsTailTorn ? 1 : 0;
 
-    internal int ExitCode => IsSound ? 0 : 1;
+    internal int ExitCode => IsIntact ? 0 : 1;
 }
 
 /// <summary>Checks every checksum of a directory. Changes nothing and needs no lock.</summary>
@@ -188,11 +188,11 @@ internal static class LogWalk
             scanner.Walk(map, in superblock);
         }
 
-        (LogOpenStatus status, string message) = Judge(scanner, foreign);
+        (LogOpenStatus status, string message) = Classify(scanner, foreign);
         return new LogVerdict(status, message, scanner.Report, scanner.Corruptions, map.Spares);
     }
 
-    private static (LogOpenStatus Status, string Message) Judge(LogScanner scanner, string foreign)
+    private static (LogOpenStatus Status, string Message) Classify(LogScanner scanner, string foreign)
     {
         if (foreign.Length > 0)
         {

@@ -431,7 +431,7 @@ internal sealed class LogOpener : IDisposable
 
     private Superblock SuperblockNow(in Superblock superblock, ulong newest) => superblock with
     {
-        Version = _superblock.IsWhole && newest == superblock.NewestSegment
+        Version = _superblock.AllAgree && newest == superblock.NewestSegment
             && superblock.Features == FeaturesNow(in superblock)
                 ? superblock.Version
                 : superblock.Version + 1,

@@ -289,7 +289,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
     {
         Span<byte> raw = Raw[..BlockBytes];
         int first = _offset == 0 ? LogFormat.HeaderPages : 0;
-        if ((first > 0 && !TryMark(raw)) || !IsSound(raw, first))
+        if ((first > 0 && !TryMark(raw)) || !IsIntact(raw, first))
         {
             return false;
         }
@@ -310,7 +310,7 @@ internal sealed class SegmentCompression(SegmentedLog log)
         return true;
     }
 
-    private bool IsSound(ReadOnlySpan<byte> raw, int first)
+    private bool IsIntact(ReadOnlySpan<byte> raw, int first)
     {
         ulong before = (ulong)(_offset / LogFormat.PageBytes);
         for (int page = first; page < raw.Length / LogFormat.PageBytes; page++)

@@ -15,7 +15,7 @@ internal sealed class SuperblockReading
     internal uint Agreeing { get; private init; }
 
     /// <summary>All four copies agree.</summary>
-    internal bool IsWhole => Agreeing == (1u << Superblock.Copies) - 1;
+    internal bool AllAgree => Agreeing == (1u << Superblock.Copies) - 1;
 
     /// <summary>A line per copy that is not the chosen version.</summary>
     internal List<string> Notes { get; } = [];
@@ -54,7 +54,7 @@ internal sealed class SuperblockReading
         _ = io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
         SuperblockReading reading = result < 0
             ? Refused(LogOpenStatus.IoFailed, $"Cannot read the superblock ({Errno.Text(-result)}).")
-            : Judge(slab);
+            : Validate(slab);
         return reading;
     }
 
@@ -85,7 +85,7 @@ internal sealed class SuperblockReading
         return result < 0 ? result : 0;
     }
 
-    private static SuperblockReading Judge(AlignedSlab slab)
+    private static SuperblockReading Validate(AlignedSlab slab)
     {
         bool isChosen = Superblock.TryChoose(
             slab.GetSpan(), out Superblock chosen, out uint agreeing, out string reason);

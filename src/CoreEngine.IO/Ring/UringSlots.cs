@@ -108,7 +108,7 @@ internal sealed class UringSlots : IDisposable
         {
             IoKind.Open => MustOpenAgain(ref slot, result),
             IoKind.Read => Advance(ref slot, ref result, mayEnd: true),
-            IoKind.Write when (slot.Op.Flags & IoFlags.Durable) != 0 => JudgeDurable(in slot, ref result),
+            IoKind.Write when (slot.Op.Flags & IoFlags.Durable) != 0 => RejectShortWrite(in slot, ref result),
             IoKind.Write or IoKind.Zero => Advance(ref slot, ref result, mayEnd: false),
             _ => false,
         };
@@ -122,7 +122,7 @@ internal sealed class UringSlots : IDisposable
         _zeroes.Free();
     }
 
-    private static bool JudgeDurable(in Slot slot, ref int result)
+    private static bool RejectShortWrite(in Slot slot, ref int result)
     {
         if (result >= 0 && result != slot.Op.Length)
         {

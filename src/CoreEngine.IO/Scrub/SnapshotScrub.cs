@@ -11,7 +11,7 @@ internal enum SnapshotFinding : byte
     None,
 
     /// <summary>Intact.</summary>
-    Sound,
+    Intact,
 
     /// <summary>Corrupt or unreadable.</summary>
     Corrupt,
@@ -40,7 +40,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
             return SnapshotFinding.None;
         }
 
-        SnapshotFinding finding = _isReading ? Look() : SnapshotFinding.None;
+        SnapshotFinding finding = _isReading ? Verify() : SnapshotFinding.None;
         if (finding == SnapshotFinding.None)
         {
             StartRead();
@@ -61,7 +61,7 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
         reader.Read(file.Name, from, (int)long.Min(WindowBytes, pages * LogFormat.PageBytes));
     }
 
-    private SnapshotFinding Look()
+    private SnapshotFinding Verify()
     {
         ReadOnlySpan<byte> bytes = reader.Bytes;
         long end = long.Min(reader.Offset + WindowBytes, file.Manifest.FileBytes);
@@ -84,10 +84,10 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
             _next = SnapshotFormat.FirstChunk;
         }
 
-        return LookAtChunks(bytes[..(int)(end - reader.Offset)]);
+        return VerifyChunks(bytes[..(int)(end - reader.Offset)]);
     }
 
-    private SnapshotFinding LookAtChunks(ReadOnlySpan<byte> bytes)
+    private SnapshotFinding VerifyChunks(ReadOnlySpan<byte> bytes)
     {
         while (_ordinal < file.Manifest.Chunks)
         {
@@ -112,6 +112,6 @@ internal sealed class SnapshotScrub(ScrubReader reader, SnapshotFile file)
         }
 
         bool isAll = _content == file.Manifest.Content && _next == file.Manifest.FileBytes;
-        return isAll ? SnapshotFinding.Sound : SnapshotFinding.Corrupt;
+        return isAll ? SnapshotFinding.Intact : SnapshotFinding.Corrupt;
     }
 }

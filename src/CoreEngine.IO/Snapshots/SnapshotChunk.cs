@@ -36,7 +36,7 @@ internal readonly record struct SnapshotChunk(
         Span<byte> target, SnapshotSection section, SnapshotCodec codec, uint ordinal, int stored, int raw)
     {
         Invariant.Holds(raw is > 0 and <= SnapshotFormat.ChunkBytesMax);
-        Invariant.Holds(IsSound(codec, stored, raw));
+        Invariant.Holds(IsValid(codec, stored, raw));
         var chunk = new SnapshotChunk(section, codec, ordinal, stored, raw, 0);
         target[..HeaderBytes].Clear();
         BinaryPrimitives.WriteUInt32LittleEndian(target, Magic);
@@ -70,7 +70,7 @@ internal readonly record struct SnapshotChunk(
         return chunk.Stored is > 0 and <= SnapshotFormat.ChunkBytesMax
             && chunk.Raw is > 0 and <= SnapshotFormat.ChunkBytesMax
             && chunk.Section is >= SnapshotSection.Configuration and <= SnapshotSection.Releases
-            && IsSound(chunk.Codec, chunk.Stored, chunk.Raw);
+            && IsValid(chunk.Codec, chunk.Stored, chunk.Raw);
     }
 
     /// <summary>Parses the chunk at the start of <paramref name="source"/> and verifies its checksum.</summary>
@@ -90,7 +90,7 @@ internal readonly record struct SnapshotChunk(
     }
 
     /// <summary>A compressed chunk must be shorter than its contents; an uncompressed one has their length.</summary>
-    private static bool IsSound(SnapshotCodec codec, int stored, int raw) =>
+    private static bool IsValid(SnapshotCodec codec, int stored, int raw) =>
         (codec == SnapshotCodec.Lz4 && stored < raw) || (codec == SnapshotCodec.None && stored == raw);
 
     /// <summary>Adds this chunk to the running hash of the snapshot's contents.</summary>

@@ -19,14 +19,14 @@ internal static class SnapshotInspector
 
     internal static IReadOnlyList<SnapshotVerdict> Verify(IIoRing ring)
     {
-        using var window = new AlignedSlab(SnapshotLook.WindowBytes);
-        var look = new SnapshotLook(new BlockingIo(ring), window);
+        using var window = new AlignedSlab(SnapshotVerifier.WindowBytes);
+        var verifier = new SnapshotVerifier(new BlockingIo(ring), window);
         var verdicts = new List<SnapshotVerdict>();
         foreach (string name in ring.ListFiles())
         {
             if (SnapshotFormat.TryParse(name, out _, out _))
             {
-                verdicts.Add(look.Look(name));
+                verdicts.Add(verifier.Verify(name));
             }
         }
 
@@ -36,7 +36,7 @@ internal static class SnapshotInspector
     /// <summary>Describes a snapshot and any corruption in one line.</summary>
     internal static string Describe(SnapshotVerdict verdict)
     {
-        string state = verdict.IsSound ? "intact" : $"CORRUPT: {verdict.Complaint}; {Remedy(verdict)}";
+        string state = verdict.IsIntact ? "intact" : $"CORRUPT: {verdict.Error}; {Remedy(verdict)}";
         if (verdict.File is not { } file)
         {
             return $"{verdict.Name}: {state}";

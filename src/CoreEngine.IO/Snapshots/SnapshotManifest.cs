@@ -98,10 +98,10 @@ internal readonly record struct SnapshotManifest(
             BinaryPrimitives.ReadInt64LittleEndian(source[120..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[128..]),
             BinaryPrimitives.ReadUInt32LittleEndian(source[136..]));
-        return manifest.IsSound;
+        return manifest.IsValid;
     }
 
-    private bool IsSound => Certificate.IsValid
+    private bool IsValid => Certificate.IsValid
         && FileBytes >= SnapshotFormat.FirstChunk
         && ConfigurationBytes is >= 0 and <= SnapshotFormat.ChunkBytesMax
         && SessionsBytes is >= 0 and <= SnapshotFormat.SessionsBytesMax

@@ -106,15 +106,15 @@ internal sealed class SnapshotStore : IDisposable
     {
         var store = new SnapshotStore(ring, slabs);
         var io = new BlockingIo(ring);
-        using var window = new AlignedSlab(SnapshotLook.WindowBytes, slabs);
-        var look = new SnapshotLook(io, window);
+        using var window = new AlignedSlab(SnapshotVerifier.WindowBytes, slabs);
+        var verifier = new SnapshotVerifier(io, window);
         bool isChanged = false;
         foreach (string name in ring.ListFiles())
         {
             bool isWhole = SnapshotFormat.TryParse(name, out uint group, out _);
             string? old = SnapshotFormat.IsUnfinished(name) ? name : null;
-            SnapshotVerdict? verdict = isWhole ? look.Look(name) : null;
-            if (verdict is { IsSound: true, File: { } found })
+            SnapshotVerdict? verdict = isWhole ? verifier.Verify(name) : null;
+            if (verdict is { IsIntact: true, File: { } found })
             {
                 // Names sort by index, so a later one is newer unless the group was reset in between.
                 SnapshotFile? before = store._newest.GetValueOrDefault(group);
@@ -124,7 +124,7 @@ internal sealed class SnapshotStore : IDisposable
             }
             else if (verdict is not null)
             {
-                store.Notes.Add($"{name}: {verdict.Complaint}; it is kept until a new snapshot replaces it");
+                store.Notes.Add($"{name}: {verdict.Error}; it is kept until a new snapshot replaces it");
                 store._corrupt[group] = verdict.File ?? new SnapshotFile(default, name);
             }
 

@@ -223,7 +223,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
                 port, options.HandshakeTimeout - Stopwatch.GetElapsedTime(start), out reply, out fault);
         }
 
-        refusal = refusal == HelloRefusal.None ? reply.JudgeAnswer(options, sent) : refusal;
+        refusal = refusal == HelloRefusal.None ? reply.ValidateReply(options, sent) : refusal;
         if (refusal != HelloRefusal.None)
         {
             Refuse(refusal, DetailOf(refusal, reply, fault, port), reply.Verdict);

@@ -52,7 +52,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
     /// <returns>False if the move is refused; the caller keeps the port.</returns>
     private bool TryGoOn(SocketPort port, in Hello hello, string remote)
     {
-        HelloRefusal refusal = hello.JudgeDialer(state.Options);
+        HelloRefusal refusal = hello.ValidateRequest(state.Options);
         IConnection? standing = refusal == HelloRefusal.None ? links.Find(hello.Replica)?.Standing(hello) : null;
 
         Hello yes = ReplyTo(hello, HelloRefusal.None, state.Options);
@@ -72,7 +72,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
     /// <param name="entered">The link whose connection slot was taken, even if a later step failed.</param>
     private IConnection? Greet(SocketPort port, in Hello hello, string remote, out PeerLink? entered)
     {
-        HelloRefusal refusal = Judge(hello, out PeerLink? link);
+        HelloRefusal refusal = Admit(hello, out PeerLink? link);
         entered = refusal == HelloRefusal.None ? link : null;
         if (!HelloExchange.TrySend(port, ReplyTo(hello, refusal, state.Options)) && refusal == HelloRefusal.None)
         {
@@ -114,10 +114,10 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         hello.Shard,
         options.Shards);
 
-    private HelloRefusal Judge(in Hello hello, out PeerLink? link)
+    private HelloRefusal Admit(in Hello hello, out PeerLink? link)
     {
         link = null;
-        HelloRefusal refusal = hello.JudgeDialer(state.Options);
+        HelloRefusal refusal = hello.ValidateRequest(state.Options);
         if (refusal != HelloRefusal.None)
         {
             return refusal;

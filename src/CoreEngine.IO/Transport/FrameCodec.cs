@@ -116,7 +116,7 @@ internal static class FrameCodec
     }
 
     /// <summary>True when the first four bytes of a frame could be the length of one.</summary>
-    internal static bool IsLengthSane(ReadOnlySpan<byte> start, in FrameRules rules)
+    internal static bool IsLengthValid(ReadOnlySpan<byte> start, in FrameRules rules)
     {
         int length = BinaryPrimitives.ReadInt32LittleEndian(start);
         return length >= HeaderBytes && length <= rules.BytesMax;
@@ -136,7 +136,7 @@ internal static class FrameCodec
         header = default;
         bodyLength = 0;
         bodyChecksum = 0;
-        if (!IsLengthSane(head, rules))
+        if (!IsLengthValid(head, rules))
         {
             return FrameFault.Length;
         }
@@ -146,7 +146,7 @@ internal static class FrameCodec
             return FrameFault.HeaderChecksum;
         }
 
-        FrameFault fault = JudgeKind(head, rules);
+        FrameFault fault = ValidateKind(head, rules);
         if (fault != FrameFault.None)
         {
             return fault;
@@ -171,7 +171,7 @@ internal static class FrameCodec
         return FrameFault.None;
     }
 
-    private static FrameFault JudgeKind(ReadOnlySpan<byte> head, in FrameRules rules)
+    private static FrameFault ValidateKind(ReadOnlySpan<byte> head, in FrameRules rules)
     {
         if (head[VersionAt] != LayoutVersion)
         {

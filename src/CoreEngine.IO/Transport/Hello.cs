@@ -198,9 +198,9 @@ internal readonly record struct Hello(
     }
 
     /// <summary>Validates a dialer's hello. The caller must check that the sender is a peer.</summary>
-    internal HelloRefusal JudgeDialer(TransportOptions options)
+    internal HelloRefusal ValidateRequest(TransportOptions options)
     {
-        HelloRefusal common = JudgeCommon(options);
+        HelloRefusal common = ValidateCommon(options);
         if (common != HelloRefusal.None)
         {
             return common;
@@ -210,9 +210,9 @@ internal readonly record struct Hello(
     }
 
     /// <summary>Validates the reply to this replica's hello.</summary>
-    internal HelloRefusal JudgeAnswer(TransportOptions options, in Hello sent)
+    internal HelloRefusal ValidateReply(TransportOptions options, in Hello sent)
     {
-        HelloRefusal common = JudgeCommon(options);
+        HelloRefusal common = ValidateCommon(options);
         if (common != HelloRefusal.None)
         {
             return common;
@@ -236,7 +236,7 @@ internal readonly record struct Hello(
         return Session == sent.Session ? HelloRefusal.None : HelloRefusal.Stale;
     }
 
-    private HelloRefusal JudgeCommon(TransportOptions options)
+    private HelloRefusal ValidateCommon(TransportOptions options)
     {
         if (Cluster != options.Cluster)
         {

@@ -52,7 +52,7 @@ internal static class HelloExchange
             return HelloRefusal.SpeaksTls;
         }
 
-        if (!FrameCodec.IsLengthSane(frame, rules))
+        if (!FrameCodec.IsLengthValid(frame, rules))
         {
             fault = FrameFault.Length;
             return HelloRefusal.NotAHello;

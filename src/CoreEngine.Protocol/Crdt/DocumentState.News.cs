@@ -86,7 +86,7 @@ internal sealed partial class DocumentState
     internal bool TakeNews(ReadOnlySpan<byte> news)
     {
         var reader = new ControlNewsReader(news);
-        if (!reader.IsSound || reader.Since != Seen || !ControlNewsReader.IsWhole(news))
+        if (!reader.IsValid || reader.Since != Seen || !ControlNewsReader.IsWellFormed(news))
         {
             return false;
         }

@@ -357,8 +357,8 @@ internal sealed partial class LogSuffix
 
     private void AdoptConfiguration(ReadOnlySpan<byte> payload)
     {
-        bool isSound = ConfigurationBody.TryRead(payload, LastIndex, out Configuration configuration);
-        Invariant.Holds(isSound);
+        bool isValid = ConfigurationBody.TryRead(payload, LastIndex, out Configuration configuration);
+        Invariant.Holds(isValid);
         Configurations.Append(configuration);
     }
 

@@ -8,6 +8,6 @@ namespace CoreEngine.Protocol.Log;
 internal static class TrimBoundary
 {
     /// <summary>Refuses with BelowTrim if the reader's last index is below the trimmed index.</summary>
-    internal static Refusal Judge(ulong held, ulong trimmed) =>
+    internal static Refusal Validate(ulong held, ulong trimmed) =>
         held >= trimmed ? default : new Refusal(RefusalCode.BelowTrim, held, trimmed);
 }

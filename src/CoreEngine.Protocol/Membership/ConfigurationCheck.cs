@@ -13,7 +13,7 @@ internal static class ConfigurationCheck
     /// that no quorum lies within one failure domain.
     /// </summary>
     /// <returns>A refusal with a counterexample, in which members are bit masks; default if valid.</returns>
-    internal static Refusal Judge(Configuration configuration)
+    internal static Refusal Validate(Configuration configuration)
     {
         VoterSet voters = QuorumSystem.IncomingOf(configuration);
         if (voters.ElectionSize > voters.Total || voters.CommitSize > voters.Total)
@@ -27,15 +27,15 @@ internal static class ConfigurationCheck
             return new Refusal(RefusalCode.QuorumsDisjoint, witness.First, witness.Second);
         }
 
-        Refusal refusal = JudgeWitnesses(configuration, voters);
-        return refusal.Code == RefusalCode.None ? JudgeDomains(configuration, voters) : refusal;
+        Refusal refusal = ValidateWitnesses(configuration, voters);
+        return refusal.Code == RefusalCode.None ? ValidateDomains(configuration, voters) : refusal;
     }
 
     /// <summary>
     /// The leader sends entries before its own fsync, so witnesses may have an entry that no data voter kept. If an
     /// election needed a witness, nobody could then win, even with all members healthy.
     /// </summary>
-    private static Refusal JudgeWitnesses(Configuration configuration, VoterSet voters)
+    private static Refusal ValidateWitnesses(Configuration configuration, VoterSet voters)
     {
         ulong data = 0;
         for (int i = 0; i < configuration.Members.Length; i++)
@@ -49,13 +49,13 @@ internal static class ConfigurationCheck
             : new Refusal(RefusalCode.WitnessesNeeded, weight, voters.ElectionSize);
     }
 
-    internal static bool IsSound(ConfigurationMember member) =>
+    internal static bool IsValid(ConfigurationMember member) =>
         member.Replica != 0
         && member.Kind is MemberKind.Voter or MemberKind.Learner or MemberKind.Witness
         && member.IsVoter == (member.Weight > 0)
         && member.Weight <= WeightMax;
 
-    private static Refusal JudgeDomains(Configuration configuration, VoterSet voters)
+    private static Refusal ValidateDomains(Configuration configuration, VoterSet voters)
     {
         foreach (ConfigurationMember member in configuration.Members)
         {

@@ -105,7 +105,7 @@ internal static class ConfigurationRule
         && (row.Incarnation == 0 || row.Incarnation == state.Incarnation);
 
     /// <summary>False if an entry is flagged as a configuration but does not parse as one.</summary>
-    internal static bool IsSound(in RecordHeader header, in Entry entry) =>
+    internal static bool IsValid(in RecordHeader header, in Entry entry) =>
         (entry.Flags & EntryFlags.Configuration) == 0
         || ConfigurationBody.TryRead(entry.Payload, header.Index, out _);
 }

@@ -48,7 +48,7 @@ internal sealed class DigestPoint
     }
 
     /// <summary>Compares the digests of the current voters with data. Removed members do not count.</summary>
-    internal DigestFinding Judge(uint self, Configuration members)
+    internal DigestFinding Compare(uint self, Configuration members)
     {
         Invariant.Holds(Own is not null);
         Span<ulong> digests = stackalloc ulong[Limits.ReplicasMax];
@@ -68,7 +68,7 @@ internal sealed class DigestPoint
             }
         }
 
-        return DigestRule.Judge(Own.Value, digests[..count], voters);
+        return DigestRule.Compare(Own.Value, digests[..count], voters);
     }
 
     private bool TryFind(uint self, uint replica, out ulong digest)

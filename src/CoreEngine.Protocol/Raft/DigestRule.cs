@@ -34,7 +34,7 @@ internal static class DigestRule
     /// <summary>Compares this replica's digest with the voters' at one index.</summary>
     /// <param name="digests">One digest per voter that has reported, including this replica if it votes.</param>
     /// <param name="voters">The number of voters that hold data.</param>
-    internal static DigestFinding Judge(ulong own, ReadOnlySpan<ulong> digests, int voters)
+    internal static DigestFinding Compare(ulong own, ReadOnlySpan<ulong> digests, int voters)
     {
         Invariant.Holds(digests.Length <= voters);
         int best = 0;

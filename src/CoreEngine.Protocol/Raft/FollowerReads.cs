@@ -47,7 +47,7 @@ internal static class FollowerReads
         }
 
         bool isRefused = body.Refusal.Code != RefusalCode.None;
-        if (!isRefused && !IsSound(state, body))
+        if (!isRefused && !IsValid(state, body))
         {
             return ReceiveResult.Malformed;
         }
@@ -86,7 +86,7 @@ internal static class FollowerReads
         }
     }
 
-    private static bool IsSound(RaftState state, in ReadIndexReplyBody body) =>
+    private static bool IsValid(RaftState state, in ReadIndexReplyBody body) =>
         body.Proof.Contract == state.Options.Contract
         && ConfigurationRule.IsQuorumOf(state, body.Proof.ConfigEpoch, body.Proof.Voters);
 

@@ -15,7 +15,7 @@ internal static class Following
         uint group = state.Options.Group;
         if (!AppendEntriesBody.TryRead(message.Body, group, out AppendEntriesBody body, out ReadOnlySpan<byte> records)
             || body.PrevTerm > header.Term
-            || !IsSound(state, header.Term, body.Proof))
+            || !IsValid(state, header.Term, body.Proof))
         {
             return ReceiveResult.Malformed;
         }
@@ -159,7 +159,7 @@ internal static class Following
                 break;
             }
 
-            result = LevelRule.Judge(state, header, entry);
+            result = LevelRule.Validate(state, header, entry);
             if (result != ReceiveResult.Accepted)
             {
                 break;
@@ -253,7 +253,7 @@ internal static class Following
     }
 
     // The snapshot at the log's base may come from a backup, whose voters were another cluster's.
-    private static bool IsSound(RaftState state, ulong leaderTerm, in CommitCertificate proof) =>
+    private static bool IsValid(RaftState state, ulong leaderTerm, in CommitCertificate proof) =>
         proof.Index == 0
         || (proof.IsValid
             && proof.Contract == state.Options.Contract

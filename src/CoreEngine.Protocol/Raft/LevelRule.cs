@@ -38,12 +38,12 @@ internal static class LevelRule
     }
 
     /// <summary>Checks that a configuration entry has a supported level and, if so, that it is well formed.</summary>
-    internal static ReceiveResult Judge(RaftState state, in RecordHeader header, in Entry entry)
+    internal static ReceiveResult Validate(RaftState state, in RecordHeader header, in Entry entry)
     {
         bool isBeyond = (entry.Flags & EntryFlags.Configuration) != 0
             && ConfigurationBody.LevelOf(entry.Payload) > state.Options.Level;
         return isBeyond ? ReceiveResult.NewerLevel
-            : ConfigurationRule.IsSound(header, entry) ? ReceiveResult.Accepted
+            : ConfigurationRule.IsValid(header, entry) ? ReceiveResult.Accepted
             : ReceiveResult.Malformed;
     }
 

@@ -19,7 +19,7 @@ internal static class MembershipChange
     /// <summary>Validates an operator's change and appends the new configuration.</summary>
     internal static ChangeResult Propose(RaftState state, MemberChange change, Outputs outputs)
     {
-        Refusal refusal = Judge(state, change);
+        Refusal refusal = Validate(state, change);
         if (refusal.Code != RefusalCode.None)
         {
             return new ChangeResult(0, 0, refusal);
@@ -96,7 +96,7 @@ internal static class MembershipChange
     private static bool IsSettled(RaftState state) =>
         state.IsAnchored && state.Configuration.Epoch <= state.CommitIndex;
 
-    private static Refusal Judge(RaftState state, MemberChange change)
+    private static Refusal Validate(RaftState state, MemberChange change)
     {
         if (state.Role != Role.Leader)
         {
@@ -175,7 +175,7 @@ internal static class MembershipChange
             ElectionSize = change.ElectionSize ?? state.Configuration.ElectionSize,
             CommitSize = change.CommitSize ?? state.Configuration.CommitSize,
         };
-        refusal = ConfigurationCheck.Judge(simple);
+        refusal = ConfigurationCheck.Validate(simple);
         Configuration joint = Joint(state.Configuration, simple, change);
         next = !change.IsExplicit && QuorumSystem.IsOneStep(joint) ? simple : joint;
         return refusal.Code == RefusalCode.None;
@@ -201,7 +201,7 @@ internal static class MembershipChange
         bool mayLag)
     {
         bool isKnown = target.TryGetValue(wanted.Replica, out ConfigurationMember? before);
-        if (!ConfigurationCheck.IsSound(wanted))
+        if (!ConfigurationCheck.IsValid(wanted))
         {
             return new Refusal(RefusalCode.MemberInvalid, wanted.Replica, wanted.Weight);
         }

@@ -19,7 +19,7 @@ internal static class RepairServer
             state.Peers[member].ForgetAbove(body.Last, state.NowNs);
         }
 
-        RepairVerdict verdict = body.First == 0 ? RepairVerdict.None : Judge(state, body.First, body.Last, body.Term);
+        RepairVerdict verdict = body.First == 0 ? RepairVerdict.None : Classify(state, body.First, body.Last, body.Term);
         ulong round = message.Header.Sequence;
         if (verdict == RepairVerdict.Trimmed)
         {
@@ -61,7 +61,7 @@ internal static class RepairServer
         }
 
         // The entries may have been truncated or found corrupt during the read.
-        RepairVerdict verdict = Judge(state, wanted, wantedLast, term);
+        RepairVerdict verdict = Classify(state, wanted, wantedLast, term);
         if (verdict == RepairVerdict.Have && first == wanted && last >= first)
         {
             SendEntries(state, member, round, first, (int)(last - first) + 1, EntrySource.OwnWindow, outputs);
@@ -73,7 +73,7 @@ internal static class RepairServer
         }
     }
 
-    private static RepairVerdict Judge(RaftState state, ulong first, ulong last, ulong term)
+    private static RepairVerdict Classify(RaftState state, ulong first, ulong last, ulong term)
     {
         if (last > state.LastIndex)
         {

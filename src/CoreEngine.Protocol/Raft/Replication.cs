@@ -27,7 +27,7 @@ internal static class Replication
 
         ulong first = state.LastIndex + 1;
         int accepted = AppendAll(state, ref proposals, out Refusal refusal);
-        if (!proposals.IsSound)
+        if (!proposals.IsValid)
         {
             refusal = new Refusal(RefusalCode.EntryTooLarge, 0, Limits.EntryBytesMax);
         }

@@ -121,7 +121,7 @@ internal static class SnapshotRule
 
     /// <summary>Whether the follower needs a snapshot because the next entry that it needs was trimmed.</summary>
     internal static bool IsBelowCliff(RaftState state, Progress peer) =>
-        TrimBoundary.Judge(peer.Next - 1, state.Log.BaseIndex).Code != RefusalCode.None;
+        TrimBoundary.Validate(peer.Next - 1, state.Log.BaseIndex).Code != RefusalCode.None;
 
     /// <summary>
     /// Leader: sends a snapshot to a member that lost entries which are trimmed here, whatever it acknowledged before.

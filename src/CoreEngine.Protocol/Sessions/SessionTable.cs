@@ -302,7 +302,7 @@ internal sealed class SessionTable
             case SessionControl.Settle:
                 return Settle(session, entry);
             default:
-                return Verdict(SessionVerdict.Senseless, entry, session);
+                return Verdict(SessionVerdict.Invalid, entry, session);
         }
     }
 
@@ -311,7 +311,7 @@ internal sealed class SessionTable
         ulong timeoutMs = entry.Identity.Second;
         if (timeoutMs is < Limits.SessionTimeoutMsMin or > Limits.SessionTimeoutMsMax)
         {
-            return Verdict(SessionVerdict.Senseless, entry);
+            return Verdict(SessionVerdict.Invalid, entry);
         }
 
         if (_ordered.Count >= Limits.SessionsMax)
@@ -338,7 +338,7 @@ internal sealed class SessionTable
     {
         if (HybridClock.MillisecondsOf(entry.Stamp) < IdleAt(session))
         {
-            return Verdict(SessionVerdict.Senseless, entry, session);
+            return Verdict(SessionVerdict.Invalid, entry, session);
         }
 
         Remove(session);

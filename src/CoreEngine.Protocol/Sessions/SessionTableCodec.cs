@@ -30,28 +30,28 @@ internal static class SessionTableCodec
     {
         table = new SessionTable();
         var reader = new Fields(source);
-        bool isSound = TryReadHeader(ref reader, table, out int sessions, out int keys);
+        bool isValid = TryReadHeader(ref reader, table, out int sessions, out int keys);
         ulong keyTail = reader.U64();
-        isSound &= reader.IsSound && keyTail <= long.MaxValue;
-        for (int i = 0; i < sessions && isSound; i++)
+        isValid &= reader.IsValid && keyTail <= long.MaxValue;
+        for (int i = 0; i < sessions && isValid; i++)
         {
-            isSound = TryReadSession(ref reader, table);
+            isValid = TryReadSession(ref reader, table);
         }
 
-        if (isSound)
+        if (isValid)
         {
             table.Keys.Replies.Restore(keyTail);
         }
 
         ulong position = 0;
-        for (int i = 0; i < keys && isSound; i++)
+        for (int i = 0; i < keys && isValid; i++)
         {
-            isSound = TryReadKey(ref reader, table, ref position);
+            isValid = TryReadKey(ref reader, table, ref position);
         }
 
-        isSound = isSound && reader.IsSound && reader.IsAtEnd;
-        reason = isSound ? "" : "the session table in the snapshot is cut off or contradicts itself";
-        return isSound;
+        isValid = isValid && reader.IsValid && reader.IsAtEnd;
+        reason = isValid ? "" : "the session table in the snapshot is cut off or contradicts itself";
+        return isValid;
     }
 
     private static bool TryReadHeader(ref Fields reader, SessionTable table, out int sessions, out int keys)
@@ -82,12 +82,12 @@ internal static class SessionTableCodec
         ulong highest = reader.U64();
         ulong tail = reader.U64();
         ulong count = reader.U64();
-        bool isSound = reader.IsSound
+        bool isValid = reader.IsValid
             && timeoutMs is >= Limits.SessionTimeoutMsMin and <= Limits.SessionTimeoutMsMax
             && owner >> 32 <= 1
             && count <= Limits.SessionWindow
             && tail <= long.MaxValue;
-        if (!isSound)
+        if (!isValid)
         {
             return false;
         }
@@ -148,7 +148,7 @@ internal static class SessionTableCodec
         uint held = reader.U32();
         taken = default;
         bool isPlaced = position == ReplyRing.NotKept || position <= ring.Tail;
-        if (!reader.IsSound || !isPlaced || length > Limits.ReplyBytesMax || held > 1
+        if (!reader.IsValid || !isPlaced || length > Limits.ReplyBytesMax || held > 1
             || (held == 1) != ring.Holds(position))
         {
             return false;
@@ -161,13 +161,13 @@ internal static class SessionTableCodec
         }
 
         ReadOnlySpan<byte> reply = reader.Bytes((int)length);
-        bool isSound = reader.IsSound && position + length <= ring.Tail && Crc32C.Compute(reply) == replyChecksum;
-        if (isSound)
+        bool isValid = reader.IsValid && position + length <= ring.Tail && Crc32C.Compute(reply) == replyChecksum;
+        if (isValid)
         {
             ring.Restore(position, reply);
         }
 
-        return isSound;
+        return isValid;
     }
 
     /// <summary>Reads consecutive fields. Past the end it returns zeros and becomes invalid.</summary>
@@ -175,7 +175,7 @@ internal static class SessionTableCodec
     {
         private SequenceReader<byte> _rest = new(source);
 
-        internal bool IsSound { get; private set; } = true;
+        internal bool IsValid { get; private set; } = true;
 
         internal readonly bool IsAtEnd => _rest.End;
 
@@ -193,7 +193,7 @@ internal static class SessionTableCodec
         {
             if (_rest.Remaining < length)
             {
-                IsSound = false;
+                IsValid = false;
                 _rest.AdvanceToEnd();
                 return default;
             }

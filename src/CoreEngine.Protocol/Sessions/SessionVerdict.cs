@@ -28,7 +28,7 @@ internal enum SessionVerdict : byte
     Differs,
 
     /// <summary>The control operation is invalid or premature, and has no effect.</summary>
-    Senseless,
+    Invalid,
 
     /// <summary>The session is pinned to another replica than the one that signed the entry.</summary>
     Pinned,

@@ -76,9 +76,9 @@ internal static class IntervalTreeCodec
     private static IdTree? ReadPart(ref BitReader reader, int depth)
     {
         ulong halves = reader.Read(2);
-        if (halves == 0 || depth == 0 || !reader.IsSound)
+        if (halves == 0 || depth == 0 || !reader.IsValid)
         {
-            return halves == 0 && reader.IsSound ? IdTree.Whole : null;
+            return halves == 0 && reader.IsValid ? IdTree.Whole : null;
         }
 
         IdTree? left = (halves & 1) == 0 ? IdTree.None : ReadPart(ref reader, depth - 1);
@@ -111,14 +111,14 @@ internal static class IntervalTreeCodec
     private static bool TryReadNumber(ref BitReader reader, out ulong value)
     {
         int low = 0;
-        while (reader.IsSound && reader.Read(1) == 0)
+        while (reader.IsValid && reader.Read(1) == 0)
         {
             low++;
         }
 
-        bool isSound = reader.IsSound && low <= BitOperations.Log2(EventsMax);
-        value = isSound ? ((1UL << low) | reader.Read(low)) - 1 : 0;
-        return isSound && reader.IsSound;
+        bool isValid = reader.IsValid && low <= BitOperations.Log2(EventsMax);
+        value = isValid ? ((1UL << low) | reader.Read(low)) - 1 : 0;
+        return isValid && reader.IsValid;
     }
 
     /// <summary>Writes bits; past the end it only counts.</summary>
@@ -149,11 +149,11 @@ internal static class IntervalTreeCodec
         private readonly ReadOnlySpan<byte> _source = source;
         private int _count;
 
-        internal readonly bool IsSound => _count <= 8 * _source.Length;
+        internal readonly bool IsValid => _count <= 8 * _source.Length;
 
         /// <summary>Nothing follows but the zeros that fill the last byte.</summary>
         internal readonly bool IsAtEnd =>
-            IsSound && (_count + 7) / 8 == _source.Length && (_count % 8 == 0 || _source[^1] >> (_count % 8) == 0);
+            IsValid && (_count + 7) / 8 == _source.Length && (_count % 8 == 0 || _source[^1] >> (_count % 8) == 0);
 
         internal ulong Read(int count)
         {

@@ -175,7 +175,7 @@ internal static class ConfigurationBody
             IsPromoted = BinaryPrimitives.ReadUInt32LittleEndian(rest[28..]) == Promoted,
             Address = Encoding.UTF8.GetString(address),
         };
-        bool isSound = read.Replica > after
+        bool isValid = read.Replica > after
             && read.Kind <= MemberKind.Witness
             && read.OutgoingKind is MemberKind.None or MemberKind.Voter or MemberKind.Witness
             && read.IsVoter == (read.Weight > 0)
@@ -184,6 +184,6 @@ internal static class ConfigurationBody
             && BinaryPrimitives.ReadUInt32LittleEndian(rest[28..]) <= Promoted;
         rest = rest[(RowBytes + rest[7])..];
         member = read;
-        return isSound;
+        return isValid;
     }
 }

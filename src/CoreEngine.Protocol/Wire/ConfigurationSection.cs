@@ -48,8 +48,8 @@ internal static class ConfigurationSection
         }
 
         ulong epoch = BinaryPrimitives.ReadUInt64LittleEndian(section);
-        bool isSound = ConfigurationBody.TryRead(section[EpochBytes..], epoch, out Configuration read);
+        bool isValid = ConfigurationBody.TryRead(section[EpochBytes..], epoch, out Configuration read);
         configuration = read;
-        return isSound;
+        return isValid;
     }
 }

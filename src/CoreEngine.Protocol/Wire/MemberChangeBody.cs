@@ -64,11 +64,11 @@ internal static class MemberChangeBody
         uint flags = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
         int removed = BinaryPrimitives.ReadInt32LittleEndian(source[20..]);
         int set = BinaryPrimitives.ReadInt32LittleEndian(source[24..]);
-        bool isSound = flags <= FlagsMax
+        bool isValid = flags <= FlagsMax
             && removed is >= 0 and <= Limits.ReplicasMax
             && set is >= 0 and <= Limits.ReplicasMax
             && source.Length >= FixedBytes + (4 * removed);
-        if (!isSound)
+        if (!isValid)
         {
             return null;
         }

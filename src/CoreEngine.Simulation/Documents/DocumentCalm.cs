@@ -181,7 +181,7 @@ internal static class DocumentCalm
     }
 
     /// <returns>False when the control group cannot decide any more, by no fault of its own.</returns>
-    private static bool Comes(World world, bool[] core, Func<bool> condition, Monitor monitor, string complaint)
+    private static bool Comes(World world, bool[] core, Func<bool> condition, Monitor monitor, string error)
     {
         long end = world.Now + TimeoutNs;
         bool areAllHealed = false;
@@ -199,7 +199,7 @@ internal static class DocumentCalm
                 return false;
             }
 
-            world.Check(monitor, world.Now < end, $"{complaint}; {Describe(world)}");
+            world.Check(monitor, world.Now < end, $"{error}; {Describe(world)}");
             world.Documents.Operator.Turn();
             world.Step(end);
             ShardChecker.Check(world);

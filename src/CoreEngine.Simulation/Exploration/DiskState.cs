@@ -134,7 +134,7 @@ internal sealed class DiskState
 
         found.SetHardState(Term, Vote, Commit);
         SnapshotJoin.Join(found);
-        Invariant.Holds(found.Complaint is null);
+        Invariant.Holds(found.Error is null);
         if (found.IsBehindSnapshot)
         {
             // The group's opening marks the place before anything else is written.

@@ -12,7 +12,7 @@ internal abstract class HostedMachine
     internal abstract IStateMachine Machine { get; }
 
     /// <summary>What the host's invariant has complained of first; null while it holds.</summary>
-    internal string? Complaint { get; private set; }
+    internal string? Error { get; private set; }
 
     /// <summary>Gives the machine a batch of sealed commands.</summary>
     internal void Apply(in CommittedBatch batch, ref ReplyWriter replies)
@@ -22,7 +22,7 @@ internal abstract class HostedMachine
         {
             var opened = new CommittedBatch(_records.WrittenSpan, batch.First, batch.Count, _progress);
             Machine.Apply(opened, ref replies);
-            Complaint ??= Judge();
+            Error ??= Judge();
         }
     }
 

@@ -107,8 +107,8 @@ internal sealed class DurableQuorum(World world)
             RecoveredGroup disk = replica.ReadDisk();
             world.Check(
                 Monitor.Recovery,
-                disk.Complaint is null,
-                $"the disk of replica {replica.Id} says: {disk.Complaint}");
+                disk.Error is null,
+                $"the disk of replica {replica.Id} says: {disk.Error}");
             elections.CheckDisk(replica.Id, disk.Term, disk.Vote);
             int place = newest.IndexOf(replica.Id);
             for (int i = 0; i < lacking.Length && place >= 0; i++)

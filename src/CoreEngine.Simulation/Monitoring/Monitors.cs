@@ -93,8 +93,8 @@ internal sealed class Monitors(World world, RareStates rare) : IFrameWatcher
         Trunk.Observe(replica);
         Sessions.Observe(replica);
         Repairs.Observe(replica);
-        string? complaint = replica.Machine.Hosted?.Complaint;
-        world.Check(Monitor.HostInvariant, complaint is null, $"replica {replica.Id}: {complaint}");
+        string? error = replica.Machine.Hosted?.Error;
+        world.Check(Monitor.HostInvariant, error is null, $"replica {replica.Id}: {error}");
         if (Elections.Observe(replica))
         {
             Prefix.CheckLeader(replica);

@@ -323,5 +323,5 @@ internal sealed class Script : IDisposable
         return World.Leader is not null;
     }
 
-    private void Fail(string complaint) => throw new ScenarioException($"{complaint}; {World.Scene()}");
+    private void Fail(string error) => throw new ScenarioException($"{error}; {World.Scene()}");
 }

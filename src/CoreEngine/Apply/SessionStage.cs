@@ -119,7 +119,7 @@ internal sealed class SessionStage
         ReadOnlySpan<byte> records, BatchProgress progress, out int length, out bool needsReplies)
     {
         _runStart = _count;
-        length = Judge(records, out int entries, out needsReplies);
+        length = Classify(records, out int entries, out needsReplies);
         progress.Restored.Clear();
         return new CommittedBatch(records[..length], RecordHeader.IndexOf(records), entries, progress);
     }
@@ -164,7 +164,7 @@ internal sealed class SessionStage
 
     /// <summary>Classifies entries up to a control that must wait for replies, or the decompression limit.</summary>
     /// <returns>The run's length in bytes.</returns>
-    private int Judge(ReadOnlySpan<byte> records, out int entries, out bool needsReplies)
+    private int Classify(ReadOnlySpan<byte> records, out int entries, out bool needsReplies)
     {
         entries = 0;
         needsReplies = false;
@@ -184,7 +184,7 @@ internal sealed class SessionStage
 
             if (kind != EntryFlags.None)
             {
-                needsReplies |= Judge(header, records.Slice(length, size)) == SessionVerdict.Fresh;
+                needsReplies |= Classify(header, records.Slice(length, size)) == SessionVerdict.Fresh;
             }
 
             entries++;
@@ -199,7 +199,7 @@ internal sealed class SessionStage
             ? head.Length
             : 0;
 
-    private SessionVerdict Judge(in RecordHeader header, ReadOnlySpan<byte> record)
+    private SessionVerdict Classify(in RecordHeader header, ReadOnlySpan<byte> record)
     {
         bool read = EntryCodec.TryRead(header, record, out Entry entry);
         Invariant.Holds(read);

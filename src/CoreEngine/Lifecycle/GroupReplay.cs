@@ -70,9 +70,9 @@ internal sealed class GroupReplay(
         {
             using IIoRing ring = openReader();
             log.Replay(ring, found, snapshots.ContainsKey, _stop.Token);
-            using var window = new AlignedSlab(SnapshotLook.WindowBytes);
-            var look = new SnapshotLook(new BlockingIo(ring), window);
-            errors = snapshots.ToDictionary(static pair => pair.Key, pair => Verify(found, pair.Key, pair.Value, look));
+            using var window = new AlignedSlab(SnapshotVerifier.WindowBytes);
+            var verifier = new SnapshotVerifier(new BlockingIo(ring), window);
+            errors = snapshots.ToDictionary(static pair => pair.Key, pair => Verify(found, pair.Key, pair.Value, verifier));
         }
         catch (Exception error)
         {
@@ -85,7 +85,7 @@ internal sealed class GroupReplay(
     }
 
     /// <summary>Attaches a group's snapshot. Returns why the group cannot be used, or null.</summary>
-    private string? Verify(GroupRecovery found, uint id, string? snapshot, SnapshotLook look)
+    private string? Verify(GroupRecovery found, uint id, string? snapshot, SnapshotVerifier verifier)
     {
         _stop.Token.ThrowIfCancellationRequested();
 
@@ -97,9 +97,9 @@ internal sealed class GroupReplay(
             return "its log is corrupt";
         }
 
-        SnapshotVerdict? verdict = snapshot is null ? null : look.Look(snapshot);
+        SnapshotVerdict? verdict = snapshot is null ? null : verifier.Verify(snapshot);
         group.Snapshot = verdict?.File;
-        return verdict is { IsSound: false } ? $"its snapshot {snapshot} is corrupt ({verdict.Complaint})" : null;
+        return verdict is { IsIntact: false } ? $"its snapshot {snapshot} is corrupt ({verdict.Error})" : null;
     }
 
     private void Finish(GroupRecovery found, Dictionary<uint, string?> errors)

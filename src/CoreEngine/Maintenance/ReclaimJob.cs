@@ -116,7 +116,7 @@ internal sealed class ReclaimJob(
     /// </summary>
     private bool TryTrimClosed(RecoveredGroup? closed)
     {
-        if (closed is not { Complaint: null, Snapshot.Manifest: var manifest })
+        if (closed is not { Error: null, Snapshot.Manifest: var manifest })
         {
             return true;
         }
@@ -165,7 +165,7 @@ internal sealed class ReclaimJob(
             || (IsIntact(group.Suffix) && !group.Driver.IsRewriting && !IsPersisting(group));
 
     private bool IsIntact(RecoveredGroup? closed) =>
-        closed is { Complaint: null, IsDisconnected: false } && (loop.Shard.Log.Corrupt.Count == 0 || IsIntact(closed.Suffix));
+        closed is { Error: null, IsDisconnected: false } && (loop.Shard.Log.Corrupt.Count == 0 || IsIntact(closed.Suffix));
 
     private bool IsIntact(LogSuffix suffix) =>
         suffix.Holes.Count == 0 && suffix.LastIndex == line.Last && suffix.BaseIndex <= line.Trimmed;

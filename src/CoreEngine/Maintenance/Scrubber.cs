@@ -155,7 +155,7 @@ internal sealed class Scrubber : IShardService
         }
 
         SnapshotFile file = _snapshot.File;
-        SnapshotFinding finding = SnapshotFinding.Sound;
+        SnapshotFinding finding = SnapshotFinding.Intact;
         if (_loop.Shard.Snapshots.Newest(file.Manifest.Group) == file)
         {
             finding = _snapshot.Step();

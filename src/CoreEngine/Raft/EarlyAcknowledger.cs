@@ -121,13 +121,13 @@ internal sealed class EarlyAcknowledger(ShardContext shard, GroupRuntime group)
     /// <summary>Receives the leader's ForwardAnswer for proposals that this replica forwarded.</summary>
     internal void Receive(in FrameHeader header, ReadOnlySpan<byte> body)
     {
-        bool isSound = body.Length > HeaderBytes
+        bool isValid = body.Length > HeaderBytes
             && (body.Length - HeaderBytes) % ItemBytes == 0
             && BinaryPrimitives.ReadUInt32LittleEndian(body) < (uint)Durability.QuorumDurable
             && BinaryPrimitives.ReadUInt32LittleEndian(body[4..]) == 0;
-        if (!isSound || header.Correlation != group.Context.BootId)
+        if (!isValid || header.Correlation != group.Context.BootId)
         {
-            shard.Counters.Count(isSound ? ReceiveResult.Stale : ReceiveResult.Malformed);
+            shard.Counters.Count(isValid ? ReceiveResult.Stale : ReceiveResult.Malformed);
             return;
         }
 

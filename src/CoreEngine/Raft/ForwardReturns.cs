@@ -81,7 +81,7 @@ internal sealed class ForwardReturns(EngineLoop loop, GroupRuntime group)
             }
         }
 
-        return !reader.IsSound ? ReceiveResult.Malformed : any ? ReceiveResult.Accepted : ReceiveResult.Stale;
+        return !reader.IsValid ? ReceiveResult.Malformed : any ? ReceiveResult.Accepted : ReceiveResult.Stale;
     }
 
     /// <summary>Whether this leader has just returned proposals and must not be sent more yet.</summary>

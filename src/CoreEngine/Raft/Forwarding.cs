@@ -75,7 +75,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             return;
         }
 
-        if (!IsSound(body, header.From, out int count))
+        if (!IsValid(body, header.From, out int count))
         {
             loop.Shard.Counters.Count(ReceiveResult.Malformed);
             return;
@@ -144,7 +144,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
         }
     }
 
-    private static bool IsSound(ReadOnlySpan<byte> body, uint from, out int count)
+    private static bool IsValid(ReadOnlySpan<byte> body, uint from, out int count)
     {
         count = 0;
         var reader = new ProposalReader(body);
@@ -158,7 +158,7 @@ internal sealed class Forwarding(EngineLoop loop, GroupRuntime group, IRaftCore 
             count++;
         }
 
-        return reader.IsSound && count > 0;
+        return reader.IsValid && count > 0;
     }
 
     private void Refuse(in FrameHeader header, ReadOnlySpan<byte> body, in ProposeResult result)

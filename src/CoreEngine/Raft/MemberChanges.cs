@@ -83,7 +83,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
             }
             else if (waiting.Epoch != 0)
             {
-                Judge(waiting);
+                CompleteIfDecided(waiting);
             }
             else if (!waiting.IsForwarded && shard.Now >= waiting.NextAttemptNs)
             {
@@ -244,7 +244,7 @@ internal sealed class MemberChanges(ShardContext shard, PeerIncarnations peers, 
             : new MembershipOutcome(Outcome.Unknown, 0, default));
     }
 
-    private void Judge(Waiting waiting)
+    private void CompleteIfDecided(Waiting waiting)
     {
         ulong committed = group.Frontiers.Committed;
         if (committed < waiting.Epoch)

@@ -183,7 +183,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
             (node.EchoedRound, node.EchoedNs) = (body.EchoRound, _loop.Shard.Now);
         }
 
-        Judge(node, hasRestarted);
+        UpdateLiveness(node, hasRestarted);
         return ReceiveResult.Accepted;
     }
 
@@ -230,7 +230,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         Span<byte> body = stackalloc byte[NodeBeatBody.Bytes];
         foreach (Node node in _nodes)
         {
-            Judge(node, hasRestarted: false);
+            UpdateLiveness(node, hasRestarted: false);
             new NodeBeatBody(_loop.Shard.Log.Identity.Incarnation, node.BootId, node.Round).Write(body);
             var header = new FrameHeader(
                 (byte)MessageType.NodeBeat, 0, 0, _loop.Shard.Replica, node.Replica, 0, _round, OwnBootId);
@@ -242,7 +242,7 @@ internal sealed class NodeLiveness : IShardService, IPeerObserver
         }
     }
 
-    private void Judge(Node node, bool hasRestarted)
+    private void UpdateLiveness(Node node, bool hasRestarted)
     {
         bool isReceived = _loop.Shard.Now - node.ContactNs < _timeoutNs;
         bool isEchoed = _loop.Shard.Now - node.EchoedNs < _timeoutNs;

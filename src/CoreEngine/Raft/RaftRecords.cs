@@ -94,7 +94,7 @@ internal sealed class RaftRecords : IProtocolRecovery
     {
         if (header.Term < group.Term || !TryReadHardState(record, out uint vote, out ulong commit))
         {
-            group.Complaint ??= $"a hard state of term {header.Term} follows one of term {group.Term}";
+            group.Error ??= $"a hard state of term {header.Term} follows one of term {group.Term}";
             return;
         }
 
@@ -106,7 +106,7 @@ internal sealed class RaftRecords : IProtocolRecovery
         ReadOnlySpan<byte> body = record.Slice(RecordHeader.Bytes, header.BodyLength);
         if (!ConfigurationBody.TryRead(body, Configuration.FirstEpoch, out Configuration first))
         {
-            group.Complaint ??= "its first configuration is malformed";
+            group.Error ??= "its first configuration is malformed";
             return;
         }
 

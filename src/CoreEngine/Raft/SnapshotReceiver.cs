@@ -74,10 +74,10 @@ internal sealed class SnapshotReceiver
             return;
         }
 
-        bool isSound = SnapshotChunk.TryRead(piece, out SnapshotChunk chunk, out _)
+        bool isValid = SnapshotChunk.TryRead(piece, out SnapshotChunk chunk, out _)
             && chunk.Ordinal == _ordinal
             && chunk.Size == piece.Length;
-        if (!isSound)
+        if (!isValid)
         {
             _shard.Counters.SnapshotChunksCorrupt++;
             return;

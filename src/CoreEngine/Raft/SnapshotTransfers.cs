@@ -206,12 +206,12 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
             return false;
         }
 
-        bool isSound = SnapshotManifest.TryRead(piece, out SnapshotManifest manifest)
+        bool isValid = SnapshotManifest.TryRead(piece, out SnapshotManifest manifest)
             && manifest.Group == group.Id
             && manifest.Commit.Contract == group.Contract.Fingerprint()
             && body.Identity == new SnapshotIdentity(
                 manifest.Index, manifest.Term, manifest.Content, manifest.FileBytes);
-        if (!isSound)
+        if (!isValid)
         {
             shard.Counters.MessagesMalformed++;
             return false;

@@ -70,7 +70,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
             }
         }
 
-        Judge(point, members);
+        Compare(point, members);
     }
 
     internal ReceiveResult Receive(in FrameHeader header, ReadOnlySpan<byte> body)
@@ -102,7 +102,7 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
             Send(header.From, new DigestBody(notice.Index, own, DigestKind.Reply));
         }
 
-        Judge(point, members);
+        Compare(point, members);
         return ReceiveResult.Accepted;
     }
 
@@ -115,9 +115,9 @@ internal sealed class StateDigests(ShardContext shard, GroupRuntime group)
     private static bool HoldsData(ConfigurationMember member) =>
         member.MayLead || member.Kind == MemberKind.Learner;
 
-    private void Judge(DigestPoint point, Configuration members)
+    private void Compare(DigestPoint point, Configuration members)
     {
-        DigestFinding finding = point.Judge(shard.Replica, members);
+        DigestFinding finding = point.Compare(shard.Replica, members);
         DigestFinding before = point.Reported;
         if (!finding.Differs || finding == before)
         {

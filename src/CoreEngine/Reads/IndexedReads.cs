@@ -63,7 +63,7 @@ internal sealed class IndexedReads
             ulong wanted = request.Level.Amount;
             if (wanted <= applied)
             {
-                ready.Add(new ReadyRead(request, Judge(group, request.Level, applied)));
+                ready.Add(new ReadyRead(request, ResultOf(group, request.Level, applied)));
             }
             else if (deadlineNs <= nowNs)
             {
@@ -96,7 +96,7 @@ internal sealed class IndexedReads
     }
 
     /// <summary>Builds the result once the index is applied. Refuses it if the entry has another term.</summary>
-    private static ReadResult Judge(GroupContext group, in Read read, ulong applied)
+    private static ReadResult ResultOf(GroupContext group, in Read read, ulong applied)
     {
         ulong target = read.Amount;
         bool isKnown = target > group.Frontiers.Values.Trimmed;

@@ -132,7 +132,7 @@ internal sealed class GroupSteps(
         return IsFixed(group) ? null
             : !next.Members.ToArray().Any(static row => row.MayLead)
             ? $"group '{group.Name}' would lose its last voter. Add a replacement in the same call"
-            : ConfigurationCheck.Judge(next) is { Code: not RefusalCode.None } refusal
+            : ConfigurationCheck.Validate(next) is { Code: not RefusalCode.None } refusal
             ? $"group '{group.Name}' would have invalid quorums: {refusal}. Change its quorum settings first"
             : !HasQuorum(next, row => request.Running.Contains(row.Replica) || _plan.Adds(row.Replica))
             ? $"group '{group.Name}' would lose its quorum: {Describe(next)}. Start the others, or retire them first"

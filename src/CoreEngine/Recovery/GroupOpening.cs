@@ -222,10 +222,10 @@ internal static class GroupOpening
     /// <summary>Refuses a contradictory log, and corruption that no other replica could repair.</summary>
     private static void CheckCorruption(RecoveredGroup recovered, GroupDescriptor wanted, GroupOptions options)
     {
-        if (recovered.Complaint is not null)
+        if (recovered.Error is not null)
         {
             throw new EngineOpenException(
-                $"the log of group {options.Group} contradicts itself: {recovered.Complaint}; "
+                $"the log of group {options.Group} contradicts itself: {recovered.Error}; "
                 + "restore this replica from its peers")
             {
                 IsCorruption = true,

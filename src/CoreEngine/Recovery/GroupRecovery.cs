@@ -185,7 +185,7 @@ internal sealed class GroupRecovery(
                 break;
             case RecordType.Configuration:
                 group.Descriptor = GroupDescriptor.Read(header, record);
-                group.Complaint ??= group.Descriptor is null ? "its descriptor is malformed" : null;
+                group.Error ??= group.Descriptor is null ? "its descriptor is malformed" : null;
                 break;
             default:
                 PassToProtocols(group, header, record);
@@ -260,7 +260,7 @@ internal sealed class GroupRecovery(
         group.BeginAt(header.Index);
         if (header.Index != suffix.LastIndex + 1 || header.Term < suffix.LastTerm)
         {
-            group.Complaint ??= $"entry {header.Index} of term {header.Term} follows entry {suffix.LastIndex} "
+            group.Error ??= $"entry {header.Index} of term {header.Term} follows entry {suffix.LastIndex} "
                 + $"of term {suffix.LastTerm}";
             return;
         }
@@ -270,7 +270,7 @@ internal sealed class GroupRecovery(
             && (!EntryCodec.TryRead(header, record, out Entry entry)
                 || !ConfigurationBody.TryRead(entry.Payload, header.Index, out _))))
         {
-            group.Complaint ??= $"entry {header.Index} cannot be read by this build, which speaks feature levels up to "
+            group.Error ??= $"entry {header.Index} cannot be read by this build, which speaks feature levels up to "
                 + $"{FeatureLevels.Highest}";
             return;
         }
@@ -297,7 +297,7 @@ internal sealed class GroupRecovery(
             return;
         }
 
-        group.Complaint ??= $"a truncation to {index} is past the last entry, {group.Suffix.LastIndex}";
+        group.Error ??= $"a truncation to {index} is past the last entry, {group.Suffix.LastIndex}";
     }
 
     /// <returns>False if the group's log ends before the index.</returns>

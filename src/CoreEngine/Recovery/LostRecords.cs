@@ -95,7 +95,7 @@ internal static class LostRecords
         group.BeginAt(run.First);
         if (run.First != group.Suffix.LastIndex + 1 || run.Term < group.Suffix.LastTerm)
         {
-            group.Complaint ??= $"the lost entry {run.First} of term {run.Term} follows entry "
+            group.Error ??= $"the lost entry {run.First} of term {run.Term} follows entry "
                 + $"{group.Suffix.LastIndex} of term {group.Suffix.LastTerm}";
             return;
         }

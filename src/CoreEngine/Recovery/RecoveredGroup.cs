@@ -46,7 +46,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
     internal (ulong Index, ulong Term) Trimmed { get; private set; }
 
     /// <summary>Describes a contradiction or malformed record in the log; null if there is none.</summary>
-    internal string? Complaint { get; set; }
+    internal string? Error { get; set; }
 
     /// <summary>The state that corruption may have destroyed.</summary>
     internal StateLoss PossibleLoss { get; set; }
@@ -105,7 +105,7 @@ internal sealed class RecoveredGroup(uint id, int chunkBytes, int capacityBytes)
         (Term, Vote) = term > Term ? (term, 0) : (Term, Vote);
         Commit = 0;
         PossibleLoss = StateLoss.None;
-        Complaint = null;
+        Error = null;
         Trimmed = default;
         LostBase = 0;
         Snapshot = null;

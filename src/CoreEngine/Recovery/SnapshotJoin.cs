@@ -24,7 +24,7 @@ internal static class SnapshotJoin
         SnapshotManifest manifest = group.Snapshot.Manifest;
         if (!ConfigurationSection.TryRead(group.Snapshot.Configuration.Span, out Configuration? configuration))
         {
-            group.Complaint ??= $"the snapshot {group.Snapshot.Name} has a malformed configuration";
+            group.Error ??= $"the snapshot {group.Snapshot.Name} has a malformed configuration";
             return;
         }
 

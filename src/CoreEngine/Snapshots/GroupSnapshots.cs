@@ -404,11 +404,11 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         _sinceNs = 0;
         SnapshotManifest manifest = ended.File.Manifest;
         applier.Sessions.Restore(ended.Sessions);
-        bool isSound = ended.AreSessionsValid;
-        isSound &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
-        isSound &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index, ended.MachineError) ?? true;
-        isSound &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
-        if (!isSound)
+        bool isValid = ended.AreSessionsValid;
+        isValid &= Signed?.TryRestore(ended.Checkpoints.Span, manifest.Index) ?? true;
+        isValid &= applier.Releases?.TryRestore(ended.Releases.Span, manifest.Index, ended.MachineError) ?? true;
+        isValid &= group.Core.Install(manifest.Certificate, ended.Configuration, group.Outputs);
+        if (!isValid)
         {
             group.Control.Fail(new EngineFault(
                 $"the snapshot {ended.File.Name} of group '{group.Name}' carries a configuration or sessions that are "

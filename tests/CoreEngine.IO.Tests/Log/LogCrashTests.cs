@@ -259,7 +259,7 @@ public class LogCrashTests
             Assert.True(opened.Status == LogOpenStatus.Opened, $"{what}, again: {opened.Message}");
             LogHarness.AssertSame(expected, collector.Records, what);
             Assert.False(opened.Report.IsTailTorn, what);
-            Assert.True(LogVerifier.Verify(ring).IsSound);
+            Assert.True(LogVerifier.Verify(ring).IsIntact);
             opened.Log!.Dispose();
         }
     }

@@ -266,7 +266,7 @@ public class LogRecycleTests
         /// <returns>The last entry that is there.</returns>
         internal ulong Check(MemoryIoRing ring, string what)
         {
-            Assert.True(LogVerifier.Verify(ring).IsSound, what);
+            Assert.True(LogVerifier.Verify(ring).IsIntact, what);
             var collector = new RecordCollector();
             LogOpenResult opened = LogHarness.Open(ring, collector);
             Assert.True(opened.Status == LogOpenStatus.Opened, $"{what}: {opened.Message}");
@@ -286,7 +286,7 @@ public class LogRecycleTests
 
             Assert.True(next > _durable, $"{what}: {next - 1} is the last of {_durable}");
             LogHarness.AppendDurably(opened.Log!, ring, LogHarness.Entry(next, 5000));
-            Assert.True(LogVerifier.Verify(ring.Copy()).IsSound, $"{what}, one more");
+            Assert.True(LogVerifier.Verify(ring.Copy()).IsIntact, $"{what}, one more");
             opened.Log!.Dispose();
             return next - 1;
         }

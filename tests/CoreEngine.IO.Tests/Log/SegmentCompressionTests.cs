@@ -35,7 +35,7 @@ public class SegmentCompressionTests
         MemoryIoRing after = run.Ring.Copy();
         run.Check(after, "opened again");
         using var text = new StringWriter();
-        Assert.True(LogInspector.Dump(run.Ring.Copy(), text).IsSound);
+        Assert.True(LogInspector.Dump(run.Ring.Copy(), text).IsIntact);
         Assert.Contains(", compressed", text.ToString(), StringComparison.Ordinal);
     }
 
@@ -402,7 +402,7 @@ public class SegmentCompressionTests
         /// <summary>All entries are there, in the log that is opened and through a cursor.</summary>
         internal void Check(MemoryIoRing ring, string what)
         {
-            Assert.True(LogVerifier.Verify(ring).IsSound, what);
+            Assert.True(LogVerifier.Verify(ring).IsIntact, what);
             var collector = new RecordCollector();
             LogOpenResult opened = LogHarness.Open(ring, collector);
             Assert.True(opened.Status == LogOpenStatus.Opened, $"{what}: {opened.Message}");

@@ -108,7 +108,7 @@ internal sealed class ModelReplica(uint number)
             }
         }
 
-        Xunit.Assert.True(reader.IsSound);
+        Xunit.Assert.True(reader.IsValid);
         _floor = Seen < AssignedAt && reader.Through >= AssignedAt ? reader.Orders : _floor;
         Seen = reader.Through;
         _hasBegun |= Actor != 0 && Seen >= AssignedAt;

@@ -38,7 +38,7 @@ public sealed class CliffTests
 
     [Fact]
     public void Cliff_RefusesBelowTAndNamesBoth() => Prop.ForAll<ulong, ulong>((held, trimmed) =>
-        TrimBoundary.Judge(held, trimmed)
+        TrimBoundary.Validate(held, trimmed)
             == (held >= trimmed ? default : new Refusal(RefusalCode.BelowTrim, held, trimmed)))
         .QuickCheckThrowOnFailure();
 
@@ -61,7 +61,7 @@ public sealed class CliffTests
         cluster.Restart(Member);
         cluster.Run(2 * leader.Options.HeartbeatNs / 1_000_000);
 
-        bool isAbove = TrimBoundary.Judge((ulong)agreed, trimmed).Code == RefusalCode.None;
+        bool isAbove = TrimBoundary.Validate((ulong)agreed, trimmed).Code == RefusalCode.None;
         string scene = $"terms [{string.Join(' ', terms)}], T {trimmed}, agreed {agreed}, {beyond} others";
         bool isWaiting = ((leader.Core.SnapshotPeers >> leader.Core.IndexOf(Member)) & 1) != 0;
         Assert.True(isWaiting != isAbove, $"{scene}: the leader thinks otherwise");

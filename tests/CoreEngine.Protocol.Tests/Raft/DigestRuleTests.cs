@@ -30,7 +30,7 @@ public sealed class DigestRuleTests
     public void Judge_CountsAgainstAllVoters(
         ulong own, ulong[] heard, int voters, object verdict, bool differs)
     {
-        DigestFinding finding = DigestRule.Judge(own, heard, voters);
+        DigestFinding finding = DigestRule.Compare(own, heard, voters);
         Assert.Equal(((DigestVerdict)verdict, differs), (finding.Verdict, finding.Differs));
     }
 
@@ -39,7 +39,7 @@ public sealed class DigestRuleTests
     {
         ulong[] heard = [.. bytes.Take(7).Select(static value => (ulong)(value % 3))];
         int voters = heard.Length + (more % 3);
-        DigestFinding finding = DigestRule.Judge(0, heard, voters);
+        DigestFinding finding = DigestRule.Compare(0, heard, voters);
         bool isOutvoted = heard.Where(static value => value != 0)
             .GroupBy(static value => value).Any(same => same.Count() * 2 > voters);
         Assert.Equal(isOutvoted, finding.Verdict == DigestVerdict.Minority);
@@ -72,9 +72,9 @@ public sealed class DigestRuleTests
         point.Receive(2, 7);
         point.Receive(2, 7);
         point.Receive(9, 7);
-        Assert.Equal(DigestVerdict.Open, point.Judge(1, members).Verdict);
+        Assert.Equal(DigestVerdict.Open, point.Compare(1, members).Verdict);
         point.Receive(3, 7);
-        Assert.Equal(new DigestFinding(DigestVerdict.Minority, true, 7), point.Judge(1, members));
+        Assert.Equal(new DigestFinding(DigestVerdict.Minority, true, 7), point.Compare(1, members));
     }
 
     [Fact]

@@ -136,7 +136,7 @@ public sealed class LogSuffixTests
                 runs += (ulong)byRuns.AppendCommands(ref reader, ref clock, most, random.Between(0, 9000), out _);
             }
 
-            Assert.True(reader.IsSound);
+            Assert.True(reader.IsValid);
             reader = new ProposalReader(batch.ToArray());
             while (reader.TryRead(out Proposal next))
             {

@@ -77,10 +77,10 @@ public sealed class SessionTableTests
     {
         ulong session = Open(timeoutMs: 5000);
         _ms += 4999;
-        Assert.Equal(SessionVerdict.Senseless, Control(SessionControl.Expire, session, 0).Verdict);
+        Assert.Equal(SessionVerdict.Invalid, Control(SessionControl.Expire, session, 0).Verdict);
         Control(SessionControl.KeepAlive, session, 0);
         _ms += 4999;
-        Assert.Equal(SessionVerdict.Senseless, Control(SessionControl.Expire, session, 0).Verdict);
+        Assert.Equal(SessionVerdict.Invalid, Control(SessionControl.Expire, session, 0).Verdict);
         _ms++;
         Assert.Equal(SessionVerdict.Done, Control(SessionControl.Expire, session, 0).Verdict);
         Assert.Equal(SessionVerdict.Expired, Take(EntryIdentity.OfSession(session, 1), 1).Verdict);

@@ -17,7 +17,7 @@ internal sealed record CredentialFiles(string Certificate, string Key, string Tr
     internal CredentialTexts Read() => new(ReadOne(Certificate), ReadOne(Key), ReadOne(Trust));
 
     /// <summary>Returns a warning if other users can access the key file; null if not, or if that is unknown.</summary>
-    internal string? KeyComplaint()
+    internal string? KeyWarning()
     {
         const UnixFileMode Open = UnixFileMode.OtherRead | UnixFileMode.OtherWrite | UnixFileMode.GroupWrite;
         return OperatingSystem.IsWindows() || !File.Exists(Key) || (File.GetUnixFileMode(Key) & Open) == 0

@@ -145,12 +145,12 @@ internal static class CredentialReader
     private static void VerifyName(
         CredentialFiles files, X509Certificate2 leaf, ClusterId cluster, uint replica)
     {
-        bool isRead = PeerName.TryRead(leaf, out ClusterId itsCluster, out uint itsReplica, out string? complaint);
+        bool isRead = PeerName.TryRead(leaf, out ClusterId itsCluster, out uint itsReplica, out string? error);
         if (!isRead || itsCluster != cluster || itsReplica != replica)
         {
-            complaint ??= $"belongs to replica {itsReplica} of cluster {itsCluster}";
+            error ??= $"belongs to replica {itsReplica} of cluster {itsCluster}";
             throw new CredentialException(
-                $"the certificate in {files.Certificate} {complaint}; this replica's must have the DNS name "
+                $"the certificate in {files.Certificate} {error}; this replica's must have the DNS name "
                 + PeerName.Of(cluster, replica));
         }
     }

@@ -137,9 +137,9 @@ internal sealed class CredentialStore : IDisposable
         }
 
         _warnedAt = Stopwatch.GetTimestamp();
-        if (_files.KeyComplaint() is { } complaint)
+        if (_files.KeyWarning() is { } warning)
         {
-            _log(LogEvent.CredentialsAtRisk, complaint);
+            _log(LogEvent.CredentialsAtRisk, warning);
         }
 
         if (Current.NotAfterUtc - DateTime.UtcNow < EndsSoon)

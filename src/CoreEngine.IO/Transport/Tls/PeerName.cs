@@ -47,7 +47,7 @@ internal static class PeerName
         X509Certificate2 certificate,
         out ClusterId cluster,
         out uint replica,
-        [NotNullWhen(false)] out string? complaint)
+        [NotNullWhen(false)] out string? error)
     {
         cluster = default;
         replica = 0;
@@ -70,12 +70,12 @@ internal static class PeerName
             }
         }
 
-        complaint = found switch
+        error = found switch
         {
             0 => "names no replica among its DNS names",
             1 => null,
             _ => "names more than one replica; every replica has a certificate of its own",
         };
-        return complaint is null;
+        return error is null;
     }
 }

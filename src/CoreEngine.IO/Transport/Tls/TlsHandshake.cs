@@ -30,40 +30,40 @@ internal static class TlsHandshake
     internal static TlsSession Dial(
         SocketPort port, Credentials own, ClusterId cluster, uint replica, TimeSpan timeout)
     {
-        var judge = new PeerJudge(cluster, replica);
-        SslClientAuthenticationOptions options = ClientOptions(own, judge, PeerName.Of(cluster, replica));
-        return Shake(port, own, judge, timeout, stream => stream.AuthenticateAsClient(options));
+        var validator = new PeerCertificateValidator(cluster, replica);
+        SslClientAuthenticationOptions options = ClientOptions(own, validator, PeerName.Of(cluster, replica));
+        return Shake(port, own, validator, timeout, stream => stream.AuthenticateAsClient(options));
     }
 
     /// <summary>Authenticates as the server.</summary>
     /// <exception cref="TlsRefusedException">The handshake failed, and the port is unusable.</exception>
     internal static TlsSession Accept(SocketPort port, Credentials own, ClusterId cluster, TimeSpan timeout)
     {
-        var judge = new PeerJudge(cluster, replica: null);
-        SslServerAuthenticationOptions options = ServerOptions(own, judge);
-        return Shake(port, own, judge, timeout, stream => stream.AuthenticateAsServer(options));
+        var validator = new PeerCertificateValidator(cluster, replica: null);
+        SslServerAuthenticationOptions options = ServerOptions(own, validator);
+        return Shake(port, own, validator, timeout, stream => stream.AuthenticateAsServer(options));
     }
 
-    internal static SslClientAuthenticationOptions ClientOptions(Credentials own, PeerJudge judge, string host) => new()
+    internal static SslClientAuthenticationOptions ClientOptions(Credentials own, PeerCertificateValidator validator, string host) => new()
     {
         TargetHost = host,
         ClientCertificateContext = own.Context,
         EnabledSslProtocols = Protocol,
         CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
         CertificateChainPolicy = own.NewPolicy(),
-        RemoteCertificateValidationCallback = judge.Validate,
+        RemoteCertificateValidationCallback = validator.Validate,
         AllowTlsResume = false,
         AllowRenegotiation = false,
     };
 
-    internal static SslServerAuthenticationOptions ServerOptions(Credentials own, PeerJudge judge) => new()
+    internal static SslServerAuthenticationOptions ServerOptions(Credentials own, PeerCertificateValidator validator) => new()
     {
         ServerCertificateContext = own.Context,
         ClientCertificateRequired = true,
         EnabledSslProtocols = Protocol,
         CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
         CertificateChainPolicy = own.NewPolicy(),
-        RemoteCertificateValidationCallback = judge.Validate,
+        RemoteCertificateValidationCallback = validator.Validate,
         AllowTlsResume = false,
         AllowRenegotiation = false,
     };
@@ -72,7 +72,7 @@ internal static class TlsHandshake
 
     [SuppressMessage("Reliability", "CA2000", Justification = "stream and wire go with the session")]
     private static TlsSession Shake(
-        SocketPort port, Credentials own, PeerJudge judge, TimeSpan timeout, Action<SslStream> shake)
+        SocketPort port, Credentials own, PeerCertificateValidator validator, TimeSpan timeout, Action<SslStream> shake)
     {
         var wire = new TlsWire(port);
         var stream = new SslStream(wire, leaveInnerStreamOpen: true);
@@ -81,7 +81,7 @@ internal static class TlsHandshake
         {
             shake(stream);
             return stream.IsMutuallyAuthenticated
-                ? new TlsSession(stream, wire, judge.Replica, own.Generation)
+                ? new TlsSession(stream, wire, validator.Replica, own.Generation)
                 : throw new TlsRefusedException(
                     HelloRefusal.TlsFailed, "it did not request a client certificate, so it is not a replica");
         }
@@ -93,7 +93,7 @@ internal static class TlsHandshake
             or Win32Exception)
         {
             stream.Dispose();
-            TlsRefusedException refusal = Explain(wire, judge, error);
+            TlsRefusedException refusal = Explain(wire, validator, error);
             if (refusal.Refusal == HelloRefusal.Plaintext)
             {
                 _ = port.SendRawNow(UnexpectedMessage);
@@ -104,11 +104,11 @@ internal static class TlsHandshake
     }
 
     /// <summary>Explains a failure, preferring this code's own diagnosis to the TLS library's message.</summary>
-    private static TlsRefusedException Explain(TlsWire wire, PeerJudge judge, Exception error)
+    private static TlsRefusedException Explain(TlsWire wire, PeerCertificateValidator validator, Exception error)
     {
-        if (judge.Refusal != HelloRefusal.None)
+        if (validator.Refusal != HelloRefusal.None)
         {
-            return new TlsRefusedException(judge.Refusal, judge.Text, error);
+            return new TlsRefusedException(validator.Refusal, validator.Text, error);
         }
 
         for (Exception? cause = error; cause is not null; cause = cause.InnerException)

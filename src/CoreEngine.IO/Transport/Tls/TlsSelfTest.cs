@@ -23,8 +23,8 @@ internal static class TlsSelfTest
             null, PipeScheduler.Inline, PipeScheduler.Inline, 0, 0, useSynchronizationContext: false);
         Pipe toServer = new(inline);
         Pipe toClient = new(inline);
-        PeerJudge ofServer = new(cluster, replica);
-        PeerJudge ofClient = new(cluster, replica);
+        PeerCertificateValidator ofServer = new(cluster, replica);
+        PeerCertificateValidator ofClient = new(cluster, replica);
         Task<string?> server = RunAsync(
             toServer, toClient, tls => tls.AuthenticateAsServerAsync(TlsHandshake.ServerOptions(own, ofClient)));
         SslClientAuthenticationOptions options =

@@ -142,7 +142,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
         if (_isFirst && count > 0)
         {
             _isFirst = false;
-            JudgeFirst(buffer[..count]);
+            ValidateFirst(buffer[..count]);
         }
 
         return count;
@@ -230,7 +230,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
         bytes.Length > RecordHeaderBytes + 1 && bytes[0] == AlertType ? bytes[RecordHeaderBytes + 1] : (byte)0;
 
     /// <summary>Rejects a peer whose first record is neither a TLS handshake nor an alert.</summary>
-    private void JudgeFirst(ReadOnlySpan<byte> bytes)
+    private void ValidateFirst(ReadOnlySpan<byte> bytes)
     {
         AlertHeard = AlertOf(bytes);
         if (bytes[0] is not (AlertType or HandshakeType))

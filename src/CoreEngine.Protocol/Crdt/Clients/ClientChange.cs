@@ -272,7 +272,7 @@ internal sealed class ClientChange
         ClientStep.PutMark => IsEntry(step, kind, 1),
         ClientStep.Drop => AreVarints(step.Value),
         ClientStep.DropMatch => step.Value.Length == 2 * sizeof(ulong),
-        ClientStep.ResetCounter => IsCounter(kind) && EntryRules.IsSound(kind, 0, 1, default, step.Value, 0),
+        ClientStep.ResetCounter => IsCounter(kind) && EntryRules.IsValid(kind, 0, 1, default, step.Value, 0),
         ClientStep.HideKey => kind == ObjectKind.UpdateWinsMap && step.Value.Length % sizeof(ulong) == 0,
         _ => false,
     };
@@ -283,7 +283,7 @@ internal sealed class ClientChange
         !IsCounter(kind) && kind is not (ObjectKind.BoundedCounter or ObjectKind.UpdateWinsMap or >= ObjectKind.Custom)
         && (kind != ObjectKind.Text || step.Element is [] or [Text.TextKey.Batch, ..])
         && (kind != ObjectKind.LwwMap || Utf8.IsValid(step.Element))
-        && EntryRules.IsSound(kind, 0, mark, step.Element, step.Value, Id.Stamp);
+        && EntryRules.IsValid(kind, 0, mark, step.Element, step.Value, Id.Stamp);
 
     private static bool AreVarints(ReadOnlySpan<byte> bytes)
     {

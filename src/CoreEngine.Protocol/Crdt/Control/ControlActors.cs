@@ -75,8 +75,8 @@ internal sealed class ControlActors
     /// <returns>False if the bytes are malformed.</returns>
     internal bool TryRead(ref ControlReader reader)
     {
-        bool isSound = true;
-        for (ulong left = reader.Next(Max); left > 0 && isSound; left--)
+        bool isValid = true;
+        for (ulong left = reader.Next(Max); left > 0 && isValid; left--)
         {
             var actor = new ControlActor(
                 reader.NextId(),
@@ -85,10 +85,10 @@ internal sealed class ControlActors
                 reader.Next());
             _actors.Add(actor);
             bool isLive = actor.Reason == RetireReason.None;
-            isSound = reader.IsSound && isLive == (actor.RetiredAt == 0)
+            isValid = reader.IsValid && isLive == (actor.RetiredAt == 0)
                 && (!isLive || _live.TryAdd(actor.Replica, (ushort)_actors.Count));
         }
 
-        return isSound && reader.IsSound;
+        return isValid && reader.IsValid;
     }
 }

@@ -310,13 +310,13 @@ internal sealed class ControlDocument(uint id, string name)
         {
             ChangedAt = reader.Next(),
         };
-        for (ulong left = reader.Next(Limits.ReplicasMax); left > 0 && reader.IsSound; left--)
+        for (ulong left = reader.Next(Limits.ReplicasMax); left > 0 && reader.IsValid; left--)
         {
             ControlReport report = ControlCommand.ReadReport(ref reader, actorsMax);
             document._reports[report.Actor] = hasBoots ? report with { Boots = reader.NextBoots() } : report;
         }
 
-        for (ulong left = reader.Next((ulong)actorsMax); left > 0 && reader.IsSound; left--)
+        for (ulong left = reader.Next((ulong)actorsMax); left > 0 && reader.IsValid; left--)
         {
             document._fences.Add(new ControlFence(
                 (ushort)reader.Next((ulong)actorsMax - 1),

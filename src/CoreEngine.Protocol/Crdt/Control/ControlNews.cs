@@ -171,7 +171,7 @@ internal ref struct ControlNewsReader
     /// </summary>
     internal ulong Orders { get; }
 
-    internal readonly bool IsSound => _reader.IsSound;
+    internal readonly bool IsValid => _reader.IsValid;
 
     internal NewsKind Kind { get; private set; }
 
@@ -197,7 +197,7 @@ internal ref struct ControlNewsReader
     internal ReadOnlySpan<byte> Events { get; private set; }
 
     /// <summary>Whether every item of a batch is well formed.</summary>
-    internal static bool IsWhole(ReadOnlySpan<byte> news)
+    internal static bool IsWellFormed(ReadOnlySpan<byte> news)
     {
         var reader = new ControlNewsReader(news);
         bool any = true;
@@ -206,13 +206,13 @@ internal ref struct ControlNewsReader
             any = reader.MoveNext();
         }
 
-        return reader.IsSound;
+        return reader.IsValid;
     }
 
     /// <returns>False at the end, or if the item is malformed.</returns>
     internal bool MoveNext()
     {
-        if (_reader.IsComplete || !_reader.IsSound)
+        if (_reader.IsComplete || !_reader.IsValid)
         {
             return false;
         }
@@ -242,6 +242,6 @@ internal ref struct ControlNewsReader
                 break;
         }
 
-        return _reader.IsSound;
+        return _reader.IsValid;
     }
 }

@@ -135,16 +135,16 @@ internal sealed class ControlState
         state.Index = reader.Next();
         state.Digest = reader.Next();
         state.Epoch = reader.Next();
-        bool isSound = TryReadMembers(ref reader, out state._members) && state.Actors.TryRead(ref reader);
-        for (ulong left = reader.Next(DocumentsMax); left > 0 && isSound; left--)
+        bool isValid = TryReadMembers(ref reader, out state._members) && state.Actors.TryRead(ref reader);
+        for (ulong left = reader.Next(DocumentsMax); left > 0 && isValid; left--)
         {
             ControlDocument document = ControlDocument.Read(
                 ref reader, state.Actors.Count + 1, hasBoots: version == Version);
-            isSound = reader.IsSound && state._documents.TryAdd(document.Id, document);
+            isValid = reader.IsValid && state._documents.TryAdd(document.Id, document);
             _ = state._idsByName.TryAdd(document.Name, document.Id);
         }
 
-        return isSound && reader.IsComplete;
+        return isValid && reader.IsComplete;
     }
 
     /// <summary>
@@ -269,9 +269,9 @@ internal sealed class ControlState
     {
         ControlReport report = ControlCommand.ReadReport(ref reader, Actors.Count + 1);
         report = reader.IsComplete ? report : report with { Boots = reader.NextBoots() };
-        bool isSound = reader.IsComplete && report.Actor != 0 && report.Actor <= Actors.Count && report.Seen < Index
+        bool isValid = reader.IsComplete && report.Actor != 0 && report.Actor <= Actors.Count && report.Seen < Index
             && report.Last >= Vectors.At(report.Applied, report.Actor);
-        if (!isSound)
+        if (!isValid)
         {
             return new ControlReply(ControlVerdict.Malformed);
         }
@@ -307,7 +307,7 @@ internal sealed class ControlState
     {
         uint id = reader.NextId();
         OrderedChange change = OrderedChange.Read(ref reader, Actors.Count + 1);
-        if (!reader.IsComplete || !change.IsSound())
+        if (!reader.IsComplete || !change.IsValid())
         {
             return new ControlReply(ControlVerdict.Malformed);
         }
@@ -367,13 +367,13 @@ internal sealed class ControlState
     {
         int count = (int)reader.Next(Limits.ReplicasMax);
         members = new ControlMember[count];
-        bool isSound = reader.IsSound;
-        for (int i = 0; i < count && isSound; i++)
+        bool isValid = reader.IsValid;
+        for (int i = 0; i < count && isValid; i++)
         {
             members[i] = new ControlMember(reader.NextId(), reader.Next());
-            isSound = reader.IsSound && members[i].Replica > (i == 0 ? 0 : members[i - 1].Replica);
+            isValid = reader.IsValid && members[i].Replica > (i == 0 ? 0 : members[i - 1].Replica);
         }
 
-        return isSound;
+        return isValid;
     }
 }

@@ -67,7 +67,7 @@ internal sealed class OpenCuts
 
     internal void Read(ref ControlReader reader, int actorsMax)
     {
-        for (ulong left = reader.Next(Max); left > 0 && reader.IsSound; left--)
+        for (ulong left = reader.Next(Max); left > 0 && reader.IsValid; left--)
         {
             _cuts.Add(new OpenCut(
                 reader.NextVector(actorsMax), reader.NextVector(actorsMax)));

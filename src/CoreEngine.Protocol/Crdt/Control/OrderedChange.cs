@@ -34,21 +34,21 @@ internal sealed record OrderedChange(ulong[] Base, bool NamesItself, int Count, 
         reader.NextBytes(BytesMax).ToArray());
 
     /// <summary>Whether the events are valid and form one transaction without cuts or boots.</summary>
-    internal bool IsSound()
+    internal bool IsValid()
     {
         var bytes = new ByteBuffer(Events.Length + 40);
         Interval.WriteHead(bytes, 0, 1, Count, 0, Stamp);
         bytes.Raw(Events);
-        bool isSound = Interval.TryRead(bytes.Written, out Interval interval);
+        bool isValid = Interval.TryRead(bytes.Written, out Interval interval);
         var reader = new ByteReader(interval.Events);
-        for (int left = interval.Count; left > 0 && isSound; left--)
+        for (int left = interval.Count; left > 0 && isValid; left--)
         {
-            isSound = reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> one)
+            isValid = reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> one)
                 && EventCodec.TryRead(one, out EventView view)
                 && (view.Flags & (EventFlags.Orders | EventFlags.Begins)) == 0
                 && ((view.Flags & EventFlags.Continues) != 0) == (left > 1);
         }
 
-        return isSound;
+        return isValid;
     }
 }

@@ -95,7 +95,7 @@ internal sealed class StrictOperations(ulong last = 0)
     internal void Read(ref ControlReader reader, int actorsMax)
     {
         Last = reader.Next(Dot.SequenceMax);
-        for (ulong left = reader.Next(CountMax); left > 0 && reader.IsSound; left--)
+        for (ulong left = reader.Next(CountMax); left > 0 && reader.IsValid; left--)
         {
             var operation = new StrictOperation(
                 reader.Next(),

@@ -72,7 +72,7 @@ internal readonly ref struct Interval
 
         ReadOnlySpan<byte> events = reader.Rest;
         ulong latest = BinaryPrimitives.ReadUInt64LittleEndian(stamps[8..]);
-        if (latest > EntryRules.StampMax || !AreSound(events, count, (int)actor, latest, out last))
+        if (latest > EntryRules.StampMax || !AreValid(events, count, (int)actor, latest, out last))
         {
             return false;
         }
@@ -89,7 +89,7 @@ internal readonly ref struct Interval
         return true;
     }
 
-    private static bool AreSound(
+    private static bool AreValid(
         ReadOnlySpan<byte> events, int count, int actor, ulong latestStamp, out EventView view)
     {
         view = default;
@@ -99,7 +99,7 @@ internal readonly ref struct Interval
         {
             if (!reader.TryBytes(CrdtLimits.EventBytesMax, out ReadOnlySpan<byte> bytes)
                 || !EventCodec.TryRead(bytes, out view)
-                || !EntryRules.IsSound(view, actor, latestStamp)
+                || !EntryRules.IsValid(view, actor, latestStamp)
                 || ((view.Flags & EventFlags.Orders) != 0 && actor != 0))
             {
                 return false;

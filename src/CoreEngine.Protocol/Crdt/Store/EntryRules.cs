@@ -14,7 +14,7 @@ internal static class EntryRules
     /// <summary>
     /// Whether an event's entry is well formed and has no timestamp later than its interval declares.
     /// </summary>
-    internal static bool IsSound(in EventView view, int actor, ulong latestStamp)
+    internal static bool IsValid(in EventView view, int actor, ulong latestStamp)
     {
         if ((view.Flags & EventFlags.Begins) != 0)
         {
@@ -22,12 +22,12 @@ internal static class EntryRules
         }
 
         return (view.Flags & EventFlags.Adds) == 0
-            || IsSound(ObjectPath.KindOf(view.Path), actor, view.Mark, view.Element, view.Value, latestStamp);
+            || IsValid(ObjectPath.KindOf(view.Path), actor, view.Mark, view.Element, view.Value, latestStamp);
     }
 
     /// <summary>Whether an entry is well formed for its kind and has no timestamp above the given one.</summary>
     /// <param name="actor">The actor of the entry's dot.</param>
-    internal static bool IsSound(
+    internal static bool IsValid(
         ObjectKind kind,
         int actor,
         byte mark,

@@ -103,7 +103,7 @@ internal sealed class StateReader(DotStore store, bool isReplacing = false)
             || !source.TryByte(out byte mark)
             || !source.TryBytes(CrdtLimits.ElementBytesMax, out ReadOnlySpan<byte> element)
             || !source.TryBytes(CrdtLimits.StoredValueBytesMax, out ReadOnlySpan<byte> value)
-            || !EntryRules.IsSound(
+            || !EntryRules.IsValid(
                 store.Objects[_rows[(int)number]].Kind,
                 (int)(_last >> Dot.SequenceBits),
                 mark,

@@ -23,7 +23,7 @@ internal static class Receiving
             return;
         }
 
-        RejectReason reason = Judge(sync, peer, interval);
+        RejectReason reason = Validate(sync, peer, interval);
         if (reason != RejectReason.None)
         {
             sync.Counters.Refused++;
@@ -75,7 +75,7 @@ internal static class Receiving
                     SyncPeer? peer = AntiEntropy.Find(sync, id);
 
                     // Validate again, because its actor may have been retired since it arrived.
-                    if (interval.Last <= before || peer is null || Judge(sync, peer, interval) != RejectReason.None
+                    if (interval.Last <= before || peer is null || Validate(sync, peer, interval) != RejectReason.None
                         || TryTake(sync, peer, interval, sync.Early.Read(i, out _)))
                     {
                         sync.Early.Drop(i);
@@ -87,7 +87,7 @@ internal static class Receiving
         }
     }
 
-    private static RejectReason Judge(SyncState sync, SyncPeer peer, in Interval interval)
+    private static RejectReason Validate(SyncState sync, SyncPeer peer, in Interval interval)
     {
         if (interval.First > sync.EndOf(interval.Actor))
         {

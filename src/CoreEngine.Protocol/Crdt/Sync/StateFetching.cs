@@ -135,7 +135,7 @@ internal static class StateFetching
             return;
         }
 
-        if (!StatePiece.AreSound(reader.Rest, from, to, fetch.LatestStamp))
+        if (!StatePiece.AreValid(reader.Rest, from, to, fetch.LatestStamp))
         {
             sync.Counters.Malformed++;
             return;

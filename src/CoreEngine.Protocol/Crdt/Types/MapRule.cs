@@ -17,7 +17,7 @@ internal static class MapRule
         DotStore store = mutation.Store;
         for (int kind = 0; store.Objects.TryNext(mutation.Object, operation.Element, ref kind, out int row);)
         {
-            OperationRefusal refusal = ResetRule.Judge(mutation, row);
+            OperationRefusal refusal = ResetRule.Validate(mutation, row);
             if (refusal != OperationRefusal.None)
             {
                 return refusal;

@@ -51,7 +51,7 @@ internal static class ResetRule
     /// no live actor holds rights that it may be spending.
     /// </summary>
     /// <param name="isHidden">The object would only be hidden, so it could reappear with its rights.</param>
-    internal static OperationRefusal Judge(Mutation mutation, int row, bool isHidden = false)
+    internal static OperationRefusal Validate(Mutation mutation, int row, bool isHidden = false)
     {
         ObjectTable objects = mutation.Store.Objects;
         if (objects[row].Kind == ObjectKind.BoundedCounter && objects[row].Entries > 0)
@@ -66,7 +66,7 @@ internal static class ResetRule
         int child = objects[row].FirstChild;
         for (; child != 0 && refusal == OperationRefusal.None; child = objects[child].NextSibling)
         {
-            refusal = Judge(mutation, child, isHidden);
+            refusal = Validate(mutation, child, isHidden);
         }
 
         return refusal;

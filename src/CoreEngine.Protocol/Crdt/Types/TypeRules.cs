@@ -54,7 +54,7 @@ internal static class TypeRules
         result = 0;
         if (operation.Code == OperationCode.Reset)
         {
-            OperationRefusal refusal = ResetRule.Judge(mutation, mutation.Object);
+            OperationRefusal refusal = ResetRule.Validate(mutation, mutation.Object);
             result = refusal == OperationRefusal.None ? ResetRule.Reset(mutation, mutation.Object) : 0;
             return refusal;
         }

@@ -47,7 +47,7 @@ internal static class UpdateWinsRule
         seen.Clear();
         for (int kind = 0; store.Objects.TryNext(map, key, ref kind, out int row);)
         {
-            OperationRefusal refusal = ResetRule.Judge(mutation, row, isHidden: true);
+            OperationRefusal refusal = ResetRule.Validate(mutation, row, isHidden: true);
             if (refusal != OperationRefusal.None)
             {
                 return refusal;

@@ -79,11 +79,11 @@ internal sealed class ControlMachine : IStateMachine
             read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
         }
 
-        bool isSound = ControlState.TryRead(read.Buffer.ToArray(), out ControlState state);
+        bool isValid = ControlState.TryRead(read.Buffer.ToArray(), out ControlState state);
         reader.AdvanceTo(read.Buffer.End);
         lock (Gate)
         {
-            State = isSound
+            State = isValid
                 ? state
                 : throw new InvalidOperationException("the snapshot of the control group contradicts itself");
             RestoredIndex = state.Index;

@@ -163,22 +163,22 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     {
         DocumentState state = Begin();
         var restore = new DocumentRestore(state);
-        bool isSound = true;
+        bool isValid = true;
         System.IO.Pipelines.ReadResult read;
         do
         {
             read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> rest = read.Buffer;
-            while (isSound && TryTakePiece(ref rest, out byte[] piece))
+            while (isValid && TryTakePiece(ref rest, out byte[] piece))
             {
-                isSound = restore.TryTake(piece);
+                isValid = restore.TryTake(piece);
             }
 
-            isSound &= !read.IsCompleted || rest.IsEmpty;
+            isValid &= !read.IsCompleted || rest.IsEmpty;
             reader.AdvanceTo(rest.Start, rest.End);
         }
-        while (isSound && !read.IsCompleted);
-        State = isSound && restore.TryEnd()
+        while (isValid && !read.IsCompleted);
+        State = isValid && restore.TryEnd()
             ? state
             : throw new InvalidOperationException("The document's snapshot is corrupt.");
         Directory?.Attach(state);

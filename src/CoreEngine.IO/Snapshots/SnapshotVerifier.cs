@@ -7,16 +7,16 @@ namespace CoreEngine.IO.Snapshots;
 /// <summary>The result of verifying a snapshot file. The group and index come from its name.</summary>
 /// <param name="File">The parts that could be read; null if the manifest is invalid.</param>
 /// <param name="Compressed">The number of compressed chunks.</param>
-/// <param name="Complaint">The error; empty if the file is intact.</param>
+/// <param name="Error">The error; empty if the file is intact.</param>
 internal sealed record SnapshotVerdict(
-    string Name, uint Group, ulong Index, SnapshotFile? File, uint Compressed, string Complaint)
+    string Name, uint Group, ulong Index, SnapshotFile? File, uint Compressed, string Error)
 {
-    internal bool IsSound => Complaint.Length == 0;
+    internal bool IsIntact => Error.Length == 0;
 }
 
 /// <summary>Verifies a whole snapshot file, at opening or for inspection. Blocks.</summary>
 /// <remarks>Only the configuration is decompressed, because checksums cover the stored bytes.</remarks>
-internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
+internal sealed class SnapshotVerifier(BlockingIo io, AlignedSlab window)
 {
     /// <summary>Holds the first page and the first chunk, or any chunk.</summary>
     internal const int WindowBytes = SnapshotFormat.FirstChunk + SnapshotFormat.SlabBytes;
@@ -24,7 +24,7 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
     private uint _compressed;
 
     /// <param name="name">A name that <see cref="SnapshotFormat.TryParse"/> accepts.</param>
-    internal SnapshotVerdict Look(string name)
+    internal SnapshotVerdict Verify(string name)
     {
         bool isWhole = SnapshotFormat.TryParse(name, out uint group, out ulong index);
         Model.Invariant.Holds(isWhole);
@@ -32,28 +32,28 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
         int file = io.Run(new IoOp(IoKind.Open, IoFlags.ReadOnly, 0, 0, 0, 0, name));
         if (file < 0)
         {
-            return verdict with { Complaint = $"it cannot be opened ({Errno.Text(-file)})" };
+            return verdict with { Error = $"it cannot be opened ({Errno.Text(-file)})" };
         }
 
         _compressed = 0;
-        verdict = LookAt(file, verdict);
+        verdict = VerifyFile(file, verdict);
         _ = io.Run(new IoOp(IoKind.Close, IoFlags.None, file, 0, 0, 0));
         return verdict with { Compressed = _compressed };
     }
 
-    private SnapshotVerdict LookAt(int file, SnapshotVerdict verdict)
+    private SnapshotVerdict VerifyFile(int file, SnapshotVerdict verdict)
     {
         ReadOnlySpan<byte> head = Read(file, 0, WindowBytes);
         if (!SnapshotManifest.TryRead(head, out SnapshotManifest manifest))
         {
-            return verdict with { Complaint = "its manifest is corrupt or of another version" };
+            return verdict with { Error = "its manifest is corrupt or of another version" };
         }
 
         if (manifest.Group != verdict.Group || manifest.Index != verdict.Index)
         {
             return verdict with
             {
-                Complaint = string.Create(
+                Error = string.Create(
                     CultureInfo.InvariantCulture,
                     $"its manifest is that of index {manifest.Index} of group {manifest.Group}"),
             };
@@ -66,8 +66,8 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
             File = new SnapshotFile(manifest, verdict.Name) { Configuration = configuration, Trailer = trailer },
         };
         return isRead
-            ? verdict with { Complaint = LookAtChunks(file, manifest) }
-            : verdict with { Complaint = "its configuration cannot be read" };
+            ? verdict with { Error = VerifyChunks(file, manifest) }
+            : verdict with { Error = "its configuration cannot be read" };
     }
 
     private ReadOnlySpan<byte> Read(int file, long offset, int length)
@@ -89,7 +89,7 @@ internal sealed class SnapshotLook(BlockingIo io, AlignedSlab window)
     }
 
     /// <summary>Verifies each chunk and the manifest's content hash. Returns the first error, or empty.</summary>
-    private string LookAtChunks(int file, in SnapshotManifest manifest)
+    private string VerifyChunks(int file, in SnapshotManifest manifest)
     {
         long offset = SnapshotFormat.FirstChunk;
         ReadOnlySpan<byte> bytes = default;

@@ -11,7 +11,7 @@ namespace CoreEngine.IO.Transport.Tls;
 /// <summary>Validates one peer's certificate and keeps the reason for a refusal.</summary>
 /// <param name="cluster">The cluster that the certificate must name.</param>
 /// <param name="replica">The replica that it must name; null accepts any, which the hello must then match.</param>
-internal sealed class PeerJudge(ClusterId cluster, uint? replica)
+internal sealed class PeerCertificateValidator(ClusterId cluster, uint? replica)
 {
     internal HelloRefusal Refusal { get; private set; }
 
@@ -32,7 +32,7 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
 
         try
         {
-            (Refusal, Text) = Judge(shown, chain, errors);
+            (Refusal, Text) = ValidateChain(shown, chain, errors);
         }
         catch (CryptographicException error)
         {
@@ -44,7 +44,7 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
         return Refusal == HelloRefusal.None;
     }
 
-    private (HelloRefusal Refusal, string Text) Judge(
+    private (HelloRefusal Refusal, string Text) ValidateChain(
         X509Certificate2 certificate, X509Chain? chain, SslPolicyErrors errors)
     {
         X509ChainStatusFlags flags = chain is null
@@ -67,7 +67,7 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
 
         if (flags != 0)
         {
-            return JudgeTime(certificate);
+            return ExplainValidity(certificate);
         }
 
         // Refuse any other platform error. The name is checked below, by a stricter rule.
@@ -76,10 +76,10 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
             return (HelloRefusal.CertificateUntrusted, $"{About(certificate)} was refused: {errors}");
         }
 
-        return JudgeName(certificate);
+        return ValidateName(certificate);
     }
 
-    private static (HelloRefusal Refusal, string Text) JudgeTime(X509Certificate2 certificate)
+    private static (HelloRefusal Refusal, string Text) ExplainValidity(X509Certificate2 certificate)
     {
         DateTime now = DateTime.UtcNow;
         string time = string.Create(
@@ -91,10 +91,10 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
             : (HelloRefusal.CertificateExpired, $"{time}: it or its issuer has expired; renew it there");
     }
 
-    private (HelloRefusal Refusal, string Text) JudgeName(X509Certificate2 certificate)
+    private (HelloRefusal Refusal, string Text) ValidateName(X509Certificate2 certificate)
     {
         bool isRead = PeerName.TryRead(
-            certificate, out ClusterId itsCluster, out uint itsReplica, out string? complaint);
+            certificate, out ClusterId itsCluster, out uint itsReplica, out string? error);
         if (isRead && itsCluster == cluster && (replica is null || itsReplica == replica))
         {
             Replica = itsReplica;
@@ -102,9 +102,9 @@ internal sealed class PeerJudge(ClusterId cluster, uint? replica)
         }
 
         string wanted = replica is { } one ? PeerName.Of(cluster, one) : $"replica-N.{cluster}.coreengine";
-        complaint ??= $"belongs to replica {itsReplica} of cluster {itsCluster}";
+        error ??= $"belongs to replica {itsReplica} of cluster {itsCluster}";
         return (HelloRefusal.CertificateName,
-            $"{About(certificate)} {complaint}; it must have the DNS name {wanted}: check for a wrong address, a wrong "
+            $"{About(certificate)} {error}; it must have the DNS name {wanted}: check for a wrong address, a wrong "
             + "file or an impostor");
     }
 

@@ -20,7 +20,7 @@ internal static partial class EntryPack
     /// <param name="chain">The run's checksum; updated.</param>
     /// <returns>How many were packed.</returns>
     [MethodImpl(MethodImplOptions.NoInlining)]
-    private static unsafe int WriteAlike(
+    private static unsafe int WriteSameSize(
         ReadOnlySpan<byte> records, Span<byte> target, int size, ref ulong last, ref uint chain)
     {
         Invariant.Holds(size >= RecordHeader.Bytes + StampBytes);
@@ -44,14 +44,14 @@ internal static partial class EntryPack
             for (; count < most; count++)
             {
                 ulong now = *(ulong*)(from + RecordHeader.Bytes);
-                ulong rise = unchecked(now - before);
-                if (*(ulong*)from != start || rise > ushort.MaxValue)
+                ulong delta = unchecked(now - before);
+                if (*(ulong*)from != start || delta > ushort.MaxValue)
                 {
                     break;
                 }
 
                 uint one = *(uint*)(from + ChecksumOffset);
-                *(ulong*)to = length | (rise << 16) | ((ulong)one << 32);
+                *(ulong*)to = length | (delta << 16) | ((ulong)one << 32);
                 CopyBody(from + RecordHeader.Bytes + StampBytes, to + EntryBytes, packed - EntryBytes);
                 checksum = RecordChain.Add(checksum, one);
                 before = now;

@@ -73,15 +73,15 @@ internal static partial class EntryPack
 
             // Usually all records have the first one's length.
             int size = RecordHeader.SizeOf(body);
-            int alike = WriteAlike(records[at..], target[end..], size, ref last, ref chain);
-            if (alike == 0)
+            int sameSize = WriteSameSize(records[at..], target[end..], size, ref last, ref chain);
+            if (sameSize == 0)
             {
                 break;
             }
 
-            at += alike * size;
-            end += alike * (size - Saved);
-            count += alike;
+            at += sameSize * size;
+            end += sameSize * (size - Saved);
+            count += sameSize;
         }
 
         if (count < RunMin)

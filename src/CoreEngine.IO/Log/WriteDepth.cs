@@ -16,7 +16,7 @@ internal sealed class WriteDepth
     private const int WindowsPerTrial = 8;
 
     /// <summary>A higher limit must gain a sixteenth in throughput.</summary>
-    private const int PaysShift = 4;
+    private const int GainShift = 4;
 
     private readonly int _min;
     private readonly int _max;
@@ -95,7 +95,7 @@ internal sealed class WriteDepth
 
         for (int depth = _min; depth <= _max; depth++)
         {
-            if (_rates[depth] > 0 && _rates[depth] >= most - (most >> PaysShift))
+            if (_rates[depth] > 0 && _rates[depth] >= most - (most >> GainShift))
             {
                 _best = depth;
                 return;

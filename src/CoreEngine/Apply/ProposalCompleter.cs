@@ -28,7 +28,7 @@ internal sealed class ProposalCompleter(GroupContext group, GroupProposals propo
         while (true)
         {
             ReadOnlySpan<PendingEntry> waiting = proposals.Pending.Peek(last);
-            if (isOneTerm && !_replies!.HasTooLarge && waiting is [{ IsPlain: true }, ..])
+            if (isOneTerm && !_replies!.HasTooLarge && waiting is [{ IsFastPath: true }, ..])
             {
                 CompleteFastPath(waiting, ref rest);
                 waiting = proposals.Pending.Peek(last);

@@ -22,13 +22,13 @@ internal sealed class BatchDelay(EngineLoop loop)
     private const long WaitNsMax = 1_000_000;
 
     /// <summary>Callers resume within this time unless one blocks. Worth waiting even if writes take no time.</summary>
-    private const long HostsNs = 100_000;
+    private const long CallersNs = 100_000;
 
     /// <summary>With more groups, some caller is always about to propose, and waiting lengthens turns.</summary>
     private const int GroupsMax = 16;
 
-    private readonly long _hostNs = ShardContext.Nanoseconds(loop.Shard.Options.GatherFor);
-    private long _hostUntil;
+    private readonly long _configuredNs = ShardContext.Nanoseconds(loop.Shard.Options.GatherFor);
+    private long _configuredUntil;
     private long _resumedUntil;
     private bool _hasTaken;
 
@@ -37,25 +37,25 @@ internal sealed class BatchDelay(EngineLoop loop)
     private AdaptiveWait _round;
 
     /// <summary>The shard may sleep through small proposals: a timer or an acknowledgement will wake it.</summary>
-    internal bool IsTimed => loop.Shard.Now < _hostUntil || (_round.Lasts(loop.Shard.Now) && AnyInLog);
+    internal bool IsTimed => loop.Shard.Now < _configuredUntil || (_round.Lasts(loop.Shard.Now) && AnyInLog);
 
     /// <summary>The shard may sleep until the callers of completed proposals have resumed.</summary>
-    internal bool IsForHosts =>
+    internal bool IsForCallers =>
         (loop.Shard.Now < _resumedUntil || _round.Lasts(loop.Shard.Now)) && !loop.Shard.Completions.AreAllTaken;
 
     /// <summary>The latest end of the current delay. Monotonic nanoseconds.</summary>
     internal long Until =>
-        loop.Shard.Now < _hostUntil ? _hostUntil
-        : IsTimed || IsForHosts ? long.Max(_round.Until, _resumedUntil)
+        loop.Shard.Now < _configuredUntil ? _configuredUntil
+        : IsTimed || IsForCallers ? long.Max(_round.Until, _resumedUntil)
         : long.MaxValue;
 
     private bool AnyInLog => loop.Proposals.InLog > 0;
 
     /// <summary>Whether a group's small batch must wait for more proposals.</summary>
     internal bool Holds(GroupRuntime group) =>
-        loop.Shard.Now < _hostUntil
+        loop.Shard.Now < _configuredUntil
         || (_round.Lasts(loop.Shard.Now) && group.Pending.Undecided + group.Proposals.TrackedInLog > 0)
-        || IsForHosts;
+        || IsForCallers;
 
     /// <summary>Records that a group's proposals were dequeued in this turn.</summary>
     internal void Taken() => _hasTaken = true;
@@ -82,7 +82,7 @@ internal sealed class BatchDelay(EngineLoop loop)
     {
         if (loop.Shard.Now >= _resumedUntil && loop.Schedule.LedAwake <= GroupsMax)
         {
-            _resumedUntil = loop.Shard.Now + HostsNs;
+            _resumedUntil = loop.Shard.Now + CallersNs;
         }
     }
 
@@ -91,7 +91,7 @@ internal sealed class BatchDelay(EngineLoop loop)
     {
         if (_hasTaken)
         {
-            _hostUntil = loop.Shard.Now + _hostNs;
+            _configuredUntil = loop.Shard.Now + _configuredNs;
             _takenAt = loop.Shard.Now;
             _hasTaken = false;
         }

@@ -49,7 +49,7 @@ internal sealed class EngineLoop
     internal EngineLoop(LoopSetup setup, LostRanges unknown, StateLossRecords stateLosses)
     {
         Parking = new ShardParking(this);
-        Shard = new ShardContext(setup, new Completions(setup.Workers, Parking.CallFromHosts), Stop);
+        Shard = new ShardContext(setup, new Completions(setup.Workers, Parking.CallersResumed), Stop);
         Requests = new ShardRequests(setup.Ring);
         Proposals = new ProposalTracker(Shard);
         BatchDelay = new BatchDelay(this);

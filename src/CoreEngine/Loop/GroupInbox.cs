@@ -22,7 +22,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     private readonly int _commandBytesMax = group.Driver.CommandBytesMax;
     private readonly CallMonitor? _monitor = group.Context.Monitor;
     private readonly CommandGate? _gate = group.Releases is { MayPause: true } releases ? releases.Gate : null;
-    private bool _isHurried;
+    private bool _skipsBatchDelay;
 
     internal CommandCompressor Compressor { get; } = new(group.Options is { CompressCommands: true, Byzantine: null });
 
@@ -30,7 +30,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     /// Any thread. A queued proposal needs only memory durability, so the queue is drained without a batch delay. Set
     /// after enqueuing, and cleared before the queue is read.
     /// </summary>
-    internal bool IsHurried => Volatile.Read(ref _isHurried);
+    internal bool SkipsBatchDelay => Volatile.Read(ref _skipsBatchDelay);
 
     /// <summary>Any thread: rents a slot, queues a copy of the command and wakes the shard.</summary>
     /// <param name="reply">Receives the state machine's reply.</param>
@@ -86,7 +86,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
             return Refused(new Refusal(RefusalCode.QueueFull, (ulong)_slots.InUse));
         }
 
-        Hurry(level);
+        SkipDelayIfMemory(level);
         loop.Parking.ProposalArrived(group);
         isQueued = true;
         return task;
@@ -140,7 +140,7 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
             return RefuseTicket(refusal);
         }
 
-        Hurry(_context.Options.Durability);
+        SkipDelayIfMemory(_context.Options.Durability);
         loop.Parking.ProposalArrived(group);
         return true;
     }
@@ -199,20 +199,20 @@ internal sealed class GroupInbox(EngineLoop loop, GroupRuntime group)
     }
 
     /// <summary>Called just before the queue is drained.</summary>
-    internal void EndHurry()
+    internal void ResetSkipDelay()
     {
-        if (IsHurried)
+        if (SkipsBatchDelay)
         {
-            _ = Interlocked.Exchange(ref _isHurried, false);
+            _ = Interlocked.Exchange(ref _skipsBatchDelay, false);
         }
     }
 
-    /// <inheritdoc cref="IsHurried"/>
-    private void Hurry(Durability level)
+    /// <inheritdoc cref="SkipsBatchDelay"/>
+    private void SkipDelayIfMemory(Durability level)
     {
         if (level == Durability.Memory)
         {
-            Volatile.Write(ref _isHurried, true);
+            Volatile.Write(ref _skipsBatchDelay, true);
         }
     }
 

@@ -12,7 +12,7 @@ internal sealed class GroupWork(EngineLoop loop)
     {
         long bytes = group.Queue.Bytes;
         return bytes > 0 && group.QueueHeldSince == 0
-            && (bytes >= loop.Shard.Log.Options.SubmitBytesMin || group.Inbox.IsHurried || loop.Shard.Log.IsWriteBlocked
+            && (bytes >= loop.Shard.Log.Options.SubmitBytesMin || group.Inbox.SkipsBatchDelay || loop.Shard.Log.IsWriteBlocked
                 || ((loop.Shard.Log.InFlight == 0 || IsOnlyBehindOthers(group)) && !loop.BatchDelay.Holds(group)));
     }
 
@@ -24,7 +24,7 @@ internal sealed class GroupWork(EngineLoop loop)
             return false;
         }
 
-        group.Inbox.EndHurry();
+        group.Inbox.ResetSkipDelay();
         bool any = Ingress.Propose(loop, group);
         if (any)
         {
@@ -40,7 +40,7 @@ internal sealed class GroupWork(EngineLoop loop)
 
     /// <summary>Whether the group has work left at the end of a turn, and must stay active.</summary>
     internal bool HasUnfinished(GroupRuntime group) => group.Fault is null
-        && (HasWork(group) || group.QueueHeldSince != 0 || Gathers(group) || group.Reads.IsHeld || group.Applier.HasMore
+        && (HasWork(group) || group.QueueHeldSince != 0 || IsDelayed(group) || group.Reads.IsHeld || group.Applier.HasMore
             || group.Log.IsLoading || group.Snapshots.IsBusy || !group.Outputs.IsEmpty
             || group.Checkpoints is { Proofs.IsBusy: true } || group.Feed is { IsBusy: true });
 
@@ -55,12 +55,12 @@ internal sealed class GroupWork(EngineLoop loop)
     /// <summary>Whether a group that waits for the log can continue, now that a write has completed.</summary>
     internal bool MayLogServe(GroupRuntime group) =>
         !group.Backlog.IsEmpty || group.Backlog.MayRelease(loop.Shard.Log.DurableEnd) || MayTakeProposals(group)
-        || Gathers(group);
+        || IsDelayed(group);
 
     private bool IsOnlyBehindOthers(GroupRuntime group) =>
         (loop.Shard.Log.InFlight > 1 || loop.Schedule.LedAwake >= loop.Shard.Options.CrowdedGroups)
         && group.Backlog.IsEmpty && !group.Backlog.IsAwaited;
 
     /// <summary>No completed write will release proposals in a batch delay, so their group must stay active.</summary>
-    private bool Gathers(GroupRuntime group) => group.Queue.Bytes > 0 && loop.BatchDelay.Holds(group);
+    private bool IsDelayed(GroupRuntime group) => group.Queue.Bytes > 0 && loop.BatchDelay.Holds(group);
 }

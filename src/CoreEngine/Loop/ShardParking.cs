@@ -8,8 +8,8 @@ namespace CoreEngine.Loop;
 internal sealed class ShardParking(EngineLoop loop)
 {
     private const int ParkedForAll = 1;
-    private const int ParkedForMuch = 2;
-    private const int ParkedForHosts = 3;
+    private const int ParkedForFullBatch = 2;
+    private const int ParkedForCallers = 3;
 
     private int _parked;
 
@@ -20,7 +20,7 @@ internal sealed class ShardParking(EngineLoop loop)
         long timeout = long.Max(0, loop.NextDeadline() - loop.Shard.Now);
 
         // Set the flag, fence, check for work, then sleep. Producers enqueue, fence, then read the flag.
-        Interlocked.Exchange(ref _parked, WhatEndsSleep());
+        Interlocked.Exchange(ref _parked, WakeCondition());
         bool isCalled = !loop.Requests.IsEmpty || loop.Schedule.AnyArrival(loop);
         for (int i = 0; i < loop.Schedule.Active.Count && !isCalled; i++)
         {
@@ -50,9 +50,9 @@ internal sealed class ShardParking(EngineLoop loop)
             return;
         }
 
-        bool isMuch = group.Queue.Bytes >= loop.Shard.Log.Options.SubmitBytesMin;
-        bool isWanted = parked == ParkedForAll || group.Inbox.IsHurried;
-        if (isMuch || (isWanted && !loop.Shard.Completions.TryGather()))
+        bool isFullBatch = group.Queue.Bytes >= loop.Shard.Log.Options.SubmitBytesMin;
+        bool isWanted = parked == ParkedForAll || group.Inbox.SkipsBatchDelay;
+        if (isFullBatch || (isWanted && !loop.Shard.Completions.TryCoalesceWake()))
         {
             Unpark();
         }
@@ -66,25 +66,25 @@ internal sealed class ShardParking(EngineLoop loop)
         {
             loop.DrainAll();
         }
-        else if (Volatile.Read(ref _parked) != 0 && !loop.Shard.Completions.TryGather())
+        else if (Volatile.Read(ref _parked) != 0 && !loop.Shard.Completions.TryCoalesceWake())
         {
             Unpark();
         }
     }
 
     /// <summary>Any thread: a batch of callers has resumed, and may have queued new calls.</summary>
-    internal void CallFromHosts(bool haveCalled)
+    internal void CallersResumed(bool haveCalled)
     {
         int parked = Volatile.Read(ref _parked);
-        if (parked == ParkedForHosts || (haveCalled && parked != 0))
+        if (parked == ParkedForCallers || (haveCalled && parked != 0))
         {
             Unpark();
         }
     }
 
-    private int WhatEndsSleep() =>
-        loop.Shard.Log.InFlight == 1 || loop.BatchDelay.IsTimed ? ParkedForMuch
-        : loop.BatchDelay.IsForHosts ? ParkedForHosts
+    private int WakeCondition() =>
+        loop.Shard.Log.InFlight == 1 || loop.BatchDelay.IsTimed ? ParkedForFullBatch
+        : loop.BatchDelay.IsForCallers ? ParkedForCallers
         : ParkedForAll;
 
     private void Unpark()

@@ -17,7 +17,7 @@ internal readonly record struct PendingEntry(ulong Index, ulong Term, ulong Corr
     private const long OverMark = -1;
 
     /// <summary>The proposal is on the fast path, whether decided or not.</summary>
-    internal bool IsPlain => Deadline != 0;
+    internal bool IsFastPath => Deadline != 0;
 
     /// <summary>An undecided fast-path proposal.</summary>
     internal bool IsOpen => Deadline > 0;

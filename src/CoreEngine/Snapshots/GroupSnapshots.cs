@@ -18,7 +18,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     internal const int WaitersMax = 64;
 
     private readonly SnapshotRequests _requests = new();
-    private LoopBell? _bell;
+    private ShardWaker? _waker;
     private SnapshotTaking? _taking;
     private SnapshotRestoring? _restoring;
     private SnapshotFile? _arrived;
@@ -111,7 +111,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     }
 
     /// <summary>Restores the snapshot that recovery found, before any entry is applied.</summary>
-    internal void BeginWith(SnapshotFile file) => _restoring = new(shard, group, applier.Store, Bell(), file)
+    internal void BeginWith(SnapshotFile file) => _restoring = new(shard, group, applier.Store, Waker(), file)
     {
         MayLeaveToRebuild = group.Options.Rebuild || group.IsRebuilding,
     };
@@ -173,12 +173,12 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
     }
 
     /// <summary>Stops workers from waking the shard, which has shut down.</summary>
-    internal void Mute() => _bell?.Mute();
+    internal void Mute() => _waker?.Mute();
 
     /// <summary>Installs a snapshot from another replica. It must be verified and durable.</summary>
     internal void Offer(SnapshotFile file) => _arrived = file;
 
-    private LoopBell Bell() => _bell ??= new LoopBell(shard.Ring);
+    private ShardWaker Waker() => _waker ??= new ShardWaker(shard.Ring);
 
     /// <summary>Discards a corrupt snapshot and requests a new one. The group must be active in this turn.</summary>
     internal void ReplaceCorrupt(SnapshotFile corrupt)
@@ -265,7 +265,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         IsDue = false;
         _bytes = 0;
         _sinceNs = 0;
-        _taking = new SnapshotTaking(shard, group, applier, Bell(), configuration, Signed)
+        _taking = new SnapshotTaking(shard, group, applier, Waker(), configuration, Signed)
         {
             Trailer = Retention?.Capture() ?? default,
         };
@@ -379,7 +379,7 @@ internal sealed class GroupSnapshots(ShardContext shard, GroupContext group, App
         }
 
         _isFromElsewhere = true;
-        _restoring = new SnapshotRestoring(shard, group, applier.Store, Bell(), file);
+        _restoring = new SnapshotRestoring(shard, group, applier.Store, Waker(), file);
         return true;
     }
 

@@ -28,7 +28,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private readonly ShardContext _shard;
     private readonly GroupContext _group;
     private readonly PersistentStore? _store;
-    private readonly LoopBell _bell;
+    private readonly ShardWaker _waker;
     private readonly SnapshotSource _source;
     private readonly Pipe _pipe;
     private readonly ChunkDecoder _decoder;
@@ -47,12 +47,12 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
     private bool _isReading;
 
     internal SnapshotRestoring(
-        ShardContext shard, GroupContext group, PersistentStore? store, LoopBell bell, SnapshotFile file)
+        ShardContext shard, GroupContext group, PersistentStore? store, ShardWaker waker, SnapshotFile file)
     {
         _shard = shard;
         _group = group;
         _store = store;
-        _bell = bell;
+        _waker = waker;
         File = file;
         _source = new SnapshotSource(shard.Snapshots, file);
         var scheduler = new WorkerScheduler(shard.Workers);
@@ -175,7 +175,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         }
 
         Volatile.Write(ref _job, Done);
-        _bell.Ring();
+        _waker.Wake();
     }
 
     private bool Feed()
@@ -269,7 +269,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
         }
 
         Volatile.Write(ref _isFlushing, false);
-        _bell.Ring();
+        _waker.Wake();
     }
 
     /// <summary>On a worker: a million keys would stall the shard for longer than an election timeout.</summary>
@@ -308,7 +308,7 @@ internal sealed class SnapshotRestoring : IThreadPoolWorkItem
 
         await _pipe.Reader.CompleteAsync().ConfigureAwait(false);
         Volatile.Write(ref _isRestored, true);
-        _bell.Ring();
+        _waker.Wake();
         _shard.Calls.End(this);
     }
 

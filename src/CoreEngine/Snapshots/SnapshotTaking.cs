@@ -29,7 +29,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
 
     private readonly ShardContext _shard;
     private readonly GroupContext _group;
-    private readonly LoopBell _bell;
+    private readonly ShardWaker _waker;
     private readonly Pipe _pipe;
     private readonly ChunkEncoder _encoder;
     private readonly SnapshotProducer _producer;
@@ -59,7 +59,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         ShardContext shard,
         GroupContext group,
         Applier applier,
-        LoopBell bell,
+        ShardWaker waker,
         ReadOnlyMemory<byte> configuration,
         SignedSnapshots? signed)
     {
@@ -70,7 +70,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         _stage = applier.Sessions;
         _shard = shard;
         _group = group;
-        _bell = bell;
+        _waker = waker;
         _index = group.Frontiers.Applied;
         Invariant.Holds(_index <= group.Frontiers.Durable);
         Invariant.Holds(group.CommitProof.Index >= _index);
@@ -166,7 +166,7 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
         }
 
         Volatile.Write(ref _job, Done);
-        _bell.Ring();
+        _waker.Wake();
     }
 
     private void Capture()
@@ -335,6 +335,6 @@ internal sealed class SnapshotTaking : IThreadPoolWorkItem
     private void BytesArrived()
     {
         Volatile.Write(ref _mayHaveBytes, true);
-        _bell.Ring();
+        _waker.Wake();
     }
 }

@@ -34,7 +34,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     internal const int InlineMax = 64;
 
     /// <summary>Workers write to a running chunk, so polling it often would cause cache misses on both sides.</summary>
-    private const long LookEveryNs = RescueAfterNs / 4;
+    private const long PollPeriodNs = RescueAfterNs / 4;
 
     /// <summary>The chunk whose callers this thread is resuming.</summary>
     [ThreadStatic]
@@ -44,7 +44,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     private Chunk? _free;
     private Chunk? _filling;
     private Chunk? _running;
-    private long _lookAt;
+    private long _pollAt;
     private long _inlineSince;
 
     /// <summary>Any thread. Since when the shard's thread has been in a continuation, or 0. Monotonic ns.</summary>
@@ -65,10 +65,10 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     internal bool AreAllTaken => Volatile.Read(ref _filling) is null && (Volatile.Read(ref _running)?.IsTaken ?? true);
 
     /// <summary>Any thread. Returns true if a caller need not wake the shard, because its chunk will.</summary>
-    internal bool TryGather()
+    internal bool TryCoalesceWake()
     {
         Chunk? chunk = _resuming;
-        return chunk is not null && chunk.Owner == this && chunk.TryGather();
+        return chunk is not null && chunk.Owner == this && chunk.TryCoalesceWake();
     }
 
     /// <summary>Adds a waiting caller whose result is ready.</summary>
@@ -123,9 +123,9 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
     internal void Flush(long now)
     {
         SendAll();
-        if (now >= _lookAt)
+        if (now >= _pollAt)
         {
-            _lookAt = now + LookEveryNs;
+            _pollAt = now + PollPeriodNs;
             Rescue(now);
         }
     }
@@ -219,7 +219,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
 
     private sealed class Chunk(Completions owner) : IThreadPoolWorkItem
     {
-        private readonly Host[] _sources = new Host[ChunkLength];
+        private readonly Caller[] _sources = new Caller[ChunkLength];
         private int _count;
         private int _cursor;
         private int _itemsQueued;
@@ -265,7 +265,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         /// False for the last caller, which must wake the shard itself because it may block next. Until then the shard
         /// polls, and does so once more after the last caller was taken.
         /// </returns>
-        internal bool TryGather()
+        internal bool TryCoalesceWake()
         {
             if (IsTaken)
             {
@@ -348,7 +348,7 @@ internal sealed class Completions(IWorkers workers, Action<bool> call)
         }
 
         /// <summary>A struct wrapper avoids the covariance check on each store into an array of references.</summary>
-        private struct Host
+        private struct Caller
         {
             internal IResumable Source;
         }

@@ -4,13 +4,13 @@ using CoreEngine.IO.Ring;
 namespace CoreEngine.Snapshots;
 
 /// <summary>Wakes the shard from a worker. Safe after shutdown, which a snapshot stream may outlive.</summary>
-internal sealed class LoopBell(IIoRing ring)
+internal sealed class ShardWaker(IIoRing ring)
 {
     private readonly Lock _lock = new();
     private bool _isMuted;
 
     /// <summary>Any thread.</summary>
-    internal void Ring()
+    internal void Wake()
     {
         lock (_lock)
         {

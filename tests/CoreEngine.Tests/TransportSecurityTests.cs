@@ -30,9 +30,9 @@ public sealed class TransportSecurityTests : IDisposable
         Assert.Contains("io_uring over TCP", cluster.Engine(1).Backends, StringComparison.Ordinal);
         using var stop = new CancellationTokenSource();
         Task<ulong> traffic = ProposeAsync(cluster, leader, stop.Token);
-        using TrialAuthority next = TrialCertificates.NewAuthority();
+        using TestAuthority next = TrialCertificates.NewAuthority();
         string both = _trial.Authority.RootPem + next.RootPem;
-        (TrialAuthority Issuer, string Trust)[] steps =
+        (TestAuthority Issuer, string Trust)[] steps =
             [(_trial.Authority, both), (next, both), (next, next.RootPem)];
         for (int step = 0; step < steps.Length; step++)
         {
@@ -79,7 +79,7 @@ public sealed class TransportSecurityTests : IDisposable
     [Fact]
     public async Task Replica_of_a_foreign_authority_stays_outside_until_its_files_are_right()
     {
-        using TrialAuthority foreign = TrialCertificates.NewAuthority();
+        using TestAuthority foreign = TrialCertificates.NewAuthority();
         await using Cluster cluster = await OpenAsync(3, foreigner: 3, foreign);
         await UntilAsync(() => _lines.Any(static line =>
             line.Contains("CertificateUntrusted", StringComparison.Ordinal)));
@@ -152,12 +152,12 @@ public sealed class TransportSecurityTests : IDisposable
     private Task<Cluster> OpenAsync(
         int replicas,
         uint foreigner = 0,
-        TrialAuthority? foreign = null,
+        TestAuthority? foreign = null,
         Func<EngineOptions, EngineOptions>? change = null)
     {
         for (uint replica = 1; replica <= replicas; replica++)
         {
-            TrialAuthority issuer = replica == foreigner ? foreign! : _trial.Authority;
+            TestAuthority issuer = replica == foreigner ? foreign! : _trial.Authority;
             _ = _trial.Write(replica, issuer, issuer.RootPem);
         }
 

@@ -73,7 +73,7 @@ internal sealed class LoadCluster : IAsyncDisposable
         uint[] replicas = [.. Enumerable.Range(1, settings.Ports.Length).Select(static id => (uint)id)];
         if (settings.Shape.IsTls)
         {
-            TrialFiles files = ReplicaSettings.FilesBeside(settings.Directory);
+            TestCertificateFiles files = ReplicaSettings.FilesBeside(settings.Directory);
             files.EnsureAuthority(cluster);
             Array.ForEach(replicas, replica => files.Issue(cluster, replica, CertificateLife));
         }

@@ -90,7 +90,7 @@ internal static class TransportTargets
         bytes.CopyTo(place);
         SlotStatus status = SlotCodec.Read(place, Epoch, Position, out ReadOnlySpan<byte> frame, out _, out _);
         Invariant.Holds((status == SlotStatus.Frame) == !frame.IsEmpty);
-        return status != SlotStatus.Absent || FabricCell.TryRead(place, Epoch, BellKind.Credit, out _);
+        return status != SlotStatus.Absent || FabricCell.TryRead(place, Epoch, WriteKind.Credit, out _);
     }
 
     private static byte[] Slot(int frameBytes, uint length)
@@ -103,7 +103,7 @@ internal static class TransportTargets
     private static byte[] Cell()
     {
         byte[] cell = new byte[FabricCell.Bytes];
-        new FabricCell(Epoch, 1, 2, 3, BellKind.Credit).Write(cell);
+        new FabricCell(Epoch, 1, 2, 3, WriteKind.Credit).Write(cell);
         return cell;
     }
 

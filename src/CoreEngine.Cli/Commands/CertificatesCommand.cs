@@ -63,7 +63,7 @@ internal static class CertificatesCommand
     private static int Run(
         ClusterId cluster, int replicas, string directory, TimeSpan life, bool newAuthority, bool dropOld)
     {
-        var files = new TrialFiles(directory);
+        var files = new TestCertificateFiles(directory);
         try
         {
             if (!newAuthority && !dropOld)
@@ -87,7 +87,7 @@ internal static class CertificatesCommand
         }
     }
 
-    private static int Issue(TrialFiles files, ClusterId cluster, int replicas, string directory, TimeSpan life)
+    private static int Issue(TestCertificateFiles files, ClusterId cluster, int replicas, string directory, TimeSpan life)
     {
         bool isNew = files.EnsureAuthority(cluster);
         for (uint replica = 1; replica <= replicas; replica++)
@@ -114,7 +114,7 @@ internal static class CertificatesCommand
         return ExitCode.Ok;
     }
 
-    private static int ReplaceAuthority(TrialFiles files, ClusterId cluster, bool dropOld)
+    private static int ReplaceAuthority(TestCertificateFiles files, ClusterId cluster, bool dropOld)
     {
         if (dropOld)
         {
@@ -129,7 +129,7 @@ internal static class CertificatesCommand
         return ExitCode.Ok;
     }
 
-    private static int DropOld(TrialFiles files)
+    private static int DropOld(TestCertificateFiles files)
     {
         files.DropOldAuthorities();
         Console.WriteLine("trust.pem now contains only the current CA");

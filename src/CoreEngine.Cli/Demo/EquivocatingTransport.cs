@@ -45,7 +45,7 @@ internal sealed class EquivocatingTransport(ITransport inner, GroupKeys keys, Cl
 
     public void ForgetPeer(uint peer) => inner.ForgetPeer(peer);
 
-    public void CallPeer(uint peer) => inner.CallPeer(peer);
+    public void DialPeer(uint peer) => inner.DialPeer(peer);
 
     public void Flush() => inner.Flush();
 

@@ -20,7 +20,7 @@ internal sealed unsafe class FabricEndpoint : IDisposable
     private readonly HashSet<ulong> _peers = [];
     private readonly bool _hasNeighbours;
     private nint _handle;
-    private bool _isGivenUp;
+    private bool _isRetired;
 
     private FabricEndpoint(
         NativeMethods.NativeFabricCalls calls, nint handle, in NativeMethods.FabricCaps caps, bool hasNeighbours)
@@ -201,10 +201,10 @@ internal sealed unsafe class FabricEndpoint : IDisposable
 
     /// <summary>Ends use of the endpoint. It closes now or, with shm, together with the process's others.</summary>
     /// <param name="released">Called once the endpoint is closed and no longer accesses any memory.</param>
-    internal void GiveUp(Action released)
+    internal void Retire(Action released)
     {
-        Invariant.Holds(!_isGivenUp);
-        _isGivenUp = true;
+        Invariant.Holds(!_isRetired);
+        _isRetired = true;
         if (_hasNeighbours)
         {
             FabricNeighbours.Leave(this, released);
@@ -217,7 +217,7 @@ internal sealed unsafe class FabricEndpoint : IDisposable
 
     internal void End()
     {
-        Invariant.Holds(_isGivenUp);
+        Invariant.Holds(_isRetired);
         _calls.Close(Handle);
         _handle = 0;
     }
@@ -225,9 +225,9 @@ internal sealed unsafe class FabricEndpoint : IDisposable
     /// <summary>Retires the endpoint, for callers that have no memory to free afterwards.</summary>
     public void Dispose()
     {
-        if (!_isGivenUp)
+        if (!_isRetired)
         {
-            GiveUp(static () => { });
+            Retire(static () => { });
         }
     }
 
@@ -284,12 +284,12 @@ internal sealed unsafe class FabricMemory : IDisposable
 }
 
 /// <summary>A doorbell that wakes a thread in another local process. The waiter creates it; peers open it.</summary>
-internal sealed unsafe class FabricBell : IDisposable
+internal sealed unsafe class FabricDoorbell : IDisposable
 {
     private readonly NativeMethods.NativeFabricCalls _calls = NativeMethods.Fabric;
     private nint _handle;
 
-    private FabricBell(nint handle, int file)
+    private FabricDoorbell(nint handle, int file)
     {
         _handle = handle;
         File = file;
@@ -300,18 +300,18 @@ internal sealed unsafe class FabricBell : IDisposable
 
     /// <summary><exception cref="InvalidOperationException">The system cannot create one.</exception></summary>
     /// <exception cref="InvalidOperationException">The system has no room for one.</exception>
-    internal static FabricBell Create()
+    internal static FabricDoorbell Create()
     {
         int file = NativeMethods.Fabric.BellCreate(out nint handle);
-        return file >= 0 ? new FabricBell(handle, file) : throw new InvalidOperationException(
+        return file >= 0 ? new FabricDoorbell(handle, file) : throw new InvalidOperationException(
             $"the fabric transport cannot create its wake-up page ({Errno.Text(-file)})");
     }
 
     /// <summary>Opens another process's doorbell; returns null and an error code on failure.</summary>
-    internal static FabricBell? TryOpen(int process, int file, out int result)
+    internal static FabricDoorbell? TryOpen(int process, int file, out int result)
     {
         result = NativeMethods.Fabric.BellOpen(process, file, out nint handle);
-        return result == 0 ? new FabricBell(handle, -1) : null;
+        return result == 0 ? new FabricDoorbell(handle, -1) : null;
     }
 
     /// <summary>Makes the next ring wake the waiter, which must poll once more before it sleeps.</summary>

@@ -62,7 +62,7 @@ internal sealed class FabricOutLane(Lane lane)
     }
 
     /// <summary>Stages a frame in a sealed slot; false if the ring lacks space.</summary>
-    internal bool TryLay(
+    internal bool TryStage(
         Span<byte> mirror,
         in FrameWriter frame,
         in FrameHeader header,
@@ -83,8 +83,8 @@ internal sealed class FabricOutLane(Lane lane)
         if (skipped > 0)
         {
             Invariant.Holds(_skipAt == ulong.MaxValue);
-            Span<byte> place = mirror.Slice(_start + offset, SlotCodec.SlotBytes(0));
-            SlotCodec.Seal(place, epoch, _staged, SlotCodec.Skip, ackControl, ackBulk);
+            Span<byte> skipSlot = mirror.Slice(_start + offset, SlotCodec.SlotBytes(0));
+            SlotCodec.Seal(skipSlot, epoch, _staged, SlotCodec.Skip, ackControl, ackBulk);
             _skipAt = _staged;
             _staged += (ulong)skipped;
             offset = 0;
@@ -149,7 +149,7 @@ internal sealed class FabricInLane(Lane lane)
     private ulong _reported;
 
     /// <summary>Write notifications received. Each write holds at least one slot.</summary>
-    private long _bells;
+    private long _notifications;
 
     /// <summary>Slots taken, including skip slots.</summary>
     private long _slots;
@@ -166,16 +166,16 @@ internal sealed class FabricInLane(Lane lane)
     internal ulong Read { get; private set; }
 
     /// <summary>More was announced than was found: a write is late, or lost.</summary>
-    internal bool Lags => _bells > _slots || (_claimed > _position && !IsDirty);
+    internal bool Lags => _notifications > _slots || (_claimed > _position && !IsDirty);
 
     /// <summary>Whether a credit is due.</summary>
-    internal bool OwesCredit => Read - _reported >= InboxLayout.CreditBytes;
+    internal bool IsCreditDue => Read - _reported >= InboxLayout.CreditBytes;
 
     internal void Reset()
     {
         _position = 0;
         _reported = 0;
-        _bells = 0;
+        _notifications = 0;
         _slots = 0;
         _claimed = 0;
         IsDirty = false;
@@ -183,9 +183,9 @@ internal sealed class FabricInLane(Lane lane)
     }
 
     /// <summary>Records a write notification.</summary>
-    internal void Rung()
+    internal void OnNotified()
     {
-        _bells++;
+        _notifications++;
         IsDirty = true;
     }
 
@@ -217,9 +217,9 @@ internal sealed class FabricInLane(Lane lane)
         while (true)
         {
             int offset = (int)(_position & (InboxLayout.RingBytes - 1));
-            ReadOnlySpan<byte> place = inbox.Slice(_start + offset, InboxLayout.RingBytes - offset);
+            ReadOnlySpan<byte> bytes = inbox.Slice(_start + offset, InboxLayout.RingBytes - offset);
             SlotStatus status = SlotCodec.Read(
-                place, epoch, _position, out ReadOnlySpan<byte> frame, out acks.Control, out acks.Bulk);
+                bytes, epoch, _position, out ReadOnlySpan<byte> frame, out acks.Control, out acks.Bulk);
             if (status == SlotStatus.Absent)
             {
                 IsDirty = false;
@@ -229,7 +229,7 @@ internal sealed class FabricInLane(Lane lane)
             if (status == SlotStatus.Skip)
             {
                 _slots++;
-                _position += (ulong)place.Length;
+                _position += (ulong)bytes.Length;
                 continue;
             }
 

@@ -13,7 +13,7 @@ internal sealed class FabricLink : IDisposable
     /// <summary>
     /// The interval at which the hello write repeats, since it may be lost with a provider connection.
     /// </summary>
-    private const long GreetingMs = 50;
+    private const long HelloRetryMs = 50;
 
     /// <summary>The minimum interval between reports of this side's write positions.</summary>
     private const long ClaimMs = 1000;
@@ -21,7 +21,7 @@ internal sealed class FabricLink : IDisposable
     private readonly FabricShared _shared;
     private readonly FabricInboxes _inboxes;
     private readonly FabricRoute _route;
-    private readonly FabricPen _pen;
+    private readonly FabricWriter _writer;
     private readonly FabricOutLane[] _out = [new(Lane.Control), new(Lane.Bulk)];
     private readonly FabricInLane[] _in = [new(Lane.Control), new(Lane.Bulk)];
 
@@ -35,7 +35,7 @@ internal sealed class FabricLink : IDisposable
     private ulong _epoch;
 
     /// <summary>Counts sessions. Write tokens include it, so that an earlier session's failures are ignored.</summary>
-    private ulong _life;
+    private ulong _session;
 
     /// <summary>The tick count (ms) by which the handshake must finish.</summary>
     private long _deadline;
@@ -46,7 +46,7 @@ internal sealed class FabricLink : IDisposable
     /// <summary>The sum of both read positions at <see cref="_lagsSince"/>.</summary>
     private ulong _lagsAt;
 
-    private long _greetsAt;
+    private long _helloAt;
     private long _claimsAt;
 
     /// <summary>The sum of both write positions at the last report to the peer.</summary>
@@ -68,7 +68,7 @@ internal sealed class FabricLink : IDisposable
         Index = index;
         _inboxes = new FabricInboxes(shared.Endpoint, shared.Options.ClosesAtOnce);
         _route = new FabricRoute(shared.Endpoint, shared.Options.IsSharedMemory);
-        _pen = new FabricPen(shared.Endpoint, shared.Options.RingsApart);
+        _writer = new FabricWriter(shared.Endpoint, shared.Options.NotifiesSeparately);
     }
 
     /// <summary>The peer's ID. A link that is down may be reassigned once its peer has been forgotten.</summary>
@@ -91,7 +91,7 @@ internal sealed class FabricLink : IDisposable
     /// <summary>Whether progress depends on periodic calls of <see cref="Advance"/>.</summary>
     internal bool NeedsAttention => State == FabricState.Greeting
         || (State == FabricState.Up
-            && (_pen.Owes || _out[0].HasPending || _out[1].HasPending || _in[0].Lags || _in[1].Lags));
+            && (_writer.HasPendingNotify || _out[0].HasPending || _out[1].HasPending || _in[0].Lags || _in[1].Lags));
 
     internal FabricInLane In(Lane lane) => _in[(int)lane];
 
@@ -103,15 +103,15 @@ internal sealed class FabricLink : IDisposable
         Invariant.Holds(State == FabricState.Down);
         Incarnation = incarnation;
         State = FabricState.Greeting;
-        _life++;
+        _session++;
         _epoch = _shared.NextEpoch();
         _deadline = Environment.TickCount64 + (long)_shared.Options.ConnectTimeout.TotalMilliseconds;
         _credits = 0;
         (_hasHello, _hasReplied, _isReady) = (false, false, false);
-        _greetsAt = 0;
+        _helloAt = 0;
         _claimed = 0;
         _lagsSince = 0;
-        _pen.Reset();
+        _writer.Reset();
         Array.ForEach(_out, static lane => lane.Reset());
         Array.ForEach(_in, static lane => lane.Reset());
         int result = _route.Register(Index);
@@ -190,7 +190,7 @@ internal sealed class FabricLink : IDisposable
     }
 
     /// <summary>Handles the notification of a write to this link's inbox.</summary>
-    internal void Rung(in BellNote bell)
+    internal void OnNotified(in ImmediateData bell)
     {
         if (State is not (FabricState.Greeting or FabricState.Up) || bell.EpochLow != (ushort)(_epoch & 0xFFFF))
         {
@@ -200,21 +200,21 @@ internal sealed class FabricLink : IDisposable
 
         switch (bell.Kind)
         {
-            case BellKind.Credit:
+            case WriteKind.Credit:
                 Span<byte> cell = _inboxes.Current.Span.Slice(bell.Cell * FabricCell.Bytes, FabricCell.Bytes);
-                if (FabricCell.TryRead(cell, _epoch, BellKind.Credit, out FabricCell credit))
+                if (FabricCell.TryRead(cell, _epoch, WriteKind.Credit, out FabricCell credit))
                 {
                     Acknowledge(credit.AckControl, credit.AckBulk);
                 }
 
                 break;
-            case BellKind.Hello:
+            case WriteKind.Hello:
                 Span<byte> hello = _inboxes.Current.Span.Slice(InboxLayout.HelloAt, FabricCell.Bytes);
-                _hasHello |= FabricCell.TryRead(hello, _epoch, BellKind.Hello, out _);
+                _hasHello |= FabricCell.TryRead(hello, _epoch, WriteKind.Hello, out _);
                 Advance();
                 break;
             default:
-                _in[(int)bell.Kind].Rung();
+                _in[(int)bell.Kind].OnNotified();
                 break;
         }
     }
@@ -222,7 +222,7 @@ internal sealed class FabricLink : IDisposable
     /// <summary>Handles a failed write, unless its token belongs to an earlier session.</summary>
     internal void Failed(ulong token, int result)
     {
-        if (token >> 8 == _life)
+        if (token >> 8 == _session)
         {
             Break($"a write failed: {FabricEndpoint.TextOf(result)}");
         }
@@ -233,12 +233,12 @@ internal sealed class FabricLink : IDisposable
     {
         if (State == FabricState.Greeting)
         {
-            Greet();
+            Handshake();
         }
         else if (State == FabricState.Up)
         {
             Push();
-            Watch();
+            CheckForLoss();
             ReportWritten();
         }
     }
@@ -247,24 +247,24 @@ internal sealed class FabricLink : IDisposable
     internal bool TrySend(Lane lane, in FrameWriter frame, in FrameHeader header)
     {
         Invariant.Holds(State == FabricState.Up);
-        return _out[(int)lane].TryLay(
+        return _out[(int)lane].TryStage(
             _route.Mirror.Span, frame, header, _shared.ClusterHash, _remote!.Epoch, _in[0].Report(), _in[1].Report());
     }
 
     /// <summary>Writes the staged frames, and sends a credit if one is due.</summary>
     internal void Push()
     {
-        bool rings = _pen.Owes && HasStarted(_pen.Ring());
+        bool rings = _writer.HasPendingNotify && HasStarted(_writer.Notify());
         for (int lane = 0; lane < 2 && State == FabricState.Up; lane++)
         {
-            while (_out[lane].TryNext(out int at, out int length) && TryWrite(at, length, (BellKind)lane, 0))
+            while (_out[lane].TryNext(out int at, out int length) && TryWrite(at, length, (WriteKind)lane, 0))
             {
                 _out[lane].Wrote(length);
                 rings = true;
             }
         }
 
-        if (State == FabricState.Up && (_in[0].OwesCredit || _in[1].OwesCredit))
+        if (State == FabricState.Up && (_in[0].IsCreditDue || _in[1].IsCreditDue))
         {
             rings |= TrySendCredit();
         }
@@ -299,7 +299,7 @@ internal sealed class FabricLink : IDisposable
     internal void Release(Lane lane)
     {
         _in[(int)lane].Release();
-        if (State == FabricState.Up && _in[(int)lane].OwesCredit)
+        if (State == FabricState.Up && _in[(int)lane].IsCreditDue)
         {
             Push();
         }
@@ -339,7 +339,7 @@ internal sealed class FabricLink : IDisposable
         _remote = setup;
     }
 
-    private void Greet()
+    private void Handshake()
     {
         if (_remote is null)
         {
@@ -347,12 +347,12 @@ internal sealed class FabricLink : IDisposable
             return;
         }
 
-        if (Environment.TickCount64 >= _greetsAt)
+        if (Environment.TickCount64 >= _helloAt)
         {
-            var hello = new FabricCell(_remote.Epoch, 0, 0, 0, BellKind.Hello);
+            var hello = new FabricCell(_remote.Epoch, 0, 0, 0, WriteKind.Hello);
             hello.Write(_route.Mirror.Span.Slice(InboxLayout.HelloAt, FabricCell.Bytes));
-            bool isTaken = TryWrite(InboxLayout.HelloAt, FabricCell.Bytes, BellKind.Hello, 0);
-            _greetsAt = isTaken ? Environment.TickCount64 + GreetingMs : 0;
+            bool isTaken = TryWrite(InboxLayout.HelloAt, FabricCell.Bytes, WriteKind.Hello, 0);
+            _helloAt = isTaken ? Environment.TickCount64 + HelloRetryMs : 0;
             _route.Wake();
         }
 
@@ -381,7 +381,7 @@ internal sealed class FabricLink : IDisposable
     }
 
     /// <summary>Aborts the session if announced data stays missing for the loss timeout.</summary>
-    private void Watch()
+    private void CheckForLoss()
     {
         if (!_in[0].Lags && !_in[1].Lags)
         {
@@ -427,9 +427,9 @@ internal sealed class FabricLink : IDisposable
     private bool TrySendCredit()
     {
         int cell = (int)(_credits % InboxLayout.Cells);
-        var credit = new FabricCell(_remote!.Epoch, _credits, _in[0].Read, _in[1].Read, BellKind.Credit);
+        var credit = new FabricCell(_remote!.Epoch, _credits, _in[0].Read, _in[1].Read, WriteKind.Credit);
         credit.Write(_route.Mirror.Span.Slice(cell * FabricCell.Bytes, FabricCell.Bytes));
-        if (!TryWrite(cell * FabricCell.Bytes, FabricCell.Bytes, BellKind.Credit, cell))
+        if (!TryWrite(cell * FabricCell.Bytes, FabricCell.Bytes, WriteKind.Credit, cell))
         {
             return false;
         }
@@ -440,12 +440,12 @@ internal sealed class FabricLink : IDisposable
         return true;
     }
 
-    private bool TryWrite(int at, int length, BellKind kind, int cell)
+    private bool TryWrite(int at, int length, WriteKind kind, int cell)
     {
         NativeMethods.FabricWrite write = _route.WriteTo(_remote!, at, length);
-        write.Token = (_life << 8) | (uint)Index;
-        write.Data = new BellNote(_remote!.Link, kind, cell, (ushort)(_remote.Epoch & 0xFFFF)).Pack();
-        return HasStarted(_pen.Write(in write));
+        write.Token = (_session << 8) | (uint)Index;
+        write.Data = new ImmediateData(_remote!.Link, kind, cell, (ushort)(_remote.Epoch & 0xFFFF)).Pack();
+        return HasStarted(_writer.Write(in write));
     }
 
     private bool HasStarted(int result)

@@ -14,7 +14,7 @@ namespace CoreEngine.IO.Fabric;
 internal static class FabricNeighbours
 {
     private static readonly Lock Gate = new();
-    private static readonly List<(FabricEndpoint Endpoint, Action Released)> Resting = [];
+    private static readonly List<(FabricEndpoint Endpoint, Action Released)> Retired = [];
     private static int _inUse;
 
     internal static void Enter()
@@ -31,21 +31,21 @@ internal static class FabricNeighbours
     {
         lock (Gate)
         {
-            Resting.Add((endpoint, released));
+            Retired.Add((endpoint, released));
             if (--_inUse > 0)
             {
                 return;
             }
 
-            byte[][] addresses = [.. Resting.Select(static one => one.Endpoint.Address())];
-            Resting.ForEach(one => one.Endpoint.Forget(addresses));
-            foreach ((FabricEndpoint resting, Action free) in Resting)
+            byte[][] addresses = [.. Retired.Select(static one => one.Endpoint.Address())];
+            Retired.ForEach(one => one.Endpoint.Forget(addresses));
+            foreach ((FabricEndpoint retired, Action free) in Retired)
             {
-                resting.End();
+                retired.End();
                 free();
             }
 
-            Resting.Clear();
+            Retired.Clear();
         }
     }
 }

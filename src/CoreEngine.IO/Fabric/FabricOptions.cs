@@ -34,7 +34,7 @@ internal sealed record FabricOptions(string Provider, string? Interface = null)
     /// Whether data and its notification are separate writes. With libfabric's tcp provider, the process crashes if the
     /// connection ends amid a write with immediate data (seen with 1.17: rxm reads the error's missing context).
     /// </summary>
-    internal bool RingsApart => Provider.Contains("tcp", StringComparison.Ordinal);
+    internal bool NotifiesSeparately => Provider.Contains("tcp", StringComparison.Ordinal);
 
     /// <summary>Checks what can be known before anything is opened.</summary>
     /// <exception cref="ArgumentException">A setting is invalid.</exception>

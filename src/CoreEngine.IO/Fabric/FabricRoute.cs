@@ -8,7 +8,7 @@ namespace CoreEngine.IO.Fabric;
 internal sealed class FabricRoute(FabricEndpoint endpoint, bool isSharedMemory) : IDisposable
 {
     private NativeMethods.FabricRegion _region;
-    private FabricBell? _bell;
+    private FabricDoorbell? _bell;
     private byte[] _address = [];
     private ulong _peer;
 
@@ -35,7 +35,7 @@ internal sealed class FabricRoute(FabricEndpoint endpoint, bool isSharedMemory) 
         if (result == 0 && isSharedMemory && !endpoint.HasWait)
         {
             _bell?.Dispose();
-            _bell = FabricBell.TryOpen(setup.BellProcess, setup.BellFile, out result);
+            _bell = FabricDoorbell.TryOpen(setup.BellProcess, setup.BellFile, out result);
         }
 
         return result;

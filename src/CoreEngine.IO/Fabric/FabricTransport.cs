@@ -26,7 +26,7 @@ internal sealed class FabricTransport : ITransport
     internal const int LinksMax = Limits.ReplicasMax - 1;
 
     /// <summary>The provider is polled at least this often, so that new control frames overtake bulk frames.</summary>
-    private const int FramesPerLook = 16;
+    private const int FramesPerPoll = 16;
 
     private readonly TransportOptions _options;
     private readonly FabricOptions _fabric;
@@ -40,7 +40,7 @@ internal sealed class FabricTransport : ITransport
     private FabricLink? _lender;
     private Lane _lentLane;
     private TransportCounters _counters;
-    private int _sinceLook;
+    private int _sincePoll;
     private int _hasControl;
     private bool _isDisposed;
 
@@ -130,7 +130,7 @@ internal sealed class FabricTransport : ITransport
     public void ForgetPeer(uint peer) => _control.ForgetPeer(peer);
 
     /// <inheritdoc/>
-    public void CallPeer(uint peer) => _control.CallPeer(peer);
+    public void DialPeer(uint peer) => _control.DialPeer(peer);
 
     /// <inheritdoc/>
     public bool TrySend(
@@ -184,7 +184,7 @@ internal sealed class FabricTransport : ITransport
         }
 
         TakeControl();
-        if (++_sinceLook >= FramesPerLook)
+        if (++_sincePoll >= FramesPerPoll)
         {
             _ = Poll();
         }
@@ -196,7 +196,7 @@ internal sealed class FabricTransport : ITransport
                 return true;
             }
         }
-        while (Look());
+        while (PollAndArm());
 
         return false;
     }
@@ -219,7 +219,7 @@ internal sealed class FabricTransport : ITransport
         }
 
         TakeControl();
-        _ = _shared.Watcher.NeedsAttention ? Look() : Poll();
+        _ = _shared.Watcher.NeedsAttention ? PollAndArm() : Poll();
 
         foreach (FabricLink link in _links)
         {
@@ -255,7 +255,7 @@ internal sealed class FabricTransport : ITransport
 
         _shared.Watcher.Dispose();
         Array.ForEach(_links, static link => link.CloseRegions());
-        _shared.Endpoint.GiveUp(() => Array.ForEach(_links, static link => link.Dispose()));
+        _shared.Endpoint.Retire(() => Array.ForEach(_links, static link => link.Dispose()));
     }
 
     private FabricLink? Find(uint peer)
@@ -390,7 +390,7 @@ internal sealed class FabricTransport : ITransport
 
     /// <summary>Polls; if nothing has arrived, advances the links, arms the watcher and polls again.</summary>
     /// <returns>True if a poll returned an event.</returns>
-    private bool Look()
+    private bool PollAndArm()
     {
         if (Poll())
         {
@@ -412,7 +412,7 @@ internal sealed class FabricTransport : ITransport
     /// <returns>True if the provider returned an event.</returns>
     private bool Poll()
     {
-        _sinceLook = 0;
+        _sincePoll = 0;
         int count = _shared!.Endpoint.Poll(_events);
         if (count < 0)
         {
@@ -425,10 +425,10 @@ internal sealed class FabricTransport : ITransport
             ref NativeMethods.FabricEvent taken = ref _events[i];
             if (taken.Status == 1)
             {
-                var bell = BellNote.Unpack(taken.Data);
+                var bell = ImmediateData.Unpack(taken.Data);
                 if (bell.Link < _links.Length)
                 {
-                    _links[bell.Link].Rung(in bell);
+                    _links[bell.Link].OnNotified(in bell);
                 }
             }
             else if ((int)(taken.Token & 0xFF) < _links.Length)

@@ -34,7 +34,7 @@ internal sealed class FabricWatcher : IDisposable
         _endpoint = endpoint;
         _wake = wake;
         _log = log;
-        Bell = endpoint.HasWait && !options.ForcesPolling ? null : FabricBell.Create();
+        Bell = endpoint.HasWait && !options.ForcesPolling ? null : FabricDoorbell.Create();
         IsPolling = Bell is not null && !options.IsSharedMemory;
         _stopFile = NativeMethods.EventOpen();
         if (_stopFile < 0)
@@ -53,7 +53,7 @@ internal sealed class FabricWatcher : IDisposable
     }
 
     /// <summary>The doorbell that peers ring, or null if the completion queue is waited on instead.</summary>
-    internal FabricBell? Bell { get; }
+    internal FabricDoorbell? Bell { get; }
 
     /// <summary>Whether the shard is woken on a timer because nothing signals a peer's write.</summary>
     internal bool IsPolling { get; }

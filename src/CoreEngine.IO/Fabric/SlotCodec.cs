@@ -68,10 +68,10 @@ internal static class SlotCodec
     }
 
     /// <summary>Validates the slot expected at a position.</summary>
-    /// <param name="place">The bytes from that position to the ring's end.</param>
+    /// <param name="bytes">The bytes from that position to the ring's end.</param>
     /// <param name="frame">The whole frame, if any. The caller must validate its header and body.</param>
     internal static SlotStatus Read(
-        ReadOnlySpan<byte> place,
+        ReadOnlySpan<byte> bytes,
         ulong epoch,
         ulong position,
         out ReadOnlySpan<byte> frame,
@@ -81,9 +81,9 @@ internal static class SlotCodec
         frame = default;
         ackControl = 0;
         ackBulk = 0;
-        uint length = BinaryPrimitives.ReadUInt32LittleEndian(place[LengthAt..]);
-        bool isOurs = BinaryPrimitives.ReadUInt64LittleEndian(place) == epoch
-            && BinaryPrimitives.ReadUInt64LittleEndian(place[PositionAt..]) == position
+        uint length = BinaryPrimitives.ReadUInt32LittleEndian(bytes[LengthAt..]);
+        bool isOurs = BinaryPrimitives.ReadUInt64LittleEndian(bytes) == epoch
+            && BinaryPrimitives.ReadUInt64LittleEndian(bytes[PositionAt..]) == position
             && length is Skip or (>= FrameCodec.HeaderBytes and <= Limits.FrameBytesMax);
         if (!isOurs)
         {
@@ -92,12 +92,12 @@ internal static class SlotCodec
 
         int frameBytes = length == Skip ? 0 : (int)length;
         int slotBytes = SlotBytes(frameBytes);
-        if (slotBytes > place.Length)
+        if (slotBytes > bytes.Length)
         {
             return SlotStatus.Absent;
         }
 
-        ReadOnlySpan<byte> slot = place[..slotBytes];
+        ReadOnlySpan<byte> slot = bytes[..slotBytes];
         bool isWhole = slot[..AcksAt].SequenceEqual(slot[^TailBytes..])
             && BinaryPrimitives.ReadUInt32LittleEndian(slot[ChecksumAt..]) == ChecksumOf(slot, length);
         if (!isWhole)
@@ -123,7 +123,7 @@ internal static class SlotCodec
 /// A hello or a flow-control credit, stored beside the rings. It uses 40 of its 64 B: <c>u64 epoch | u64 number | u64
 /// ackControl | u64 ackBulk | u32 kind | u32 crc</c>.
 /// </summary>
-internal readonly record struct FabricCell(ulong Epoch, ulong Sequence, ulong AckControl, ulong AckBulk, BellKind Kind)
+internal readonly record struct FabricCell(ulong Epoch, ulong Sequence, ulong AckControl, ulong AckBulk, WriteKind Kind)
 {
     internal const int Bytes = 64;
 
@@ -141,7 +141,7 @@ internal readonly record struct FabricCell(ulong Epoch, ulong Sequence, ulong Ac
     }
 
     /// <summary>Returns false if the cell is torn or has another epoch or kind.</summary>
-    internal static bool TryRead(ReadOnlySpan<byte> cell, ulong epoch, BellKind kind, out FabricCell read)
+    internal static bool TryRead(ReadOnlySpan<byte> cell, ulong epoch, WriteKind kind, out FabricCell read)
     {
         read = new FabricCell(
             BinaryPrimitives.ReadUInt64LittleEndian(cell),
@@ -155,7 +155,7 @@ internal readonly record struct FabricCell(ulong Epoch, ulong Sequence, ulong Ac
 }
 
 /// <summary>The kind of a remote write, as given in its immediate data.</summary>
-internal enum BellKind : byte
+internal enum WriteKind : byte
 {
     /// <summary>Slots of the control lane.</summary>
     Control = 0,
@@ -173,10 +173,10 @@ internal enum BellKind : byte
 /// <summary>
 /// A write's four bytes of immediate data. They only hint where to look; the data is still validated.
 /// </summary>
-internal readonly record struct BellNote(int Link, BellKind Kind, int Cell, ushort EpochLow)
+internal readonly record struct ImmediateData(int Link, WriteKind Kind, int Cell, ushort EpochLow)
 {
     internal uint Pack() => ((uint)Link << 24) | ((uint)Kind << 22) | ((uint)Cell << 16) | EpochLow;
 
-    internal static BellNote Unpack(uint data) =>
-        new((int)(data >> 24), (BellKind)((data >> 22) & 3), (int)((data >> 16) & 63), (ushort)(data & 0xFFFF));
+    internal static ImmediateData Unpack(uint data) =>
+        new((int)(data >> 24), (WriteKind)((data >> 22) & 3), (int)((data >> 16) & 63), (ushort)(data & 0xFFFF));
 }

@@ -7,7 +7,7 @@ using CoreEngine.IO.Transport.Tls;
 
 namespace CoreEngine.IO.Transport;
 
-/// <summary>Accepts connections, reads each hello, and passes the port to its shard's <see cref="Doorway"/>.</summary>
+/// <summary>Accepts connections, reads each hello, and passes the port to its shard's <see cref="InboundConnections"/>.</summary>
 /// <remarks>
 /// Handshakes are limited in number and duration. Stopping one shard does not affect the others. Accepting on a thread
 /// or on io_uring costs about the same (30.6 and 32.1 us of CPU, of 1,547 us with the hello), and a shard's ring could
@@ -24,7 +24,7 @@ internal sealed class Acceptor : IDisposable
 
     private readonly TransportState _state;
     private readonly Socket _listener;
-    private readonly Doorway?[] _doors;
+    private readonly InboundConnections?[] _shards;
     private int _handshakes;
 
     /// <summary>Binds the listen address, without accepting yet.</summary>
@@ -32,7 +32,7 @@ internal sealed class Acceptor : IDisposable
     internal Acceptor(TransportState state)
     {
         _state = state;
-        _doors = new Doorway?[state.Options.Shards];
+        _shards = new InboundConnections?[state.Options.Shards];
         IPEndPoint listen = state.Options.Listen;
         _listener = PeerAddress.CreateSocket(listen);
         try
@@ -66,10 +66,10 @@ internal sealed class Acceptor : IDisposable
     }
 
     /// <summary>Registers a shard's handler for new connections. Any thread.</summary>
-    internal void Open(Doorway door) => Volatile.Write(ref _doors[door.State.Options.Shard], door);
+    internal void Open(InboundConnections inbound) => Volatile.Write(ref _shards[inbound.State.Options.Shard], inbound);
 
     /// <summary>Unregisters a shard, whose new connections are then refused. Any thread.</summary>
-    internal void Close(byte shard) => Volatile.Write(ref _doors[shard], null);
+    internal void Close(byte shard) => Volatile.Write(ref _shards[shard], null);
 
     /// <summary>Stops listening; the accepting thread ends.</summary>
     public void Dispose() => _listener.Dispose();
@@ -210,7 +210,7 @@ internal sealed class Acceptor : IDisposable
         {
             refusal = HelloRefusal.CertificateClaim;
             detail = $" (it claims to be replica {hello.Replica}, but its certificate is for {tls.Replica})";
-            _ = HelloExchange.TrySend(port, Doorway.ReplyTo(hello, refusal, _state.Options));
+            _ = HelloExchange.TrySend(port, InboundConnections.ReplyTo(hello, refusal, _state.Options));
         }
 
         if (refusal == HelloRefusal.None)
@@ -262,19 +262,19 @@ internal sealed class Acceptor : IDisposable
     /// <summary>Passes the port to the requested shard, or replies with a refusal if that is unavailable.</summary>
     private bool TryHandOver(SocketPort port, in Hello hello, string remote)
     {
-        bool isAlike = hello.Shards == _doors.Length && hello.Shard < hello.Shards;
-        Doorway? door = isAlike ? Volatile.Read(ref _doors[hello.Shard]) : null;
-        if (door is not null)
+        bool isAlike = hello.Shards == _shards.Length && hello.Shard < hello.Shards;
+        InboundConnections? inbound = isAlike ? Volatile.Read(ref _shards[hello.Shard]) : null;
+        if (inbound is not null)
         {
-            return door.TryTake(port, hello, remote);
+            return inbound.TryTake(port, hello, remote);
         }
 
         HelloRefusal refusal = isAlike ? HelloRefusal.ShardAbsent : HelloRefusal.Shards;
-        _ = HelloExchange.TrySend(port, Doorway.ReplyTo(hello, refusal, _state.Options));
+        _ = HelloExchange.TrySend(port, InboundConnections.ReplyTo(hello, refusal, _state.Options));
         Refuse(
             refusal,
             remote,
-            $" (replica {hello.Replica} wants shard {hello.Shard} of {hello.Shards}; there are {_doors.Length} here)");
+            $" (replica {hello.Replica} wants shard {hello.Shard} of {hello.Shards}; there are {_shards.Length} here)");
         return false;
     }
 

@@ -6,9 +6,9 @@ namespace CoreEngine.IO.Transport;
 
 /// <summary>The peer and session of a connection, as agreed in the hellos.</summary>
 /// <param name="Session">The dialer's ID for this session of the link.</param>
-/// <param name="Moves">Whether the peer can move an established connection to another socket.</param>
+/// <param name="CanMove">Whether the peer can move an established connection to another socket.</param>
 internal readonly record struct ConnectionIdentity(
-    uint Replica, Lane Lane, ulong Incarnation, ulong Session, bool Moves = false);
+    uint Replica, Lane Lane, ulong Incarnation, ulong Session, bool CanMove = false);
 
 /// <summary>The portable <see cref="IConnection"/>, built on blocking threads and pipes.</summary>
 /// <remarks>
@@ -26,7 +26,7 @@ internal sealed class Connection : IConnection
     private readonly PortHandover _ports;
     private int _closed;
 
-    /// <summary>The outstanding <see cref="LetGo"/> calls; zero returns the pipes to their pool.</summary>
+    /// <summary>The outstanding <see cref="Release"/> calls; zero returns the pipes to their pool.</summary>
     private int _users = 2;
 
     internal Connection(TransportState state, PeerLink link, SocketPort port, ConnectionIdentity identity)
@@ -114,7 +114,7 @@ internal sealed class Connection : IConnection
     }
 
     /// <inheritdoc/>
-    public void LetGo()
+    public void Release()
     {
         int left = Interlocked.Decrement(ref _users);
         Invariant.Holds(left >= 0);

@@ -30,14 +30,14 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         while (!state.Stopping && link.MayDial(generation))
         {
             long start = Stopwatch.GetTimestamp();
-            bool carried = TryEachAddress(DialOnce);
+            bool wasConnected = TryEachAddress(DialOnce);
 
             // Only a lasting connection resets the backoff, or a peer that accepts and drops would be hammered.
-            bool stood = carried && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
-            pause = stood ? state.Options.BackoffMin : pause;
+            bool lasted = wasConnected && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
+            pause = lasted ? state.Options.BackoffMin : pause;
 
             // An attempt that timed out has waited long enough already.
-            bool wasSlow = !carried && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
+            bool wasSlow = !wasConnected && Stopwatch.GetElapsedTime(start) >= state.Options.BackoffMax;
             if (state.WaitStopping(Jittered(wasSlow ? state.Options.BackoffMin : pause)))
             {
                 return;
@@ -48,7 +48,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
     }
 
     /// <summary>Tries to move an established connection to a new socket with the current credentials.</summary>
-    internal bool TryMove(IConnection standing) => TryEachAddress(address => TryMove(standing, address));
+    internal bool TryMove(IConnection connection) => TryEachAddress(address => TryMove(connection, address));
 
     /// <summary>Resolves the peer's address and tries the results in order, until an attempt returns true.</summary>
     private bool TryEachAddress(Func<IPEndPoint, bool> attempt)
@@ -93,7 +93,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         return addresses;
     }
 
-    private bool TryMove(IConnection standing, IPEndPoint address)
+    private bool TryMove(IConnection connection, IPEndPoint address)
     {
         bool isTaken = false;
         SocketPort? port = null;
@@ -105,10 +105,10 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             if (state.TryAdd(port))
             {
                 port.Connect(address, lane);
-                isTaken = TryGreet(port, standing.Identity.Session, Hello.Succeeds, out Hello reply)
-                    && (reply.Features & Hello.Succeeds) != 0
-                    && reply.Incarnation == standing.Identity.Incarnation
-                    && standing.TryMoveTo(port, reply: null);
+                isTaken = TryHandshake(port, connection.Identity.Session, Hello.Continues, out Hello reply)
+                    && (reply.Features & Hello.Continues) != 0
+                    && reply.Incarnation == connection.Identity.Incarnation
+                    && connection.TryMoveTo(port, reply: null);
             }
         }
         finally
@@ -142,7 +142,7 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
             port.Connect(address, lane);
 
             // The link may have been reversed meanwhile, and a hello would make the peer close it.
-            return link.MayDial(generation) && Carry(port);
+            return link.MayDial(generation) && RunConnection(port);
         }
         finally
         {
@@ -164,35 +164,35 @@ internal sealed class Dialer(TransportState state, PeerLink link, Lane lane, int
         }
     }
 
-    private bool Carry(SocketPort port)
+    private bool RunConnection(SocketPort port)
     {
-        if (!TryGreet(port, null, 0, out Hello reply))
+        if (!TryHandshake(port, null, 0, out Hello reply))
         {
             return false;
         }
 
-        bool moves = (reply.Features & Hello.Moves) != 0;
+        bool moves = (reply.Features & Hello.CanMove) != 0;
         ConnectionIdentity identity = new(reply.Replica, lane, reply.Incarnation, reply.Session, moves);
         IConnection connection = state.Maker.Make(state, link, port, identity);
         if (!link.TryInstall(connection, isDialed: true))
         {
             // Not the peer's fault: the other lane closed meanwhile, so this session has ended.
             state.Counters.Count(HelloRefusal.Stale);
-            connection.LetGo();
+            connection.Release();
             return false;
         }
 
         (_failingSince, _logged) = (0, default);
         (_lastRefusal, _refusedSince) = (HelloRefusal.None, 0);
         connection.Run();
-        connection.LetGo();
+        connection.Release();
         return true;
     }
 
     /// <summary>Performs the TLS handshake and exchanges hellos.</summary>
     /// <param name="session">The session ID; null uses the link's, read after the TLS handshake.</param>
     /// <param name="features">Feature bits to send in addition to the usual ones.</param>
-    private bool TryGreet(SocketPort port, ulong? session, ulong features, out Hello reply)
+    private bool TryHandshake(SocketPort port, ulong? session, ulong features, out Hello reply)
     {
         reply = default;
         TransportOptions options = state.Options;

@@ -143,13 +143,13 @@ internal readonly record struct Hello(
     internal const ushort OwnVersionMax = 1;
 
     /// <summary>Feature bit: the sender can move an established connection to another socket.</summary>
-    internal const ulong Moves = 1 << 0;
+    internal const ulong CanMove = 1 << 0;
 
     /// <summary>Feature bit: this socket continues the established lane of the same session.</summary>
-    internal const ulong Succeeds = 1 << 1;
+    internal const ulong Continues = 1 << 1;
 
     /// <summary>This side's feature bits. Only TLS connections need to move.</summary>
-    internal static ulong FeaturesOf(TransportOptions options) => options.Credentials is null ? 0 : Moves;
+    internal static ulong FeaturesOf(TransportOptions options) => options.Credentials is null ? 0 : CanMove;
 
     /// <summary>Writes the whole frame.</summary>
     /// <param name="frame">At least <see cref="FrameBytes"/> bytes.</param>

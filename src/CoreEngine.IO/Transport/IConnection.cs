@@ -28,7 +28,7 @@ internal interface IConnection
 
     /// <summary>
     /// Blocks until the connection has ended and its port is unused. The caller then releases the port and calls
-    /// <see cref="LetGo"/>.
+    /// <see cref="Release"/>.
     /// </summary>
     void Run();
 
@@ -36,7 +36,7 @@ internal interface IConnection
     /// Drops one of two references: that of the thread that runs the connection, or the shard's. The second call
     /// returns the buffers to their pool. Any thread.
     /// </summary>
-    void LetGo();
+    void Release();
 
     /// <summary>Closes the connection and its link. Idempotent; any thread.</summary>
     /// <param name="reason">Logged by the first call.</param>

@@ -46,7 +46,7 @@ internal interface ITransport : IDisposable
     }
 
     /// <summary>Dials a peer that should have dialed but may have forgotten this replica, until it does dial.</summary>
-    void CallPeer(uint peer)
+    void DialPeer(uint peer)
     {
     }
 

@@ -53,7 +53,7 @@ internal sealed class LinkTable(TransportState state)
     }
 
     /// <summary>Shard's thread: adds a link after evicting an idle non-member's link; null if there is none.</summary>
-    internal PeerLink? MakeRoom(TransportPeer peer, bool isDialer)
+    internal PeerLink? EvictAndAdd(TransportPeer peer, bool isDialer)
     {
         foreach (PeerLink link in All)
         {

@@ -17,10 +17,10 @@ internal sealed class LinkLanes(IConnection control, IConnection bulk)
     internal bool IsAdopted { get; set; }
 
     /// <summary>Releases the shard's reference to both connections.</summary>
-    internal void LetGo()
+    internal void Release()
     {
-        control.LetGo();
-        bulk.LetGo();
+        control.Release();
+        bulk.Release();
     }
 }
 
@@ -59,7 +59,7 @@ internal sealed class PeerLink
     private bool _isReversed;
 
     /// <summary>The timestamp of the peer's first wrong-direction dial since this side last reached it, or 0.</summary>
-    private long _calledAt;
+    private long _peerDialedAt;
 
     /// <summary>Both lanes, or null when the link is down. Written under the gate.</summary>
     private LinkLanes? _current;
@@ -93,7 +93,7 @@ internal sealed class PeerLink
     internal bool IsReversed => Volatile.Read(ref _isReversed);
 
     /// <summary>The generation of the current pair of dialers. Dialers of an earlier generation exit.</summary>
-    internal int Dialers { get; private set; }
+    internal int DialerGeneration { get; private set; }
 
     /// <summary>
     /// Whether the peer is a non-member that dialed in, or a removed member. Such a peer is not dialed, and its link
@@ -125,7 +125,7 @@ internal sealed class PeerLink
     internal bool TakeMoveRequest() => Interlocked.Exchange(ref _isMoveRequested, 0) != 0;
 
     /// <summary>The connection installed for a lane, or null.</summary>
-    internal IConnection? Standing(Lane lane)
+    internal IConnection? ConnectionOf(Lane lane)
     {
         lock (_gate)
         {
@@ -136,17 +136,17 @@ internal sealed class PeerLink
     /// <summary>
     /// The connection that a dialer's hello wants to move; null unless session and incarnation match.
     /// </summary>
-    internal IConnection? Standing(in Hello hello)
+    internal IConnection? ConnectionOf(in Hello hello)
     {
-        IConnection? standing = IsDialer ? null : Standing(hello.Lane);
-        return standing?.Identity.Session == hello.Session && standing.Identity.Incarnation == hello.Incarnation
-            ? standing
+        IConnection? connection = IsDialer ? null : ConnectionOf(hello.Lane);
+        return connection?.Identity.Session == hello.Session && connection.Identity.Incarnation == hello.Incarnation
+            ? connection
             : null;
     }
 
     /// <summary>Whether either lane uses credentials older than this generation.</summary>
     internal bool IsOlderThan(long generation) =>
-        Standing(Lane.Control)?.Generation < generation || Standing(Lane.Bulk)?.Generation < generation;
+        ConnectionOf(Lane.Control)?.Generation < generation || ConnectionOf(Lane.Bulk)?.Generation < generation;
 
     /// <summary>Takes the link down, to be redialed, if it uses credentials older than this generation.</summary>
     internal bool TryRenew(long generation)
@@ -188,8 +188,8 @@ internal sealed class PeerLink
         {
             if (_isDialer && _lanes[0] is null && _lanes[1] is null)
             {
-                _calledAt = _calledAt == 0 ? Stopwatch.GetTimestamp() : _calledAt;
-                if (Stopwatch.GetElapsedTime(_calledAt) > _state.Options.BackoffMax)
+                _peerDialedAt = _peerDialedAt == 0 ? Stopwatch.GetTimestamp() : _peerDialedAt;
+                if (Stopwatch.GetElapsedTime(_peerDialedAt) > _state.Options.BackoffMax)
                 {
                     Volatile.Write(ref _isReversed, true);
                     Yield();
@@ -228,7 +228,7 @@ internal sealed class PeerLink
             TakeDown("this replica is connecting instead");
             Volatile.Write(ref _isDialer, true);
             Volatile.Write(ref _isReversed, false);
-            Dialers++;
+            DialerGeneration++;
             _session = _firstSession;
             return true;
         }
@@ -246,7 +246,7 @@ internal sealed class PeerLink
                 Volatile.Write(ref _isDialer, false);
             }
 
-            return _isDialer && generation == Dialers;
+            return _isDialer && generation == DialerGeneration;
         }
     }
 
@@ -287,12 +287,12 @@ internal sealed class PeerLink
             if (_state.Stopping || _isRetired || connection.IsClosed || isDialed != _isDialer
                 || IsStale(identity.Session))
             {
-                connection.LetGo();
+                connection.Release();
                 return false;
             }
 
-            MakeRoom(identity);
-            _calledAt = isDialed ? 0 : _calledAt;
+            CloseConflicting(identity);
+            _peerDialedAt = isDialed ? 0 : _peerDialedAt;
             _session = identity.Session;
             _lanes[(int)identity.Lane] = connection;
             if (_lanes[0] is { } control && _lanes[1] is { } bulk)
@@ -336,9 +336,9 @@ internal sealed class PeerLink
     }
 
     /// <summary>Releases the adopted lanes when the transport is disposed.</summary>
-    internal void LetGo()
+    internal void Release()
     {
-        Adopted?.LetGo();
+        Adopted?.Release();
         Adopted = null;
     }
 
@@ -384,14 +384,14 @@ internal sealed class PeerLink
         lock (_gate)
         {
             // Compare only with a connected session, so that a restarted dialer is never locked out.
-            bool stands = _lanes[0] is not null || _lanes[1] is not null;
+            bool isConnected = _lanes[0] is not null || _lanes[1] is not null;
             return IsDialer
                 ? session != _session
-                : stands && session >> 32 == _session >> 32 && session < _session;
+                : isConnected && session >> 32 == _session >> 32 && session < _session;
         }
     }
 
-    private void MakeRoom(in ConnectionIdentity identity)
+    private void CloseConflicting(in ConnectionIdentity identity)
     {
         bool fits = _lanes[(int)identity.Lane] is null;
         foreach (IConnection? lane in _lanes)
@@ -430,7 +430,7 @@ internal sealed class PeerLink
                 lane.Close(reason);
                 if (!isAdopted)
                 {
-                    lane.LetGo();
+                    lane.Release();
                 }
             }
         }

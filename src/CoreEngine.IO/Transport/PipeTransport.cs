@@ -24,7 +24,7 @@ internal sealed class PipeTransport : ITransport
     private readonly int[] _cursors = new int[2];
 
     /// <summary>Ended sessions, kept until the shard can no longer be using their last frame body.</summary>
-    private readonly List<LinkLanes> _past = [];
+    private readonly List<LinkLanes> _ended = [];
     private readonly Acceptor? _shared;
     private Acceptor? _acceptor;
     private bool _disposed;
@@ -89,7 +89,7 @@ internal sealed class PipeTransport : ITransport
         Invariant.Holds(_acceptor is null);
         Invariant.Holds(!_disposed);
         _acceptor = _shared ?? new Acceptor(_state);
-        _acceptor.Open(new Doorway(_state, _links));
+        _acceptor.Open(new InboundConnections(_state, _links));
         if (_shared is null)
         {
             _acceptor.Start();
@@ -118,7 +118,7 @@ internal sealed class PipeTransport : ITransport
 
         bool isNew = _links.Find(peer) is null;
         var where = new TransportPeer(peer, address);
-        PeerLink? link = _links.FindOrAdd(where, dials) ?? _links.MakeRoom(where, dials);
+        PeerLink? link = _links.FindOrAdd(where, dials) ?? _links.EvictAndAdd(where, dials);
         if (link is null)
         {
             _state.Log(
@@ -146,13 +146,13 @@ internal sealed class PipeTransport : ITransport
     }
 
     /// <inheritdoc/>
-    public void CallPeer(uint peer)
+    public void DialPeer(uint peer)
     {
         PeerLink? link = _links.Find(peer);
 
         // If one lane is connected, the peer is dialing the other: taking over would close the first again.
         if (link is { IsNonMember: false, Peer.Address: not IPEndPoint { Port: 0 } }
-            && (link.Standing(Lane.Control) ?? link.Standing(Lane.Bulk)) is null
+            && (link.ConnectionOf(Lane.Control) ?? link.ConnectionOf(Lane.Bulk)) is null
             && link.TryBecomeDialer())
         {
             StartDialers(link);
@@ -206,7 +206,7 @@ internal sealed class PipeTransport : ITransport
     /// <inheritdoc/>
     public bool TryReceive(out FrameHeader header, out ReadOnlySpan<byte> body)
     {
-        LetGoOfPast();
+        ReleaseEnded();
         PeerLink[] links = _links.All;
         int firstLane = _controlStreak < ControlStreakMax ? 0 : 1;
         for (int i = 0; i < _cursors.Length; i++)
@@ -246,12 +246,12 @@ internal sealed class PipeTransport : ITransport
             {
                 if (before is not null)
                 {
-                    _past.Add(before);
+                    _ended.Add(before);
                 }
 
                 if (!change.Connected && link.IsReversed)
                 {
-                    CallPeer(change.Peer);
+                    DialPeer(change.Peer);
                 }
 
                 _ = !change.Connected && link.IsNonMember && _links.TryRemove(link);
@@ -288,17 +288,17 @@ internal sealed class PipeTransport : ITransport
             return;
         }
 
-        LetGoOfPast();
-        Array.ForEach(_links.All, static link => link.LetGo());
+        ReleaseEnded();
+        Array.ForEach(_links.All, static link => link.Release());
         _state.Dispose();
     }
 
-    private void LetGoOfPast()
+    private void ReleaseEnded()
     {
-        if (_past.Count > 0)
+        if (_ended.Count > 0)
         {
-            _past.ForEach(static lanes => lanes.LetGo());
-            _past.Clear();
+            _ended.ForEach(static lanes => lanes.Release());
+            _ended.Clear();
         }
     }
 
@@ -310,7 +310,7 @@ internal sealed class PipeTransport : ITransport
 
     private void StartDialer(PeerLink link, Lane lane, ulong seed)
     {
-        Dialer dialer = new(_state, link, lane, link.Dialers, seed);
+        Dialer dialer = new(_state, link, lane, link.DialerGeneration, seed);
         _state.StartOrDeferThread($"coreengine-link-{link.Peer.Replica}-{lane}", dialer.Run);
     }
 
@@ -331,7 +331,7 @@ internal sealed class PipeTransport : ITransport
     private bool TryTake(IConnection connection, out FrameHeader header, out ReadOnlySpan<byte> body)
     {
         FrameStatus status = connection.TryRead(out header, out body, out FrameFault fault);
-        while (status == FrameStatus.Frame && header.Type == FrameCodec.MoveType && connection.Identity.Moves)
+        while (status == FrameStatus.Frame && header.Type == FrameCodec.MoveType && connection.Identity.CanMove)
         {
             _renewal.OnMoveRequest(connection.Identity.Replica);
             status = connection.TryRead(out header, out body, out fault);

@@ -67,7 +67,7 @@ internal sealed class RingConnection : IConnection
     /// <summary>Counts down as the ring and <see cref="Close"/> finish; zero sets <see cref="_released"/>.</summary>
     private int _uses = 2;
 
-    /// <summary>The outstanding <see cref="LetGo"/> calls; zero returns the send queue to its pool.</summary>
+    /// <summary>The outstanding <see cref="Release"/> calls; zero returns the send queue to its pool.</summary>
     private int _users = 2;
 
     /// <summary>1 once the ring has finished with the sockets.</summary>
@@ -116,7 +116,7 @@ internal sealed class RingConnection : IConnection
             Close("the credentials were renewed");
         }
 
-        if (!_transport.TryCall(this))
+        if (!_transport.TrySchedule(this))
         {
             // The transport is closing, so the shard will not poll this connection again.
             Close("the transport is closing");
@@ -133,7 +133,7 @@ internal sealed class RingConnection : IConnection
     }
 
     /// <inheritdoc/>
-    public void LetGo()
+    public void Release()
     {
         int left = Interlocked.Decrement(ref _users);
         Invariant.Holds(left >= 0);
@@ -158,7 +158,7 @@ internal sealed class RingConnection : IConnection
         _link.Closed(this);
 
         // I/O in flight now ends by itself, but a paused connection has none and must be polled.
-        _ = _transport.TryCall(this);
+        _ = _transport.TrySchedule(this);
         DropUse();
     }
 
@@ -205,15 +205,15 @@ internal sealed class RingConnection : IConnection
     }
 
     /// <summary>Releases the buffer of the last body read, and resumes receiving if possible.</summary>
-    internal void GiveBackSpent()
+    internal void ReturnSpent()
     {
-        _inbound.GiveBackSpent();
+        _inbound.ReturnSpent();
         ReceiveAgain();
     }
 
     /// <summary>Attaches or detaches sockets after a state change, which only the shard may do.</summary>
     /// <returns>True if the connection must be polled again.</returns>
-    internal bool Look()
+    internal bool Poll()
     {
         bool isUnread = !IsClosed && !_transport.IsClosing && Advance();
         if (!IsClosed && !_transport.IsClosing)
@@ -236,7 +236,7 @@ internal sealed class RingConnection : IConnection
     internal void Received(int buffer, int length)
     {
         _inbound.Add(buffer, length);
-        if (!_isPaused && IsTooMuch(1))
+        if (!_isPaused && IsBacklogged(1))
         {
             _isPaused = true;
             Interlocked.Increment(ref _state.Counters.ReceivesPaused);
@@ -252,7 +252,7 @@ internal sealed class RingConnection : IConnection
     {
         _hasEnded = true;
         _isBeingRead = true;
-        _ = _transport.TryCall(this);
+        _ = _transport.TrySchedule(this);
     }
 
     /// <inheritdoc cref="IUringSocket.Sent"/>
@@ -338,7 +338,7 @@ internal sealed class RingConnection : IConnection
     private void Lead(SocketPort port)
     {
         Volatile.Write(ref _dialed, port);
-        _ = _transport.TryCall(this);
+        _ = _transport.TrySchedule(this);
     }
 
     private void HasMoved()
@@ -404,7 +404,7 @@ internal sealed class RingConnection : IConnection
 
     private void ReceiveAgain()
     {
-        if (_isPaused && _reader.IsAttached && !_hasEnded && !IsTooMuch(2))
+        if (_isPaused && _reader.IsAttached && !_hasEnded && !IsBacklogged(2))
         {
             _isPaused = false;
             _reader.Receive();
@@ -412,8 +412,8 @@ internal sealed class RingConnection : IConnection
     }
 
     /// <summary>Whether unread input has reached half of the buffer group or the byte limit.</summary>
-    /// <param name="part">Divides both thresholds: 1 to decide on pausing, 2 on resuming.</param>
-    private bool IsTooMuch(int part) =>
-        _inbound.HeldBuffers * part >= _transport.Network.BuffersOf(_group) / 2
-        || _inbound.PendingBytes >= _state.Options.InboundBytesMax / part;
+    /// <param name="divisor">Divides both thresholds: 1 to decide on pausing, 2 on resuming.</param>
+    private bool IsBacklogged(int divisor) =>
+        _inbound.HeldBuffers * divisor >= _transport.Network.BuffersOf(_group) / 2
+        || _inbound.PendingBytes >= _state.Options.InboundBytesMax / divisor;
 }

@@ -11,7 +11,7 @@ namespace CoreEngine.IO.Transport;
 /// </remarks>
 internal sealed class RingInbound
 {
-    private const int GatheredBytesMin = 16 * 1024;
+    private const int PartialBytesMin = 16 * 1024;
 
     private readonly UringNetwork _network;
     private readonly int _group;
@@ -23,8 +23,8 @@ internal sealed class RingInbound
     private int _count;
 
     /// <summary>The reassembly buffer, which holds the start of an incomplete frame.</summary>
-    private byte[] _gathered = [];
-    private int _gatheredBytes;
+    private byte[] _partial = [];
+    private int _partialBytes;
 
     /// <summary>The first buffer is fully parsed, but the last body returned may still point into it.</summary>
     private bool _isFirstSpent;
@@ -67,12 +67,12 @@ internal sealed class RingInbound
     }
 
     /// <summary>Returns a fully parsed buffer to the ring. Invalidates the last body.</summary>
-    internal void GiveBackSpent()
+    internal void ReturnSpent()
     {
         if (_isFirstSpent)
         {
             _isFirstSpent = false;
-            GiveBackFirst();
+            ReturnFirst();
         }
     }
 
@@ -82,11 +82,11 @@ internal sealed class RingInbound
         _isFirstSpent = false;
         while (_count > 0)
         {
-            GiveBackFirst();
+            ReturnFirst();
         }
 
         PendingBytes = 0;
-        _gatheredBytes = 0;
+        _partialBytes = 0;
     }
 
     /// <summary>Copies bytes out instead of parsing frames, for a TLS connection.</summary>
@@ -103,7 +103,7 @@ internal sealed class RingInbound
             copied += count;
             if (chunk.Start == chunk.Length)
             {
-                GiveBackFirst();
+                ReturnFirst();
             }
         }
 
@@ -115,7 +115,7 @@ internal sealed class RingInbound
     /// <param name="body">Valid until the next call.</param>
     internal FrameStatus TryRead(out FrameHeader header, out ReadOnlySpan<byte> body, out FrameFault fault)
     {
-        GiveBackSpent();
+        ReturnSpent();
         header = default;
         body = default;
         fault = FrameFault.None;
@@ -125,18 +125,18 @@ internal sealed class RingInbound
             ReadOnlySpan<byte> rest = _network.Bytes(_group, chunk.Buffer, chunk.Start, chunk.Length - chunk.Start);
             FrameStatus status;
             int used;
-            if (_gatheredBytes == 0)
+            if (_partialBytes == 0)
             {
-                status = Cut(rest, out header, out body, out fault, out int wanted);
+                status = Parse(rest, out header, out body, out fault, out int wanted);
                 used = status == FrameStatus.Frame ? wanted : rest.Length;
                 if (status == FrameStatus.NeedMore)
                 {
-                    Gather(rest);
+                    AppendPartial(rest);
                 }
             }
             else
             {
-                status = CutGathered(rest, out header, out body, out fault, out used);
+                status = ParsePartial(rest, out header, out body, out fault, out used);
             }
 
             PendingBytes -= used;
@@ -150,7 +150,7 @@ internal sealed class RingInbound
 
             if (isSpent)
             {
-                GiveBackFirst();
+                ReturnFirst();
             }
         }
 
@@ -159,7 +159,7 @@ internal sealed class RingInbound
 
     /// <summary>Continues reassembling a frame.</summary>
     /// <param name="used">The bytes consumed from <paramref name="rest"/>.</param>
-    private FrameStatus CutGathered(
+    private FrameStatus ParsePartial(
         ReadOnlySpan<byte> rest,
         out FrameHeader header,
         out ReadOnlySpan<byte> body,
@@ -176,28 +176,28 @@ internal sealed class RingInbound
         for (int pass = 0; pass < 2 && status == FrameStatus.NeedMore && used < rest.Length; pass++)
         {
             int wanted = FrameCodec.HeaderBytes;
-            if (_gatheredBytes >= FrameCodec.HeaderBytes)
+            if (_partialBytes >= FrameCodec.HeaderBytes)
             {
-                status = Cut(_gathered.AsSpan(0, _gatheredBytes), out header, out body, out fault, out wanted);
+                status = Parse(_partial.AsSpan(0, _partialBytes), out header, out body, out fault, out wanted);
                 if (status == FrameStatus.Bad)
                 {
                     return status;
                 }
             }
 
-            int count = int.Min(wanted - _gatheredBytes, rest.Length - used);
-            Gather(rest.Slice(used, count));
+            int count = int.Min(wanted - _partialBytes, rest.Length - used);
+            AppendPartial(rest.Slice(used, count));
             used += count;
-            status = Cut(_gathered.AsSpan(0, _gatheredBytes), out header, out body, out fault, out _);
+            status = Parse(_partial.AsSpan(0, _partialBytes), out header, out body, out fault, out _);
         }
 
-        _gatheredBytes = status == FrameStatus.NeedMore ? _gatheredBytes : 0;
+        _partialBytes = status == FrameStatus.NeedMore ? _partialBytes : 0;
         return status;
     }
 
     /// <summary>Parses and validates the frame at the start of the bytes.</summary>
     /// <param name="wanted">The frame's length if its header is complete and valid; else the header's.</param>
-    internal FrameStatus Cut(
+    internal FrameStatus Parse(
         ReadOnlySpan<byte> bytes,
         out FrameHeader header,
         out ReadOnlySpan<byte> body,
@@ -236,22 +236,22 @@ internal sealed class RingInbound
         return FrameStatus.Bad;
     }
 
-    private void Gather(ReadOnlySpan<byte> bytes)
+    private void AppendPartial(ReadOnlySpan<byte> bytes)
     {
-        int needed = _gatheredBytes + bytes.Length;
-        if (_gathered.Length < needed)
+        int needed = _partialBytes + bytes.Length;
+        if (_partial.Length < needed)
         {
-            int room = int.Max(GatheredBytesMin, int.Max(needed, 2 * _gathered.Length));
-            byte[] larger = GC.AllocateUninitializedArray<byte>(int.Max(needed, int.Min(room, _rules.BytesMax)));
-            _gathered.AsSpan(0, _gatheredBytes).CopyTo(larger);
-            _gathered = larger;
+            int capacity = int.Max(PartialBytesMin, int.Max(needed, 2 * _partial.Length));
+            byte[] larger = GC.AllocateUninitializedArray<byte>(int.Max(needed, int.Min(capacity, _rules.BytesMax)));
+            _partial.AsSpan(0, _partialBytes).CopyTo(larger);
+            _partial = larger;
         }
 
-        bytes.CopyTo(_gathered.AsSpan(_gatheredBytes));
-        _gatheredBytes = needed;
+        bytes.CopyTo(_partial.AsSpan(_partialBytes));
+        _partialBytes = needed;
     }
 
-    private void GiveBackFirst()
+    private void ReturnFirst()
     {
         int buffer = _chunks[_first].Buffer;
         _first = (_first + 1) % _chunks.Length;

@@ -23,7 +23,7 @@ internal sealed class RingOutbound
     private int _tail;
 
     /// <summary>While the tail has wrapped, the offset at which the older frames end; otherwise 0.</summary>
-    private int _turn;
+    private int _wrapAt;
 
     /// <param name="bytesMax">
     /// The queue limit. Space for one extra frame ensures that a frame within the limit always fits contiguously.
@@ -39,7 +39,7 @@ internal sealed class RingOutbound
     /// <summary>Empties an unused queue for the next connection.</summary>
     internal bool TryReset()
     {
-        (_head, _tail, _turn, QueuedBytes) = (0, 0, 0, 0);
+        (_head, _tail, _wrapAt, QueuedBytes) = (0, 0, 0, 0);
         return true;
     }
 
@@ -55,13 +55,13 @@ internal sealed class RingOutbound
             return false;
         }
 
-        if (_turn == 0 && _tail + bytes > _memory.Length)
+        if (_wrapAt == 0 && _tail + bytes > _memory.Length)
         {
-            _turn = _tail;
+            _wrapAt = _tail;
             _tail = 0;
         }
 
-        Invariant.Holds(_tail + bytes <= (_turn == 0 ? _memory.Length : _head));
+        Invariant.Holds(_tail + bytes <= (_wrapAt == 0 ? _memory.Length : _head));
         frame.WriteTo(_memory.AsSpan(_tail, bytes), header, clusterHash);
         _tail += bytes;
         QueuedBytes += bytes;
@@ -71,25 +71,25 @@ internal sealed class RingOutbound
     /// <summary>Returns the first contiguous run of unsent bytes.</summary>
     internal bool TryPeek(int lengthMax, out nint address, out int length)
     {
-        length = int.Min(lengthMax, (_turn == 0 ? _tail : _turn) - _head);
+        length = int.Min(lengthMax, (_wrapAt == 0 ? _tail : _wrapAt) - _head);
         address = _address + _head;
         return length > 0;
     }
 
     /// <summary>The bytes that <see cref="TryPeek"/> would give, as memory.</summary>
     internal ReadOnlyMemory<byte> Peek(int lengthMax) =>
-        _memory.AsMemory(_head, int.Min(lengthMax, (_turn == 0 ? _tail : _turn) - _head));
+        _memory.AsMemory(_head, int.Min(lengthMax, (_wrapAt == 0 ? _tail : _wrapAt) - _head));
 
     /// <summary>Removes bytes that the socket has accepted.</summary>
     internal void Consume(int bytes)
     {
-        Invariant.Holds(bytes <= (_turn == 0 ? _tail : _turn) - _head);
+        Invariant.Holds(bytes <= (_wrapAt == 0 ? _tail : _wrapAt) - _head);
         _head += bytes;
         QueuedBytes -= bytes;
-        if (_head == _turn)
+        if (_head == _wrapAt)
         {
             _head = 0;
-            _turn = 0;
+            _wrapAt = 0;
         }
 
         if (QueuedBytes == 0)

@@ -26,12 +26,12 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
     private readonly Lock _gate = new();
 
     /// <summary>Connections scheduled for the shard to poll. Under the gate.</summary>
-    private readonly List<RingConnection> _called = [];
+    private readonly List<RingConnection> _scheduled = [];
 
     /// <summary>The connections being polled. Shard's thread only.</summary>
-    private readonly List<RingConnection> _looked = [];
+    private readonly List<RingConnection> _polling = [];
     private readonly Action _wake;
-    private bool _isCalled;
+    private bool _hasScheduled;
 
     /// <summary>Validates the options. Opens nothing.</summary>
     /// <param name="shared">The listener shared between shards, or null to create one.</param>
@@ -102,7 +102,7 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
     public void ForgetPeer(uint peer) => _links.ForgetPeer(peer);
 
     /// <inheritdoc/>
-    public void CallPeer(uint peer) => _links.CallPeer(peer);
+    public void DialPeer(uint peer) => _links.DialPeer(peer);
 
     /// <inheritdoc/>
     public bool TrySend(
@@ -115,7 +115,7 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
     /// <inheritdoc/>
     public bool TryReceive(out FrameHeader header, out ReadOnlySpan<byte> body)
     {
-        LastRead?.GiveBackSpent();
+        LastRead?.ReturnSpent();
         LastRead = null;
         return _links.TryReceive(out header, out body);
     }
@@ -123,7 +123,7 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
     /// <inheritdoc/>
     public bool TryReceiveEvent(out LinkEvent change)
     {
-        LookAtCalled();
+        PollScheduled();
         return _links.TryReceiveEvent(out change);
     }
 
@@ -136,22 +136,22 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
         }
 
         // Connections scheduled so far are polled here; later attempts see IsClosing and fail.
-        LookAtAll();
+        PollAll();
         Network.Close();
         _links.Dispose();
     }
 
     /// <summary>Polls the scheduled connections, which attach or detach their sockets. Shard's thread only.</summary>
-    internal void LookAtCalled()
+    internal void PollScheduled()
     {
-        if (Volatile.Read(ref _isCalled))
+        if (Volatile.Read(ref _hasScheduled))
         {
-            LookAtAll();
+            PollAll();
         }
     }
 
     /// <summary>Schedules a connection to be polled in the next turn; false if closing. Any thread.</summary>
-    internal bool TryCall(RingConnection connection)
+    internal bool TrySchedule(RingConnection connection)
     {
         lock (_gate)
         {
@@ -160,32 +160,32 @@ internal sealed class RingTransport : ITransport, IConnectionMaker
                 return false;
             }
 
-            _called.Add(connection);
-            Volatile.Write(ref _isCalled, true);
+            _scheduled.Add(connection);
+            Volatile.Write(ref _hasScheduled, true);
         }
 
         _wake();
         return true;
     }
 
-    private void LookAtAll()
+    private void PollAll()
     {
         lock (_gate)
         {
-            _looked.AddRange(_called);
-            _called.Clear();
-            Volatile.Write(ref _isCalled, false);
+            _polling.AddRange(_scheduled);
+            _scheduled.Clear();
+            Volatile.Write(ref _hasScheduled, false);
         }
 
-        foreach (RingConnection connection in _looked)
+        foreach (RingConnection connection in _polling)
         {
-            if (connection.Look())
+            if (connection.Poll())
             {
                 // Its remaining frames must be read in this turn before it is polled again.
-                _ = TryCall(connection);
+                _ = TrySchedule(connection);
             }
         }
 
-        _looked.Clear();
+        _polling.Clear();
     }
 }

@@ -26,7 +26,7 @@ internal sealed class TracedTransport(ITransport transport, ProtocolTracer trace
 
     public void ForgetPeer(uint peer) => transport.ForgetPeer(peer);
 
-    public void CallPeer(uint peer) => transport.CallPeer(peer);
+    public void DialPeer(uint peer) => transport.DialPeer(peer);
 
     public void Flush() => transport.Flush();
 

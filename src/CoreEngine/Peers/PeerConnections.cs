@@ -150,7 +150,7 @@ internal sealed class PeerConnections(ShardContext shard, PeerIncarnations peers
             bool isMissing = !peers.IsLinked(replica);
             if (isMissing && !_missing.Add(replica))
             {
-                shard.Transport.CallPeer(replica);
+                shard.Transport.DialPeer(replica);
             }
             else if (!isMissing)
             {

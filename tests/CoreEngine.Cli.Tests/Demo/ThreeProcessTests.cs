@@ -62,7 +62,7 @@ public sealed class ThreeProcessTests : IDisposable
         await WriteAsync(leader, "first");
 
         string name = Path.Combine(_path, ServerCluster.CertificateFolder);
-        var files = new TrialFiles(name);
+        var files = new TestCertificateFiles(name);
         ClusterId id = cluster.Id;
         for (uint replica = 1; replica <= DemoCluster.ReplicaCount; replica++)
         {

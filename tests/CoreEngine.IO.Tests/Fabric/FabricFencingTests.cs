@@ -23,7 +23,7 @@ public abstract class FabricFencing(string provider)
         peer.Link(session: 1);
         FabricSetup old = peer.Remote;
         (int at, int length) = peer.Lay(old, Lane.Bulk, 0, sequence: 1, BodyBytes);
-        peer.Write(old, at, length, BellKind.Bulk);
+        peer.Write(old, at, length, WriteKind.Bulk);
         Assert.Equal(1ul, peer.Delivered().Sequence);
         peer.Die();
         peer.Link(session: 2);
@@ -33,7 +33,7 @@ public abstract class FabricFencing(string provider)
 
         // A writer that has not heard of the end: the same place, the same key.
         (at, length) = peer.Lay(old, Lane.Bulk, (ulong)length, sequence: 2, BodyBytes);
-        peer.Write(old, at, length, BellKind.Bulk);
+        peer.Write(old, at, length, WriteKind.Bulk);
         peer.AssertNothingComes();
 
         // A provider that does not look at keys: the bytes lie in the inbox of now, and the epoch is that of then. The
@@ -49,7 +49,7 @@ public abstract class FabricFencing(string provider)
 
         // Where it may write no more, ringing as of now: it is looked for, and not found.
         (at, length) = peer.Lay(old, Lane.Control, 0, sequence: 5, BodyBytes);
-        peer.Write(old, at, length, BellKind.Control, rings: peer.Remote);
+        peer.Write(old, at, length, WriteKind.Control, rings: peer.Remote);
         peer.AssertNothingComes();
     }
 
@@ -58,14 +58,14 @@ public abstract class FabricFencing(string provider)
         int failures = peer.Failures;
         int looks = 0;
         (int at, int length) = peer.Lay(old, Lane.Bulk, 0, sequence: 3, BodyBytes);
-        peer.Write(peer.Remote, at, length, BellKind.Bulk);
+        peer.Write(peer.Remote, at, length, WriteKind.Bulk);
         peer.AssertNothingComes();
         peer.LayCredit(old, ulong.MaxValue, ulong.MaxValue);
-        peer.Write(peer.Remote, 0, FabricCell.Bytes, BellKind.Credit);
+        peer.Write(peer.Remote, 0, FabricCell.Bytes, WriteKind.Credit);
         peer.AssertNothingComes();
         Assert.True(side.Connected(1));
         (at, length) = peer.Lay(peer.Remote, Lane.Bulk, 0, sequence: 4, BodyBytes);
-        peer.Write(peer.Remote, at, length, BellKind.Bulk);
+        peer.Write(peer.Remote, at, length, WriteKind.Bulk);
         FrameHeader header = default;
         bool isDelivered = false;
         side.Until(
@@ -84,7 +84,7 @@ public abstract class FabricFencing(string provider)
         peer.Link(session: 1);
         (int at, int length) = peer.Lay(peer.Remote, Lane.Bulk, 0, sequence: 1, BodyBytes);
         byte[] sent = peer.Source(at + SlotCodec.HeadBytes + FrameCodec.HeaderBytes, BodyBytes).ToArray();
-        peer.Write(peer.Remote, at, length, BellKind.Bulk);
+        peer.Write(peer.Remote, at, length, WriteKind.Bulk);
         ReadOnlySpan<byte> body;
         long deadline = Environment.TickCount64 + 30_000;
         while (!side.Transport.TryReceive(out _, out body))
@@ -94,7 +94,7 @@ public abstract class FabricFencing(string provider)
 
         // The stale notice shows when the write has landed.
         peer.Source(at, length).Clear();
-        peer.Write(peer.Remote, at, length, BellKind.Bulk, rings: peer.Remote with { Epoch = ~peer.Remote.Epoch });
+        peer.Write(peer.Remote, at, length, WriteKind.Bulk, rings: peer.Remote with { Epoch = ~peer.Remote.Epoch });
         side.Until(() => peer.Poll() && side.Connected(1) && ((FabricTransport)side.Transport).StaleWrites > 0, "land");
         Assert.Equal(sent, body.ToArray());
     }
@@ -110,11 +110,11 @@ public abstract class FabricFencing(string provider)
         foreach (int start in new[] { 2 * third, 0 })
         {
             int count = start == 0 ? third : length - start;
-            peer.Write(peer.Remote, at + start, count, BellKind.Control);
+            peer.Write(peer.Remote, at + start, count, WriteKind.Control);
             peer.AssertNothingComes();
         }
 
-        peer.Write(peer.Remote, at + third, third, BellKind.Control);
+        peer.Write(peer.Remote, at + third, third, WriteKind.Control);
         Assert.Equal(1ul, peer.Delivered().Sequence);
         peer.AssertNothingComes();
     }
@@ -130,13 +130,13 @@ public abstract class FabricFencing(string provider)
         {
             // In one write with the end of the slot before: when that is delivered they have come too, and no more.
             (int next, _) = LaySmall(peer, (ulong)(split * length));
-            peer.Write(peer.Remote, start, next + split - start, BellKind.Bulk);
+            peer.Write(peer.Remote, start, next + split - start, WriteKind.Bulk);
             Assert.Equal((ulong)(split - 1), peer.Delivered().Sequence);
             Assert.False(side.Transport.TryReceive(out _, out _));
             start = next + split;
         }
 
-        peer.Write(peer.Remote, start, 1, BellKind.Bulk);
+        peer.Write(peer.Remote, start, 1, WriteKind.Bulk);
         Assert.Equal((ulong)(length - 1), peer.Delivered().Sequence);
         peer.AssertNothingComes();
     }
@@ -170,17 +170,17 @@ public abstract class FabricFencing(string provider)
             position += (ulong)slots[i].Length;
         }
 
-        peer.Write(peer.Remote, slots[2].At, slots[2].Length, BellKind.Bulk);
-        peer.Write(peer.Remote, slots[1].At, slots[1].Length, BellKind.Bulk);
+        peer.Write(peer.Remote, slots[2].At, slots[2].Length, WriteKind.Bulk);
+        peer.Write(peer.Remote, slots[1].At, slots[1].Length, WriteKind.Bulk);
         peer.AssertNothingComes();
-        peer.Write(peer.Remote, slots[0].At, slots[0].Length, BellKind.Bulk);
+        peer.Write(peer.Remote, slots[0].At, slots[0].Length, WriteKind.Bulk);
         for (ulong i = 1; i <= 3; i++)
         {
             Assert.Equal(i, peer.Delivered().Sequence);
         }
 
         // Written once more, as after a retransmission: delivered already.
-        peer.Write(peer.Remote, slots[1].At, slots[1].Length, BellKind.Bulk);
+        peer.Write(peer.Remote, slots[1].At, slots[1].Length, WriteKind.Bulk);
         peer.AssertNothingComes();
         Assert.Equal(3, side.Counters.FramesIn);
     }
@@ -194,7 +194,7 @@ public abstract class FabricFencing(string provider)
         {
             peer.Link(session);
             (int at, int length) = peer.Lay(peer.Remote, Lane.Bulk, 0, sequence: session, BodyBytes);
-            peer.Write(peer.Remote, at, length * (int)session / 7, BellKind.Bulk);
+            peer.Write(peer.Remote, at, length * (int)session / 7, WriteKind.Bulk);
             peer.AssertNothingComes();
             peer.Die();
             peer.AssertNothingComes();
@@ -209,7 +209,7 @@ public abstract class FabricFencing(string provider)
         peer.Link(session: 1);
         (int at, int length) = peer.Lay(peer.Remote, Lane.Bulk, 0, sequence: 1, BodyBytes);
         peer.Source(at, length)[SlotCodec.HeadBytes + FrameCodec.HeaderBytes + 7] ^= 1;
-        peer.Write(peer.Remote, at, length, BellKind.Bulk);
+        peer.Write(peer.Remote, at, length, WriteKind.Bulk);
         peer.AssertNothingComes();
 
         // It was announced and never comes whole: the link is begun anew.
@@ -226,7 +226,7 @@ public abstract class FabricFencing(string provider)
         using RawFabricPeer peer = new(side, provider);
         peer.Link(session: 1);
         peer.LayCredit(peer.Remote, 64, 0);
-        peer.Write(peer.Remote, 0, FabricCell.Bytes, BellKind.Credit);
+        peer.Write(peer.Remote, 0, FabricCell.Bytes, WriteKind.Credit);
         side.Until(() => peer.Poll() && !side.Connected(1), "link given up");
         Assert.Contains(side.Lines, line => line.Contains("never sent", StringComparison.Ordinal));
     }

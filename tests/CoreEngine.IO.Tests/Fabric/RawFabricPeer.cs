@@ -21,7 +21,7 @@ internal sealed class RawFabricPeer : IDisposable
     private readonly FabricEndpoint _endpoint;
     private readonly FabricMemory _inbox = new(InboxLayout.Bytes);
     private readonly FabricMemory _source = new(InboxLayout.Bytes);
-    private readonly FabricBell? _bell;
+    private readonly FabricDoorbell? _bell;
     private readonly NativeMethods.FabricEvent[] _events = new NativeMethods.FabricEvent[16];
     private NativeMethods.FabricRegion _inboxRegion;
     private NativeMethods.FabricRegion _sourceRegion;
@@ -37,7 +37,7 @@ internal sealed class RawFabricPeer : IDisposable
         _provider = provider;
         bool isLocal = provider == FabricOptions.SharedMemory;
         _endpoint = FabricEndpoint.Open(provider, new FabricSource(isLocal ? null : IPAddress.Loopback));
-        _bell = _endpoint.HasWait ? null : FabricBell.Create();
+        _bell = _endpoint.HasWait ? null : FabricDoorbell.Create();
         Assert.Equal(0, _endpoint.OpenRegion(_inbox, isRemote: true, 4711 & _endpoint.KeyMask, out _inboxRegion));
         Assert.Equal(0, _endpoint.OpenRegion(_source, isRemote: false, 4712 & _endpoint.KeyMask, out _sourceRegion));
     }
@@ -76,7 +76,7 @@ internal sealed class RawFabricPeer : IDisposable
             _endpoint.Address(),
             _provider);
         Say(FabricSetup.SetupFlag, 0, 0, own.Encode());
-        var hello = new FabricCell(Remote.Epoch, 0, 0, 0, BellKind.Hello);
+        var hello = new FabricCell(Remote.Epoch, 0, 0, 0, WriteKind.Hello);
         hello.Write(_source.Span.Slice(InboxLayout.HelloAt, FabricCell.Bytes));
         int looks = 0;
         do
@@ -88,7 +88,7 @@ internal sealed class RawFabricPeer : IDisposable
                 Assert.Equal(0, _endpoint.AddPeer(Remote.Address, out _target));
             }
 
-            Write(Remote, InboxLayout.HelloAt, FabricCell.Bytes, BellKind.Hello);
+            Write(Remote, InboxLayout.HelloAt, FabricCell.Bytes, WriteKind.Hello);
             _side.Until(() => Poll() && (_control!.HasBytes || ++looks % 50 == 0), "heard");
             Assert.True(looks < 5000, "the first write of a life is never heard");
         }
@@ -124,13 +124,13 @@ internal sealed class RawFabricPeer : IDisposable
 
     /// <summary>Lays a credit.</summary>
     internal void LayCredit(FabricSetup life, ulong control, ulong bulk) =>
-        new FabricCell(life.Epoch, 0, control, bulk, BellKind.Credit).Write(_source.Span[..FabricCell.Bytes]);
+        new FabricCell(life.Epoch, 0, control, bulk, WriteKind.Credit).Write(_source.Span[..FabricCell.Bytes]);
 
     /// <summary>The bytes that are written from.</summary>
     internal Span<byte> Source(int at, int length) => _source.Span.Slice(at, length);
 
     /// <summary>Writes as one who was told where in the life given; waits until the provider has taken it.</summary>
-    internal void Write(FabricSetup where, int at, int length, BellKind kind, FabricSetup? rings = null)
+    internal void Write(FabricSetup where, int at, int length, WriteKind kind, FabricSetup? rings = null)
     {
         FabricSetup told = rings ?? where;
         var write = new NativeMethods.FabricWrite
@@ -142,7 +142,7 @@ internal sealed class RawFabricPeer : IDisposable
             Target = where.Base + (ulong)at,
             Key = where.Key,
             Token = 1,
-            Data = new BellNote(told.Link, kind, 0, (ushort)(told.Epoch & 0xFFFF)).Pack(),
+            Data = new ImmediateData(told.Link, kind, 0, (ushort)(told.Epoch & 0xFFFF)).Pack(),
         };
         int result = 0;
         _side.Until(() => Poll() && (result = _endpoint.Write(in write)) != WouldBlock, "a write taken");

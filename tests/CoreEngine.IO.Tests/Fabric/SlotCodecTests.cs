@@ -183,12 +183,12 @@ public sealed class SlotCodecTests
             int size = (int)(chance.Chance(1, 4) ? chance.Between(0, body.Length + 1) : chance.Between(0, 5000));
             FrameWriter frame = new(body.AsSpan(0, size), default);
             FrameHeader header = new(0x20, 0, 1, 1, 2, 0, sent + 1, 0);
-            sent += sender.TryLay(mirror.Span, frame, header, Cluster, Epoch, 0, 0) ? 1u : 0u;
+            sent += sender.TryStage(mirror.Span, frame, header, Cluster, Epoch, 0, 0) ? 1u : 0u;
             while (chance.Chance(2, 3) && sender.TryNext(out int at, out int length))
             {
                 mirror.Span.Slice(at, length).CopyTo(inbox.Span[at..]);
                 sender.Wrote(length);
-                reader.Rung();
+                reader.OnNotified();
             }
 
             while (chance.Chance(3, 4)
@@ -199,7 +199,7 @@ public sealed class SlotCodecTests
                 Assert.True(body.AsSpan(0, got.Length).SequenceEqual(got));
                 bytes += got.Length;
                 reader.Release();
-                if (reader.OwesCredit)
+                if (reader.IsCreditDue)
                 {
                     Assert.True(sender.TryAcknowledge(reader.Report()));
                 }
@@ -222,7 +222,7 @@ public sealed class SlotCodecTests
     {
         FrameWriter frame = new(FrameCodecTests.Pattern(size), default);
         FrameHeader header = new(0x20, 0, 1, 1, 2, 0, 1, 0);
-        Assert.True(lane.TryLay(memory.Span, frame, header, Cluster, Epoch, 0, 0));
+        Assert.True(lane.TryStage(memory.Span, frame, header, Cluster, Epoch, 0, 0));
         Assert.True(lane.TryNext(out int at, out int length));
         lane.Wrote(length);
         return (at, length);

@@ -59,7 +59,7 @@ internal sealed class PumpedTransport : ITransport
 
     public void ForgetPeer(uint peer) => Inner.ForgetPeer(peer);
 
-    public void CallPeer(uint peer) => Inner.CallPeer(peer);
+    public void DialPeer(uint peer) => Inner.DialPeer(peer);
 
     public void Flush()
     {
@@ -112,7 +112,7 @@ internal sealed class PumpedTransport : ITransport
         {
             // Nobody has asked for anything of the disk.
             Assert.True(side._ring.SubmitAndReap(side._events, timeoutNs: 0) == 0);
-            side.Inner.LookAtCalled();
+            side.Inner.PollScheduled();
         }
     }
 }

@@ -301,7 +301,7 @@ public abstract class TransportConformance
     {
         using ConformanceSide one = New(1, 101, static options => options with { AcceptsUnknown = true });
         using ConformanceSide two = New(2, 202, null, new TransportPeer(1, one.Endpoint));
-        two.Transport.CallPeer(1);
+        two.Transport.DialPeer(1);
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
 
         // The working link is kept. When it ends, the lower one dials.
@@ -350,7 +350,7 @@ public abstract class TransportConformance
         stale.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         using ConformanceSide one = New(1, 101, null, new TransportPeer(2, stale.LocalEndPoint!));
         using ConformanceSide two = New(2, 202, null, new TransportPeer(1, one.Endpoint));
-        two.Transport.CallPeer(1);
+        two.Transport.DialPeer(1);
         one.Until(() => one.Connected(2) && two.Connected(1), "up", two);
 
         // Setting the address keeps the working link, and takes effect when that link ends.

@@ -26,7 +26,7 @@ internal sealed class OrdersCluster : ServiceCluster
 
     private readonly string _password = Guid.NewGuid().ToString("N");
     private readonly NetworkLab _network;
-    private readonly TrialFiles _certificates;
+    private readonly TestCertificateFiles _certificates;
     private readonly SocketsHttpHandler _handler;
     private readonly string _builds;
 
@@ -34,7 +34,7 @@ internal sealed class OrdersCluster : ServiceCluster
         : base(scratch)
     {
         (_network, _builds, InService) = (network, builds, Replicas);
-        _certificates = new TrialFiles(scratch.Sub("certificates"));
+        _certificates = new TestCertificateFiles(scratch.Sub("certificates"));
         _certificates.EnsureAuthority(Id);
         Array.ForEach(Replicas, replica => _certificates.Issue(Id, replica, TimeSpan.FromDays(100)));
         File.WriteAllText(scratch.Sub("nsswitch"), "hosts: files\n");

@@ -77,7 +77,7 @@ internal sealed class SoakFaults(Stage stage, NetworkLab network, WallClocks clo
     /// <summary>Installs a certificate without the clientAuth usage, and later a valid one.</summary>
     private async Task RenewBadlyAsync(ServerProcess victim)
     {
-        var files = new TrialFiles(stage.Scratch.Sub("certificates"));
+        var files = new TestCertificateFiles(stage.Scratch.Sub("certificates"));
         CredentialFiles own = files.Of(victim.Replica);
         using var root = X509Certificate2.CreateFromPemFile(
             files.Authority, Path.ChangeExtension(files.Authority, "key"));

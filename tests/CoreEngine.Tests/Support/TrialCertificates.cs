@@ -11,13 +11,13 @@ internal sealed class TrialCertificates(ClusterId cluster) : IDisposable
     private readonly ScratchDirectory _scratch = new();
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
 
-    internal TrialAuthority Authority { get; } = NewAuthority();
+    internal TestAuthority Authority { get; } = NewAuthority();
 
-    internal static TrialAuthority NewAuthority() => TrialAuthority.Create(
+    internal static TestAuthority NewAuthority() => TestAuthority.Create(
         "trial", DateTimeOffset.UtcNow.AddDays(-2), DateTimeOffset.UtcNow.AddDays(60));
 
     /// <summary>Writes a replica's files, one after the other, as an operator's tool does.</summary>
-    internal TransportSecurity Write(uint replica, TrialAuthority authority, string trust)
+    internal TransportSecurity Write(uint replica, TestAuthority authority, string trust)
     {
         TransportSecurity security = Of(replica);
         PemPair pair = authority.Issue(cluster, replica, _now.AddDays(-1), _now.AddDays(30));

@@ -13,7 +13,7 @@ namespace CoreEngine.IO.Transport.Tls;
 internal sealed class CredentialStore : IDisposable
 {
     /// <summary>Expiry warnings begin this long before the certificate expires.</summary>
-    private static readonly TimeSpan EndsSoon = TimeSpan.FromDays(7);
+    private static readonly TimeSpan ExpiryWarning = TimeSpan.FromDays(7);
 
     private static readonly TimeSpan WarnEvery = TimeSpan.FromHours(12);
 
@@ -50,7 +50,7 @@ internal sealed class CredentialStore : IDisposable
         _current = CredentialReader.Read(files, texts, cluster, replica, previous: null, DateTime.UtcNow);
         log(LogEvent.CredentialsLoaded, $"peer connections use TLS 1.3 as {_current.Text}");
         WarnOfRisks();
-        _timer = new Timer(_ => Look(), state: null, every, every);
+        _timer = new Timer(_ => TryReload(), state: null, every, every);
     }
 
     /// <summary>Raised on the reloading thread after <see cref="Current"/> has changed.</summary>
@@ -90,7 +90,7 @@ internal sealed class CredentialStore : IDisposable
     /// <summary>Stops the periodic reloads. The current credentials stay usable.</summary>
     public void Dispose() => _timer.Dispose();
 
-    private void Look()
+    private void TryReload()
     {
         try
         {
@@ -142,7 +142,7 @@ internal sealed class CredentialStore : IDisposable
             _log(LogEvent.CredentialsAtRisk, warning);
         }
 
-        if (Current.NotAfterUtc - DateTime.UtcNow < EndsSoon)
+        if (Current.NotAfterUtc - DateTime.UtcNow < ExpiryWarning)
         {
             _log(
                 LogEvent.CredentialsAtRisk,

@@ -16,7 +16,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
     private const int Running = 1;
     private const int Requested = 2;
 
-    private static readonly TimeSpan LookEvery = TimeSpan.FromMilliseconds(5);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(5);
 
     private int _phase;
 
@@ -97,17 +97,17 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
     }
 
     private static bool CanMove(PeerLink link) =>
-        link.Standing(Lane.Control) is { Identity.Moves: true, IsMoving: false }
-        && link.Standing(Lane.Bulk) is { IsMoving: false };
+        link.ConnectionOf(Lane.Control) is { Identity.CanMove: true, IsMoving: false }
+        && link.ConnectionOf(Lane.Bulk) is { IsMoving: false };
 
     /// <summary>Dials a new socket for each lane and moves the lane to it.</summary>
     private bool TryMove(PeerLink link)
     {
         for (Lane lane = Lane.Control; lane <= Lane.Bulk; lane++)
         {
-            bool isMoved = link.Standing(lane) is { Identity.Moves: true } standing
-                && new Dialer(state, link, lane, generation: 0, seed: 0).TryMove(standing)
-                && Wait(() => !standing.IsMoving);
+            bool isMoved = link.ConnectionOf(lane) is { Identity.CanMove: true } connection
+                && new Dialer(state, link, lane, generation: 0, seed: 0).TryMove(connection)
+                && Wait(() => !connection.IsMoving);
             if (!isMoved)
             {
                 return false;
@@ -120,7 +120,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
     /// <summary>Asks the dialing peer to move the link, and waits for that.</summary>
     private bool TryRequestMove(PeerLink link, long generation)
     {
-        if (link.Standing(Lane.Control) is not { Identity.Moves: true })
+        if (link.ConnectionOf(Lane.Control) is not { Identity.CanMove: true })
         {
             return false;
         }
@@ -138,7 +138,7 @@ internal sealed class LinkRenewal(TransportState state, LinkTable links)
         long start = Stopwatch.GetTimestamp();
         while (!condition())
         {
-            if (Stopwatch.GetElapsedTime(start) > state.Options.HandshakeTimeout || state.WaitStopping(LookEvery))
+            if (Stopwatch.GetElapsedTime(start) > state.Options.HandshakeTimeout || state.WaitStopping(PollInterval))
             {
                 return false;
             }

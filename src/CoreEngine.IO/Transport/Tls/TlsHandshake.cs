@@ -32,7 +32,7 @@ internal static class TlsHandshake
     {
         var validator = new PeerCertificateValidator(cluster, replica);
         SslClientAuthenticationOptions options = ClientOptions(own, validator, PeerName.Of(cluster, replica));
-        return Shake(port, own, validator, timeout, stream => stream.AuthenticateAsClient(options));
+        return Authenticate(port, own, validator, timeout, stream => stream.AuthenticateAsClient(options));
     }
 
     /// <summary>Authenticates as the server.</summary>
@@ -41,7 +41,7 @@ internal static class TlsHandshake
     {
         var validator = new PeerCertificateValidator(cluster, replica: null);
         SslServerAuthenticationOptions options = ServerOptions(own, validator);
-        return Shake(port, own, validator, timeout, stream => stream.AuthenticateAsServer(options));
+        return Authenticate(port, own, validator, timeout, stream => stream.AuthenticateAsServer(options));
     }
 
     internal static SslClientAuthenticationOptions ClientOptions(Credentials own, PeerCertificateValidator validator, string host) => new()
@@ -71,15 +71,15 @@ internal static class TlsHandshake
     private static string VersionText => "it does not support TLS 1.3, which replicas require";
 
     [SuppressMessage("Reliability", "CA2000", Justification = "stream and wire go with the session")]
-    private static TlsSession Shake(
-        SocketPort port, Credentials own, PeerCertificateValidator validator, TimeSpan timeout, Action<SslStream> shake)
+    private static TlsSession Authenticate(
+        SocketPort port, Credentials own, PeerCertificateValidator validator, TimeSpan timeout, Action<SslStream> authenticate)
     {
         var wire = new TlsWire(port);
         var stream = new SslStream(wire, leaveInnerStreamOpen: true);
-        wire.LimitBy(timeout);
+        wire.SetTimeout(timeout);
         try
         {
-            shake(stream);
+            authenticate(stream);
             return stream.IsMutuallyAuthenticated
                 ? new TlsSession(stream, wire, validator.Replica, own.Generation)
                 : throw new TlsRefusedException(
@@ -119,7 +119,7 @@ internal static class TlsHandshake
             }
         }
 
-        if (wire.AlertHeard == ProtocolVersionAlert || wire.AlertSaid == ProtocolVersionAlert)
+        if (wire.AlertReceived == ProtocolVersionAlert || wire.AlertSent == ProtocolVersionAlert)
         {
             return new TlsRefusedException(HelloRefusal.TlsVersion, VersionText, error);
         }

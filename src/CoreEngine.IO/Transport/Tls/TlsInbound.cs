@@ -63,7 +63,7 @@ internal sealed class TlsInbound(RingInbound source, Lane lane, Action moved)
         while (true)
         {
             FrameStatus status =
-                source.Cut(_plain.AsSpan(_start, _end - _start), out header, out body, out fault, out int wanted);
+                source.Parse(_plain.AsSpan(_start, _end - _start), out header, out body, out fault, out int wanted);
             _isDrained = status == FrameStatus.NeedMore && !TryFill(wanted);
             if (status != FrameStatus.NeedMore || _isDrained)
             {
@@ -82,7 +82,7 @@ internal sealed class TlsInbound(RingInbound source, Lane lane, Action moved)
             return false;
         }
 
-        MakeRoom(frameBytes);
+        EnsureSpace(frameBytes);
         int before = _end;
         while (_end < _plain.Length && Read(_plain.AsMemory(_end)) is > 0 and int count)
         {
@@ -133,7 +133,7 @@ internal sealed class TlsInbound(RingInbound source, Lane lane, Action moved)
     }
 
     /// <summary>Leaves free space after the incomplete frame, and moves the frame only if it cannot end here.</summary>
-    private void MakeRoom(int frameBytes)
+    private void EnsureSpace(int frameBytes)
     {
         int unread = _end - _start;
         if (unread > 0 && _start + frameBytes <= _plain.Length)

@@ -36,8 +36,8 @@ internal sealed class TlsSession : IDisposable
         _wire = wire;
         Replica = replica;
         Generation = generation;
-        wire.LiftLimit();
-        wire.BeginCarrying();
+        wire.ClearTimeout();
+        wire.EndHandshake();
     }
 
     /// <summary>The replica ID in the peer's certificate.</summary>
@@ -80,9 +80,9 @@ internal sealed class TlsSession : IDisposable
     /// <returns>Bytes received; 0: the connection has ended; -1: timed out, and the session is unusable.</returns>
     internal int Receive(Memory<byte> target, TimeSpan timeout)
     {
-        _wire.LimitBy(timeout);
+        _wire.SetTimeout(timeout);
         int count = Receive(target);
-        _wire.LiftLimit();
+        _wire.ClearTimeout();
         return count == 0 && _wire.Refusal == HelloRefusal.Timeout ? -1 : count;
     }
 

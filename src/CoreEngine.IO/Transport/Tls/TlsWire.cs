@@ -21,13 +21,13 @@ internal sealed class TlsWire(SocketPort port) : Stream
     private const byte HandshakeType = 22;
 
     /// <summary>The write buffer's size: one batch plus the overhead of its TLS records.</summary>
-    private const int GatheredBytesMax = TlsSession.BatchBytes + (16 * 256);
+    private const int BufferBytesMax = TlsSession.BatchBytes + (16 * 256);
 
-    private readonly byte[] _gathered = GC.AllocateUninitializedArray<byte>(GatheredBytesMax, pinned: true);
-    private int _gatheredStart;
-    private int _gatheredEnd;
+    private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(BufferBytesMax, pinned: true);
+    private int _bufferStart;
+    private int _bufferEnd;
     private bool _isFirst = true;
-    private bool _carries;
+    private bool _isEstablished;
 
     /// <summary>The ID of the thread that may write, or 0 if none may.</summary>
     private int _writer;
@@ -38,16 +38,16 @@ internal sealed class TlsWire(SocketPort port) : Stream
     internal HelloRefusal Refusal { get; private set; }
 
     /// <summary>The TLS alert that the peer sent as its first record, or 0.</summary>
-    internal byte AlertHeard { get; private set; }
+    internal byte AlertReceived { get; private set; }
 
     /// <summary>The TLS alert that this side sent before keys were established, or 0.</summary>
-    internal byte AlertSaid { get; private set; }
+    internal byte AlertSent { get; private set; }
 
     /// <summary>Whether the peer has closed the connection.</summary>
     internal bool IsEnded { get; private set; }
 
     /// <summary>Whether buffered ciphertext has yet to be sent.</summary>
-    internal bool IsPending => _gatheredStart != _gatheredEnd;
+    internal bool IsPending => _bufferStart != _bufferEnd;
 
     /// <summary>Serves reads once a ring receives for the socket; null: reads block on the socket.</summary>
     internal TlsReader? Reader { get; set; }
@@ -72,17 +72,17 @@ internal sealed class TlsWire(SocketPort port) : Stream
     }
 
     /// <summary>Sets a deadline, measured from now.</summary>
-    internal void LimitBy(TimeSpan timeout)
+    internal void SetTimeout(TimeSpan timeout)
     {
         _start = Stopwatch.GetTimestamp();
         _timeout = timeout;
     }
 
     /// <summary>Removes the deadline.</summary>
-    internal void LiftLimit() => _timeout = Timeout.InfiniteTimeSpan;
+    internal void ClearTimeout() => _timeout = Timeout.InfiniteTimeSpan;
 
     /// <summary>Ends the handshake. Later writes are buffered and require <see cref="BeginWriting"/>.</summary>
-    internal void BeginCarrying() => _carries = true;
+    internal void EndHandshake() => _isEstablished = true;
 
     /// <summary>Allows the calling thread to write until <see cref="EndWriting"/>.</summary>
     internal void BeginWriting() => Volatile.Write(ref _writer, Environment.CurrentManagedThreadId);
@@ -96,7 +96,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
     {
         while (IsPending)
         {
-            ReadOnlySpan<byte> rest = _gathered.AsSpan(_gatheredStart, _gatheredEnd - _gatheredStart);
+            ReadOnlySpan<byte> rest = _buffer.AsSpan(_bufferStart, _bufferEnd - _bufferStart);
             int count = wait ? port.SendRawBlocking(rest) : port.SendRawNow(rest);
             if (count <= 0)
             {
@@ -112,18 +112,18 @@ internal sealed class TlsWire(SocketPort port) : Stream
     /// <summary>The records that wait for the socket, in pinned memory.</summary>
     internal bool TryPeek(out nint address, out int length)
     {
-        address = Marshal.UnsafeAddrOfPinnedArrayElement(_gathered, _gatheredStart);
-        length = _gatheredEnd - _gatheredStart;
+        address = Marshal.UnsafeAddrOfPinnedArrayElement(_buffer, _bufferStart);
+        length = _bufferEnd - _bufferStart;
         return length > 0;
     }
 
     /// <summary>Removes bytes that the socket has accepted.</summary>
     internal void Consume(int bytes)
     {
-        _gatheredStart += bytes;
+        _bufferStart += bytes;
         if (!IsPending)
         {
-            (_gatheredStart, _gatheredEnd) = (0, 0);
+            (_bufferStart, _bufferEnd) = (0, 0);
         }
     }
 
@@ -159,7 +159,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
     /// <exception cref="IOException">The connection has ended, or the write was unexpected.</exception>
     public override void Write(ReadOnlySpan<byte> buffer)
     {
-        if (!_carries)
+        if (!_isEstablished)
         {
             Send(buffer);
             return;
@@ -168,14 +168,14 @@ internal sealed class TlsWire(SocketPort port) : Stream
         // The reply to a TLS key update would be written by the receive thread, amid the shard's records. Replicas
         // never request one: they reconnect when their keys reach the usage limit.
         bool isExpected = Volatile.Read(ref _writer) == Environment.CurrentManagedThreadId
-            && buffer.Length <= _gathered.Length - _gatheredEnd;
+            && buffer.Length <= _buffer.Length - _bufferEnd;
         if (!isExpected)
         {
             throw new IOException("the peer requested a TLS key update, which replicas do not support");
         }
 
-        buffer.CopyTo(_gathered.AsSpan(_gatheredEnd));
-        _gatheredEnd += buffer.Length;
+        buffer.CopyTo(_buffer.AsSpan(_bufferEnd));
+        _bufferEnd += buffer.Length;
     }
 
     /// <inheritdoc/>
@@ -211,7 +211,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
     /// <summary>Sends handshake bytes. They fit a new socket's buffer; a peer that keeps it full times out.</summary>
     private void Send(ReadOnlySpan<byte> bytes)
     {
-        AlertSaid = byte.Max(AlertSaid, AlertOf(bytes));
+        AlertSent = byte.Max(AlertSent, AlertOf(bytes));
         while (!bytes.IsEmpty)
         {
             TimeSpan rest = _timeout - Stopwatch.GetElapsedTime(_start);
@@ -232,7 +232,7 @@ internal sealed class TlsWire(SocketPort port) : Stream
     /// <summary>Rejects a peer whose first record is neither a TLS handshake nor an alert.</summary>
     private void ValidateFirst(ReadOnlySpan<byte> bytes)
     {
-        AlertHeard = AlertOf(bytes);
+        AlertReceived = AlertOf(bytes);
         if (bytes[0] is not (AlertType or HandshakeType))
         {
             Refusal = HelloRefusal.Plaintext;

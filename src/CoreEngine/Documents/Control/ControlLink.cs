@@ -109,7 +109,7 @@ internal sealed class ControlLink
         {
             if (member.Replica < _loop.Shard.Replica && !_loop.Peers.IsLinked(member.Replica))
             {
-                _loop.Shard.Transport.CallPeer(member.Replica);
+                _loop.Shard.Transport.DialPeer(member.Replica);
             }
         }
     }

@@ -48,7 +48,7 @@ public sealed class CertificateRenewalTests : IDisposable
     [InlineData("\r\n\uFEFF")]
     public void Concatenated_trust_files_keep_every_root(string joint)
     {
-        using TrialAuthority other = TrialCluster.NewAuthority();
+        using TestAuthority other = TrialCluster.NewAuthority();
         _trial.Write(1, _trial.Good(1), _trial.Authority.RootPem.TrimEnd() + joint + other.RootPem);
         using CredentialStore store = _trial.Open(1);
         Assert.Equal(2, store.Current.Roots.Count);
@@ -72,7 +72,7 @@ public sealed class CertificateRenewalTests : IDisposable
             Assert.Equal([7], one.Receive().Body);
         }
 
-        using TrialAuthority next = TrialCluster.NewAuthority();
+        using TestAuthority next = TrialCluster.NewAuthority();
         PemPair renewed = next.Issue(TrialCluster.Cluster, 1, TrialCluster.Begin, TrialCluster.End);
         CredentialFiles files = _trial.Write(1, renewed, _trial.Authority.RootPem + next.RootPem);
         Assert.True(first.Reload());

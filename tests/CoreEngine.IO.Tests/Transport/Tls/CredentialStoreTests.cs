@@ -47,7 +47,7 @@ public sealed class CredentialStoreTests : IDisposable
             1, _trial.Good(1) with { Key = _trial.Good(1).Key }));
         AssertRefused("does not chain to a root", () =>
         {
-            using TrialAuthority other = TrialCluster.NewAuthority();
+            using TestAuthority other = TrialCluster.NewAuthority();
             _trial.Write(1, _trial.Good(1), other.RootPem);
         });
         AssertRefused("renew it", () => _trial.Write(1, _trial.Authority.Issue(

@@ -108,7 +108,7 @@ public sealed class TlsLinkTests(ITestOutputHelper output) : IDisposable
             1, 101, stores[0], null, new TransportPeer(2, two.Endpoint), new TransportPeer(3, three.Endpoint));
         TransportRig[] rigs = [one, two, three];
         one.Until(() => AllTake(rigs), "all links up");
-        using TrialAuthority next = TrialCluster.NewAuthority();
+        using TestAuthority next = TrialCluster.NewAuthority();
         string both = _trial.Authority.RootPem + next.RootPem;
         PemPair[] old = [.. Enumerable.Range(1, 3).Select(i => _trial.Good((uint)i))];
         PemPair[] renewed = [.. Enumerable.Range(1, 3).Select(

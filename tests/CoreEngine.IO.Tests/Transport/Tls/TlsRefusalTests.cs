@@ -32,7 +32,7 @@ public sealed class TlsRefusalTests : IDisposable
     [Fact]
     public void Io_Tls_AcceptorRefusesAForeignAuthority()
     {
-        using TrialAuthority other = TrialCluster.NewAuthority();
+        using TestAuthority other = TrialCluster.NewAuthority();
         PemPair pair = other.Issue(TrialCluster.Cluster, 1, TrialCluster.Begin, TrialCluster.End);
         Accepting(HelloRefusal.CertificateUntrusted, "does not chain to a trusted root", pair);
     }
@@ -182,7 +182,7 @@ public sealed class TlsRefusalTests : IDisposable
     [Fact]
     public void Io_Tls_DialerRefusesAForeignAuthority()
     {
-        using TrialAuthority other = TrialCluster.NewAuthority();
+        using TestAuthority other = TrialCluster.NewAuthority();
         PemPair pair = other.Issue(TrialCluster.Cluster, 5, TrialCluster.Begin, TrialCluster.End);
         Dialing(HelloRefusal.CertificateUntrusted, "does not chain to a trusted root", pair);
     }
@@ -206,7 +206,7 @@ public sealed class TlsRefusalTests : IDisposable
     [Fact]
     public void Io_Tls_RefusedDialerIsToldThatItIsRefused()
     {
-        using TrialAuthority other = TrialCluster.NewAuthority();
+        using TestAuthority other = TrialCluster.NewAuthority();
         PemPair foreign = other.Issue(TrialCluster.Cluster, 1, TrialCluster.Begin, TrialCluster.End);
         _trial.Write(1, foreign, other.RootPem + _trial.Authority.RootPem);
         using CredentialStore one = _trial.Open(1);

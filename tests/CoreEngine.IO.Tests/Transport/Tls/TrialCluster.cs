@@ -16,14 +16,14 @@ internal sealed class TrialCluster : IDisposable
 
     private readonly string _directory = Directory.CreateTempSubdirectory("coreengine-tls-").FullName;
 
-    internal TrialAuthority Authority { get; } = NewAuthority();
+    internal TestAuthority Authority { get; } = NewAuthority();
 
     internal ConcurrentQueue<string> Lines { get; } = [];
 
     internal static ClusterId Cluster => TransportRig.Cluster;
 
-    internal static TrialAuthority NewAuthority() =>
-        TrialAuthority.Create("trial", Begin.AddDays(-10), End.AddDays(10));
+    internal static TestAuthority NewAuthority() =>
+        TestAuthority.Create("trial", Begin.AddDays(-10), End.AddDays(10));
 
     internal PemPair Good(uint replica) => Authority.Issue(Cluster, replica, Begin, End);
 

@@ -12,7 +12,7 @@ internal readonly record struct PemPair(string Certificate, string Key);
 
 /// <summary>A CA for trials and tests. Not for production: its key is stored beside the replicas' keys.</summary>
 /// <remarks>Uses ECDSA P-256.</remarks>
-internal sealed class TrialAuthority : IDisposable
+internal sealed class TestAuthority : IDisposable
 {
     private const int SerialBytes = 16;
     private const string ServerUsage = "1.3.6.1.5.5.7.3.1";
@@ -20,7 +20,7 @@ internal sealed class TrialAuthority : IDisposable
 
     private readonly X509Certificate2 _root;
 
-    private TrialAuthority(X509Certificate2 root) => _root = root;
+    private TestAuthority(X509Certificate2 root) => _root = root;
 
     /// <summary>The root's certificate, for trust files.</summary>
     internal string RootPem => _root.ExportCertificatePem() + "\n";
@@ -35,7 +35,7 @@ internal sealed class TrialAuthority : IDisposable
     }
 
     /// <summary>Creates a self-signed root with the given common name.</summary>
-    internal static TrialAuthority Create(string name, DateTimeOffset from, DateTimeOffset until)
+    internal static TestAuthority Create(string name, DateTimeOffset from, DateTimeOffset until)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var subject = new X500DistinguishedNameBuilder();
@@ -46,12 +46,12 @@ internal sealed class TrialAuthority : IDisposable
         request.CertificateExtensions.Add(
             new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
-        return new TrialAuthority(request.CreateSelfSigned(from, until));
+        return new TestAuthority(request.CreateSelfSigned(from, until));
     }
 
     /// <summary>Loads an existing root.</summary>
     /// <exception cref="CryptographicException">The PEM texts are not a certificate and its key.</exception>
-    internal static TrialAuthority Load(PemPair root) =>
+    internal static TestAuthority Load(PemPair root) =>
         new(X509Certificate2.CreateFromPem(root.Certificate, root.Key));
 
     internal PemPair Issue(ClusterId cluster, uint replica, DateTimeOffset from, DateTimeOffset until) =>

@@ -4,7 +4,7 @@ namespace CoreEngine.IO.Transport;
 
 /// <summary>Validates and answers the hellos of one shard's accepted connections, then runs each on a thread.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class Doorway(TransportState state, LinkTable links)
+internal sealed class InboundConnections(TransportState state, LinkTable links)
 {
     internal TransportState State => state;
 
@@ -25,16 +25,16 @@ internal sealed class Doorway(TransportState state, LinkTable links)
                 return;
             }
 
-            if ((hello.Features & Hello.Succeeds) != 0)
+            if ((hello.Features & Hello.Continues) != 0)
             {
-                isTaken = TryGoOn(port, hello, remote);
+                isTaken = TryAcceptMove(port, hello, remote);
                 return;
             }
 
-            if (Greet(port, hello, remote, out entered) is { } connection)
+            if (Handshake(port, hello, remote, out entered) is { } connection)
             {
                 connection.Run();
-                connection.LetGo();
+                connection.Release();
             }
         }
         finally
@@ -50,14 +50,14 @@ internal sealed class Doorway(TransportState state, LinkTable links)
 
     /// <summary>Moves an established connection to this port.</summary>
     /// <returns>False if the move is refused; the caller keeps the port.</returns>
-    private bool TryGoOn(SocketPort port, in Hello hello, string remote)
+    private bool TryAcceptMove(SocketPort port, in Hello hello, string remote)
     {
         HelloRefusal refusal = hello.ValidateRequest(state.Options);
-        IConnection? standing = refusal == HelloRefusal.None ? links.Find(hello.Replica)?.Standing(hello) : null;
+        IConnection? connection = refusal == HelloRefusal.None ? links.Find(hello.Replica)?.ConnectionOf(hello) : null;
 
         Hello yes = ReplyTo(hello, HelloRefusal.None, state.Options);
-        yes = yes with { Features = yes.Features | Hello.Succeeds };
-        if (standing is not null && standing.TryMoveTo(port, () => HelloExchange.TrySend(port, yes)))
+        yes = yes with { Features = yes.Features | Hello.Continues };
+        if (connection is not null && connection.TryMoveTo(port, () => HelloExchange.TrySend(port, yes)))
         {
             return true;
         }
@@ -70,7 +70,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
 
     /// <summary>Validates the dialer's hello, replies, and installs the connection.</summary>
     /// <param name="entered">The link whose connection slot was taken, even if a later step failed.</param>
-    private IConnection? Greet(SocketPort port, in Hello hello, string remote, out PeerLink? entered)
+    private IConnection? Handshake(SocketPort port, in Hello hello, string remote, out PeerLink? entered)
     {
         HelloRefusal refusal = Admit(hello, out PeerLink? link);
         entered = refusal == HelloRefusal.None ? link : null;
@@ -83,7 +83,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
         {
             ConnectionIdentity identity = new(hello.Replica, hello.Lane, hello.Incarnation, hello.Session)
             {
-                Moves = (hello.Features & Hello.Moves) != 0,
+                CanMove = (hello.Features & Hello.CanMove) != 0,
             };
             IConnection connection = state.Maker.Make(state, link!, port, identity);
             if (link!.TryInstall(connection, isDialed: false))
@@ -91,7 +91,7 @@ internal sealed class Doorway(TransportState state, LinkTable links)
                 return connection;
             }
 
-            connection.LetGo();
+            connection.Release();
             refusal = HelloRefusal.Stale;
         }
 

@@ -4,21 +4,21 @@ using NativeMethods = CoreEngine.IO.Ring.NativeMethods;
 namespace CoreEngine.IO.Fabric;
 
 /// <summary>Starts one link's remote writes, each of which notifies the target. Shard's thread only.</summary>
-/// <param name="ringsApart">See <see cref="FabricOptions.RingsApart"/>.</param>
-internal sealed class FabricPen(FabricEndpoint endpoint, bool ringsApart)
+/// <param name="notifiesSeparately">See <see cref="FabricOptions.NotifiesSeparately"/>.</param>
+internal sealed class FabricWriter(FabricEndpoint endpoint, bool notifiesSeparately)
 {
-    private NativeMethods.FabricWrite _owed;
+    private NativeMethods.FabricWrite _notification;
 
     /// <summary>Whether data has been written whose notification has yet to be sent.</summary>
-    internal bool Owes { get; private set; }
+    internal bool HasPendingNotify { get; private set; }
 
-    internal void Reset() => Owes = false;
+    internal void Reset() => HasPendingNotify = false;
 
     /// <summary>Starts a write: zero, <c>-EAGAIN</c> when nothing was started, or an error.</summary>
     internal int Write(in NativeMethods.FabricWrite write)
     {
-        int result = Ring();
-        if (result != 0 || !ringsApart)
+        int result = Notify();
+        if (result != 0 || !notifiesSeparately)
         {
             return result != 0 ? result : endpoint.Write(in write);
         }
@@ -31,18 +31,18 @@ internal sealed class FabricPen(FabricEndpoint endpoint, bool ringsApart)
             return result;
         }
 
-        _owed = write;
-        _owed.Length = 0;
-        Owes = true;
-        result = Ring();
+        _notification = write;
+        _notification.Length = 0;
+        HasPendingNotify = true;
+        result = Notify();
         return result == -Errno.WouldBlock ? 0 : result;
     }
 
     /// <summary>Sends the pending notification, if any. Returns zero, <c>-EAGAIN</c> or an error.</summary>
-    internal int Ring()
+    internal int Notify()
     {
-        int result = Owes ? endpoint.Write(in _owed) : 0;
-        Owes &= result != 0;
+        int result = HasPendingNotify ? endpoint.Write(in _notification) : 0;
+        HasPendingNotify &= result != 0;
         return result;
     }
 }

@@ -7,13 +7,13 @@ namespace CoreEngine.IO.Transport.Tls;
 
 /// <summary>A directory of PEM files with a test CA and replica certificates, for trials and tests.</summary>
 /// <remarks>Files are replaced atomically by rename, and keys are owner-only. Supports one writer.</remarks>
-internal sealed class TrialFiles(string directory)
+internal sealed class TestCertificateFiles(string directory)
 {
     /// <summary>Long, so that a root outlives the certificates it issues.</summary>
-    private static readonly TimeSpan RootLife = TimeSpan.FromDays(3650);
+    private static readonly TimeSpan RootLifetime = TimeSpan.FromDays(3650);
 
     /// <summary>The allowance for clock skew between replicas.</summary>
-    private static readonly TimeSpan Slack = TimeSpan.FromHours(1);
+    private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
 
     /// <summary>The roots that replicas trust.</summary>
     internal string Trust => Path.Combine(directory, "trust.pem");
@@ -54,12 +54,12 @@ internal sealed class TrialFiles(string directory)
     internal void DropOldAuthorities() => Put(Trust, File.ReadAllText(Authority), isSecret: false);
 
     /// <summary>Issues or reissues a replica's certificate.</summary>
-    internal void Issue(ClusterId cluster, uint replica, TimeSpan life)
+    internal void Issue(ClusterId cluster, uint replica, TimeSpan lifetime)
     {
-        using var authority = TrialAuthority.Load(
+        using var authority = TestAuthority.Load(
             new PemPair(File.ReadAllText(Authority), File.ReadAllText(AuthorityKey)));
         DateTimeOffset now = DateTimeOffset.UtcNow;
-        PemPair pair = authority.Issue(cluster, replica, now - Slack, now + life);
+        PemPair pair = authority.Issue(cluster, replica, now - ClockSkew, now + lifetime);
         CredentialFiles files = Of(replica);
         Put(files.Key, pair.Key, isSecret: true);
         Put(files.Certificate, pair.Certificate, isSecret: false);
@@ -69,7 +69,7 @@ internal sealed class TrialFiles(string directory)
     {
         DateTimeOffset now = DateTimeOffset.UtcNow;
         string name = string.Create(CultureInfo.InvariantCulture, $"cluster {cluster}, {now:yyyy-MM-dd HH:mm:ss}");
-        using var authority = TrialAuthority.Create(name, now - (2 * Slack), now + RootLife);
+        using var authority = TestAuthority.Create(name, now - (2 * ClockSkew), now + RootLifetime);
         Put(Trust, trustedBefore + authority.RootPem, isSecret: false);
         Put(Authority, authority.RootPem, isSecret: false);
         Put(AuthorityKey, authority.RootKeyPem, isSecret: true);

@@ -54,7 +54,7 @@ public sealed class DiskUseTests
         SimulatedReplica victim = script[2];
         SegmentedLog log = victim.Loop!.Shard.Log;
         WriteUntil(script, () => log.SegmentsDropped > 0);
-        Assert.True(log.Index.TryFind(1, 5, out LogPiece piece) && piece.CopiesFrom > 0);
+        Assert.True(log.Index.TryFind(1, 5, out LogExtent piece) && piece.CopiesFrom > 0);
         Assert.True(log.Segments.TryFind(piece.BatchLsn, out SegmentEntry segment));
         victim.PowerCut();
         long offset = LogFormat.FileOffset(segment.Base, piece.BatchLsn) + 1000;

@@ -57,7 +57,7 @@ internal sealed class LogCursor : IDisposable
     private ulong _wanted;
 
     /// <summary>The extent being read; the cursor seeks again at its end.</summary>
-    private LogPiece _piece;
+    private LogExtent _extent;
     private int _repairs;
 
     /// <summary>The batch that is being assembled or returned.</summary>
@@ -107,7 +107,7 @@ internal sealed class LogCursor : IDisposable
 
     /// <summary>The next entry's newest copy is still being written. Readers must wait, or they would spin.</summary>
     private bool IsCopyInFlight =>
-        _piece.CopiesFrom > 0 && _piece.BatchLsn >= _log.DurableEnd && _wanted <= _log.Index.LastOf(_group);
+        _extent.CopiesFrom > 0 && _extent.BatchLsn >= _log.DurableEnd && _wanted <= _log.Index.LastOf(_group);
 
     /// <summary>Moves to an entry of a group. Allowed at any time, even with a read in flight.</summary>
     /// <returns>False if the log does not hold the entry; the cursor is then idle.</returns>
@@ -118,7 +118,7 @@ internal sealed class LogCursor : IDisposable
         _isBatchBegun = false;
         _isBatchReady = false;
         _repairs = _log.Index.RepairsOf(group);
-        if (!_log.Index.TryFind(group, index, out _piece))
+        if (!_log.Index.TryFind(group, index, out _extent))
         {
             State = CursorState.Idle;
             return false;
@@ -126,7 +126,7 @@ internal sealed class LogCursor : IDisposable
 
         _group = group;
         _wanted = index;
-        _batchLsn = _piece.BatchLsn;
+        _batchLsn = _extent.BatchLsn;
         State = CursorState.Ready;
         return true;
     }
@@ -141,7 +141,7 @@ internal sealed class LogCursor : IDisposable
         while (State is not (CursorState.Idle or CursorState.Faulted))
         {
             // Repaired and relocated entries are stored elsewhere in the log.
-            bool isElsewhere = _wanted > _piece.Until || _repairs != _log.Index.RepairsOf(_group);
+            bool isElsewhere = _wanted > _extent.Until || _repairs != _log.Index.RepairsOf(_group);
             if (isElsewhere && _wanted <= _log.Index.LastOf(_group) && !Seek(_group, _wanted))
             {
                 return false;
@@ -260,7 +260,7 @@ internal sealed class LogCursor : IDisposable
         while (_batch.TryNext(ref _offset, out int position, out header, out record))
         {
             if (header.Group != _group || !RunList.IsOnLine(header.Type) || header.Index < _wanted
-                || !IsInPiece(header.Index, _batchLsn + (ulong)position))
+                || !IsInExtent(header.Index, _batchLsn + (ulong)position))
             {
                 continue;
             }
@@ -282,11 +282,11 @@ internal sealed class LogCursor : IDisposable
         }
 
         _batchLsn = _batch.Header.EndLsn;
-        if (_log.Index.TryFind(_group, _wanted, out LogPiece next) && next.BatchLsn > _batchLsn)
+        if (_log.Index.TryFind(_group, _wanted, out LogExtent next) && next.BatchLsn > _batchLsn)
         {
             // Skip the batches of other groups. After a long skip, reading far ahead is likely to be wasted.
             _pagesAhead = next.BatchLsn - _batchLsn > SkipBytesMin ? 1 : _pagesAhead;
-            (_piece, _batchLsn) = (next, next.BatchLsn);
+            (_extent, _batchLsn) = (next, next.BatchLsn);
         }
 
         _isBatchBegun = false;
@@ -295,9 +295,9 @@ internal sealed class LogCursor : IDisposable
     }
 
     /// <summary>A batch may hold both copies and originals; only those of the current extent count.</summary>
-    private bool IsInPiece(ulong index, ulong lsn) => index <= _piece.Until
-        && (_piece.CopiesFrom > 0
-            ? lsn > _piece.CopiesFrom
+    private bool IsInExtent(ulong index, ulong lsn) => index <= _extent.Until
+        && (_extent.CopiesFrom > 0
+            ? lsn > _extent.CopiesFrom
             : _log.Index.IsCurrent(_group, index, lsn));
 
     /// <summary>Continues to assemble the batch, and starts a read if its next page is not in the window.</summary>

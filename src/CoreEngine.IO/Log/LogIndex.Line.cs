@@ -212,17 +212,17 @@ internal sealed partial class LogIndex
         }
 
         /// <summary>Finds where to read an entry. Its newest copy takes precedence over the original.</summary>
-        internal bool TryFindPiece(ulong index, out LogPiece piece)
+        internal bool TryFindExtent(ulong index, out LogExtent extent)
         {
             bool found = TryFind(index, out ulong batchLsn);
             ReadOnlySpan<RangeMap<Copies>.Item> copies = CopiesFrom(index);
             if (copies is [var copy, ..] && copy.First <= index)
             {
-                piece = new LogPiece(copy.Value.BatchLsn, copy.Value.Lsn, copy.Last);
+                extent = new LogExtent(copy.Value.BatchLsn, copy.Value.Lsn, copy.Last);
                 return true;
             }
 
-            piece = new LogPiece(batchLsn, 0, copies.IsEmpty ? ulong.MaxValue : copies[0].First - 1);
+            extent = new LogExtent(batchLsn, 0, copies.IsEmpty ? ulong.MaxValue : copies[0].First - 1);
             return found;
         }
 

@@ -7,7 +7,7 @@ namespace CoreEngine.IO.Log;
 /// <param name="BatchLsn">The first batch to read.</param>
 /// <param name="CopiesFrom">For repaired or relocated copies, the LSN of their marker; 0 for originals.</param>
 /// <param name="Until">The last entry index that can be read from here.</param>
-internal readonly record struct LogPiece(ulong BatchLsn, ulong CopiesFrom, ulong Until);
+internal readonly record struct LogExtent(ulong BatchLsn, ulong CopiesFrom, ulong Until);
 
 /// <summary>A sparse in-memory map from each group's entry indexes to LSNs, rebuilt at opening.</summary>
 /// <remarks>
@@ -180,10 +180,10 @@ internal sealed partial class LogIndex
         _lines.TryGetValue(group, out Line? line) && line.IsCurrent(index, lsn);
 
     /// <summary>Finds where to read an entry or its newest copy; false if it is not indexed.</summary>
-    internal bool TryFind(uint group, ulong index, out LogPiece piece)
+    internal bool TryFind(uint group, ulong index, out LogExtent extent)
     {
-        piece = default;
-        return _lines.TryGetValue(group, out Line? line) && line.TryFindPiece(index, out piece);
+        extent = default;
+        return _lines.TryGetValue(group, out Line? line) && line.TryFindExtent(index, out extent);
     }
 
     /// <summary>Collects the entries that may be in an LSN range, with up to one spacing extra per side.</summary>
@@ -200,15 +200,15 @@ internal sealed partial class LogIndex
     internal bool MayBeWithin(uint group, ulong index, LogCorruption corruption, out ulong until)
     {
         until = ulong.MaxValue;
-        if (!TryFind(group, index, out LogPiece piece))
+        if (!TryFind(group, index, out LogExtent extent))
         {
             return true;
         }
 
         // An entry is unaffected if it was rewritten after the range, or is read from a copy outside it.
-        until = piece.Until;
-        bool isCopied = piece.CopiesFrom > 0;
-        return piece.BatchLsn < corruption.EndLsn && (!isCopied || piece.BatchLsn >= corruption.Lsn);
+        until = extent.Until;
+        bool isCopied = extent.CopiesFrom > 0;
+        return extent.BatchLsn < corruption.EndLsn && (!isCopied || extent.BatchLsn >= corruption.Lsn);
     }
 
     /// <summary>Changes whenever some of a group's entries are repaired.</summary>

@@ -17,8 +17,8 @@ namespace CoreEngine.IO.Log;
 /// before a batch needs the space; the partial file is then deleted.
 /// </remarks>
 /// <param name="wanted">New files are created until this many spares are ready.</param>
-/// <param name="pieceBytes">The size of each write of zeroes.</param>
-internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted, int pieceBytes)
+/// <param name="chunkBytes">The size of each write of zeroes.</param>
+internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted, int chunkBytes)
 {
     internal const int ReadyMax = 8;
 
@@ -327,7 +327,7 @@ internal sealed class SpareSegments(IIoRing ring, long segmentBytes, int wanted,
 
         bool isUrgent = _count == 0;
         long rest = RangeOf(_step).Length - _zeroed;
-        _zeroing = (int)long.Min(rest, isUrgent ? (long)UrgentFactor * pieceBytes : pieceBytes);
+        _zeroing = (int)long.Min(rest, isUrgent ? (long)UrgentFactor * chunkBytes : chunkBytes);
         if (_zeroed > 0 && !isUrgent && IsLogBusy && _credit < _zeroing)
         {
             return false;

@@ -210,7 +210,7 @@ internal sealed class Outbound
             }
 
             ReadOnlySequence<byte> buffer = result.Buffer;
-            ReadOnlyMemory<byte> first = FirstPiece(buffer);
+            ReadOnlyMemory<byte> first = FirstSegment(buffer);
             int count = first.IsEmpty ? 0 : wait ? _port.SendBlocking(first) : _port.SendNow(first);
             int taken = int.Max(count, 0);
             bool empty = taken == buffer.Length;
@@ -242,13 +242,13 @@ internal sealed class Outbound
     }
 
     /// <summary>The sequence's first non-empty segment.</summary>
-    private static ReadOnlyMemory<byte> FirstPiece(in ReadOnlySequence<byte> buffer)
+    private static ReadOnlyMemory<byte> FirstSegment(in ReadOnlySequence<byte> buffer)
     {
-        foreach (ReadOnlyMemory<byte> piece in buffer)
+        foreach (ReadOnlyMemory<byte> segment in buffer)
         {
-            if (!piece.IsEmpty)
+            if (!segment.IsEmpty)
             {
-                return piece;
+                return segment;
             }
         }
 

@@ -6,7 +6,7 @@ using CoreEngine.Protocol.Wire;
 namespace CoreEngine.Protocol.Crdt;
 
 /// <summary>The first byte of a snapshot chunk.</summary>
-internal enum SnapshotPiece : byte
+internal enum DocumentChunkKind : byte
 {
     /// <summary>Vectors, boots, timestamps and the number of entries that follow.</summary>
     Head = 1,
@@ -57,9 +57,9 @@ internal sealed class DocumentSnapshot
         _captured = (state.Events, state.Edits, state.Returning);
         var reached = new VersionVector(state.Staged.View);
         reached.Join(state.Staged.Covered);
-        _entries = new Part(state.Store, state.Vector, SnapshotPiece.Entries);
-        _staged = new Part(state.Staged.Store, reached, SnapshotPiece.Staged);
-        _head.Byte((byte)SnapshotPiece.Head);
+        _entries = new Part(state.Store, state.Vector, DocumentChunkKind.Entries);
+        _staged = new Part(state.Staged.Store, reached, DocumentChunkKind.Staged);
+        _head.Byte((byte)DocumentChunkKind.Head);
         state.WriteHead(_head);
         state.Staged.Write(_head);
         _head.Varint((ulong)state.Store.Count);
@@ -81,7 +81,7 @@ internal sealed class DocumentSnapshot
         if (_nextEvents < _events.Count)
         {
             KeptEvents kept = _events[_nextEvents++];
-            target.Byte((byte)SnapshotPiece.Events);
+            target.Byte((byte)DocumentChunkKind.Events);
             target.Varint((ulong)kept.Actor);
             target.Varint(kept.First);
             target.Varint((ulong)kept.Count);
@@ -92,7 +92,7 @@ internal sealed class DocumentSnapshot
 
         if (_nextEdits < _edits.Count)
         {
-            target.Byte((byte)(_nextEdits < _editsOfNumber ? SnapshotPiece.Edits : SnapshotPiece.Returning));
+            target.Byte((byte)(_nextEdits < _editsOfNumber ? DocumentChunkKind.Edits : DocumentChunkKind.Returning));
             target.Raw(_edits[_nextEdits++].Span);
             return true;
         }
@@ -111,7 +111,7 @@ internal sealed class DocumentSnapshot
         _captured = null;
     }
 
-    private sealed class Part(DotStore store, VersionVector vector, SnapshotPiece kind)
+    private sealed class Part(DotStore store, VersionVector vector, DocumentChunkKind kind)
     {
         private readonly StateView _view = store.Open(vector);
         private readonly StateWriter _writer = new(store.Objects);
@@ -149,27 +149,27 @@ internal sealed class DocumentRestore(DocumentState state)
     private int _stagedMissing = -1;
 
     /// <returns>False if the chunk is malformed; the document must then be discarded.</returns>
-    internal bool TryTake(ReadOnlySpan<byte> piece)
+    internal bool TryTake(ReadOnlySpan<byte> chunk)
     {
-        var reader = new ByteReader(piece);
-        if (!reader.TryByte(out byte kind) || (kind == (byte)SnapshotPiece.Head) != (_entriesMissing < 0))
+        var reader = new ByteReader(chunk);
+        if (!reader.TryByte(out byte kind) || (kind == (byte)DocumentChunkKind.Head) != (_entriesMissing < 0))
         {
             return false;
         }
 
-        switch ((SnapshotPiece)kind)
+        switch ((DocumentChunkKind)kind)
         {
-            case SnapshotPiece.Head:
+            case DocumentChunkKind.Head:
                 return TryHead(ref reader);
-            case SnapshotPiece.Events:
+            case DocumentChunkKind.Events:
                 return TryEvents(ref reader);
-            case SnapshotPiece.Edits:
+            case DocumentChunkKind.Edits:
                 return state.Edits.TryRestore(reader.Rest, state.Actor);
-            case SnapshotPiece.Returning:
+            case DocumentChunkKind.Returning:
                 return state.Returning.TryRestore(reader.Rest, state.Actor);
-            case SnapshotPiece.Entries:
+            case DocumentChunkKind.Entries:
                 return TryEntries(_entries, ref reader, ref _entriesMissing);
-            case SnapshotPiece.Staged:
+            case DocumentChunkKind.Staged:
                 return TryEntries(_staged!, ref reader, ref _stagedMissing);
             default:
                 return false;

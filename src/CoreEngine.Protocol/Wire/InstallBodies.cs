@@ -43,10 +43,10 @@ internal readonly record struct InstallSnapshotBody(SnapshotIdentity Identity, l
 
     /// <summary>False when the bytes are short or the fields contradict each other.</summary>
     internal static bool TryRead(
-        ReadOnlySpan<byte> source, out InstallSnapshotBody body, out ReadOnlySpan<byte> piece)
+        ReadOnlySpan<byte> source, out InstallSnapshotBody body, out ReadOnlySpan<byte> chunk)
     {
         body = default;
-        piece = default;
+        chunk = default;
         if (source.Length <= Bytes)
         {
             return false;
@@ -54,7 +54,7 @@ internal readonly record struct InstallSnapshotBody(SnapshotIdentity Identity, l
 
         body = new InstallSnapshotBody(
             SnapshotIdentity.Read(source), BinaryPrimitives.ReadInt64LittleEndian(source[SnapshotIdentity.Bytes..]));
-        piece = source[Bytes..];
+        chunk = source[Bytes..];
         return body.Identity.Index != 0
             && body.Identity.Term != 0
             && body.Offset >= 0

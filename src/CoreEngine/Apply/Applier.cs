@@ -295,7 +295,7 @@ internal sealed class Applier(
         bool any = false;
         for (int i = 0; i < BatchesPerTurnMax && !IsHalted && _offloading?.NeedsWorker != true; i++)
         {
-            ReadOnlySpan<byte> records = NextPiece();
+            ReadOnlySpan<byte> records = NextBatch();
             if (records.IsEmpty)
             {
                 break;
@@ -341,7 +341,7 @@ internal sealed class Applier(
             return true;
         }
 
-        ReadOnlySpan<byte> records = NextPiece();
+        ReadOnlySpan<byte> records = NextBatch();
         if (IsHalted)
         {
             return true;
@@ -386,7 +386,7 @@ internal sealed class Applier(
     }
 
     /// <summary>The next contiguous committed entries, from memory or from the window read back from disk.</summary>
-    private ReadOnlySpan<byte> NextPiece()
+    private ReadOnlySpan<byte> NextBatch()
     {
         _count = 0;
         _plain = 0;

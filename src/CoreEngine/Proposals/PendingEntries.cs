@@ -112,8 +112,8 @@ internal sealed class PendingEntries
         }
 
         int start = (int)(_local & (_ring.Length - 1));
-        Span<PendingEntry> piece = _ring.AsSpan(start, (int)long.Min(_tail - _local, _ring.Length - start));
-        return piece[..CountUpTo(piece, durable)];
+        Span<PendingEntry> run = _ring.AsSpan(start, (int)long.Min(_tail - _local, _ring.Length - start));
+        return run[..CountUpTo(run, durable)];
     }
 
     /// <summary>Skips entries from <see cref="PeekLocal"/>, of which some have been completed.</summary>
@@ -161,8 +161,8 @@ internal sealed class PendingEntries
         }
 
         int start = (int)(_head & (_ring.Length - 1));
-        ReadOnlySpan<PendingEntry> piece = _ring.AsSpan(start, (int)long.Min(_tail - _head, _ring.Length - start));
-        return piece[..CountUpTo(piece, applied)];
+        ReadOnlySpan<PendingEntry> run = _ring.AsSpan(start, (int)long.Min(_tail - _head, _ring.Length - start));
+        return run[..CountUpTo(run, applied)];
     }
 
     /// <summary>Removes the first entries from <see cref="Peek"/>, all of them decided and on the fast path.</summary>
@@ -234,15 +234,15 @@ internal sealed class PendingEntries
         }
     }
 
-    private static int CountUpTo(ReadOnlySpan<PendingEntry> piece, ulong index)
+    private static int CountUpTo(ReadOnlySpan<PendingEntry> run, ulong index)
     {
-        if (piece[^1].Index <= index)
+        if (run[^1].Index <= index)
         {
-            return piece.Length;
+            return run.Length;
         }
 
         int count = 0;
-        while (piece[count].Index <= index)
+        while (run[count].Index <= index)
         {
             count++;
         }

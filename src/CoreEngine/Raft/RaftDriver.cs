@@ -301,7 +301,7 @@ internal sealed class RaftDriver(EngineLoop loop, GroupRuntime group, IRaftCore 
             || (result == ReceiveResult.Stale && group.Context.IsRebuilding && header.Term == core.Status.Term);
         if (isWanted && type == MessageType.InstallSnapshot)
         {
-            _snapshots.OnPiece(header, body);
+            _snapshots.OnChunk(header, body);
         }
 
         if (result == ReceiveResult.Accepted && type == MessageType.InstallReply)

@@ -67,24 +67,24 @@ internal sealed class SnapshotReceiver
     }
 
     /// <summary>Queues a chunk if it is the next one and is intact.</summary>
-    internal void Take(long offset, ReadOnlySpan<byte> piece)
+    internal void Take(long offset, ReadOnlySpan<byte> bytes)
     {
         if (offset != _expected || _sink.State != SinkState.Writing || _queue.Count >= QueueMax)
         {
             return;
         }
 
-        bool isValid = SnapshotChunk.TryRead(piece, out SnapshotChunk chunk, out _)
+        bool isValid = SnapshotChunk.TryRead(bytes, out SnapshotChunk chunk, out _)
             && chunk.Ordinal == _ordinal
-            && chunk.Size == piece.Length;
+            && chunk.Size == bytes.Length;
         if (!isValid)
         {
             _shard.Counters.SnapshotChunksCorrupt++;
             return;
         }
 
-        _queue.Enqueue(piece.ToArray());
-        _expected += piece.Length;
+        _queue.Enqueue(bytes.ToArray());
+        _expected += bytes.Length;
         _ordinal++;
         _content = chunk.ChainTo(_content);
     }

@@ -168,7 +168,7 @@ internal sealed class SnapshotSender
         return true;
     }
 
-    private bool TrySend(ReadOnlySpan<byte> piece)
+    private bool TrySend(ReadOnlySpan<byte> payload)
     {
         Span<byte> body = _shard.Scratch.AsSpan(0, InstallSnapshotBody.Bytes);
         new InstallSnapshotBody(_identity, _next).Write(body);
@@ -181,7 +181,7 @@ internal sealed class SnapshotSender
             _group.Core.Status.Term,
             0,
             _group.IdentityHash);
-        if (!_shard.Transport.TrySend(Replica, Lane.Bulk, frame, body, piece))
+        if (!_shard.Transport.TrySend(Replica, Lane.Bulk, frame, body, payload))
         {
             // The link is full or down. Back off, so that replication goes first.
             _paidUntilNs = _shard.Now + (_retryNs / 8);
@@ -190,8 +190,8 @@ internal sealed class SnapshotSender
 
         _shard.FlushNeeded = true;
         _shard.Counters.FramesSent++;
-        BytesSent += piece.Length;
-        _paidUntilNs = long.Max(_paidUntilNs, _shard.Now) + (piece.Length * _nsPerMiB / (1024 * 1024));
+        BytesSent += payload.Length;
+        _paidUntilNs = long.Max(_paidUntilNs, _shard.Now) + (payload.Length * _nsPerMiB / (1024 * 1024));
         return true;
     }
 }

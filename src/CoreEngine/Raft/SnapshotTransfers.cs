@@ -54,9 +54,9 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
     }
 
     /// <summary>Handles an InstallSnapshot frame that the core has accepted.</summary>
-    internal void OnPiece(in FrameHeader header, ReadOnlySpan<byte> source)
+    internal void OnChunk(in FrameHeader header, ReadOnlySpan<byte> source)
     {
-        if (!InstallSnapshotBody.TryRead(source, out InstallSnapshotBody body, out ReadOnlySpan<byte> piece))
+        if (!InstallSnapshotBody.TryRead(source, out InstallSnapshotBody body, out ReadOnlySpan<byte> payload))
         {
             shard.Counters.MessagesMalformed++;
             return;
@@ -78,7 +78,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
             return;
         }
 
-        if (_receiving is null && !TryBegin(body, piece))
+        if (_receiving is null && !TryBegin(body, payload))
         {
             return;
         }
@@ -86,7 +86,7 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         _receiving!.RecordLeader(header);
         if (body.Offset > 0)
         {
-            _receiving.Take(body.Offset, piece);
+            _receiving.Take(body.Offset, payload);
         }
     }
 
@@ -199,14 +199,14 @@ internal sealed class SnapshotTransfers(ShardContext shard, GroupRuntime group, 
         return any;
     }
 
-    private bool TryBegin(in InstallSnapshotBody body, ReadOnlySpan<byte> piece)
+    private bool TryBegin(in InstallSnapshotBody body, ReadOnlySpan<byte> payload)
     {
         if (body.Offset != 0)
         {
             return false;
         }
 
-        bool isValid = SnapshotManifest.TryRead(piece, out SnapshotManifest manifest)
+        bool isValid = SnapshotManifest.TryRead(payload, out SnapshotManifest manifest)
             && manifest.Group == group.Id
             && manifest.Commit.Contract == group.Contract.Fingerprint()
             && body.Identity == new SnapshotIdentity(

@@ -288,7 +288,7 @@ public class SegmentCompressionTests
         long page = 0;
         while (page % CompressedBlock.Pages < 2)
         {
-            Assert.True(log.Index.TryFind(LogHarness.Group, ++index, out LogPiece piece));
+            Assert.True(log.Index.TryFind(LogHarness.Group, ++index, out LogExtent piece));
             page = LogFormat.FileOffset(LogFormat.FirstLsn, piece.BatchLsn) / LogFormat.PageBytes;
         }
 

@@ -17,11 +17,11 @@ namespace CoreEngine.Protocol.Crdt;
 internal sealed class EditLog(long bytesMax)
 {
     /// <summary>The chunk size. A longer transaction gets a chunk of its own.</summary>
-    private readonly int _pieceBytes = (int)long.Clamp(bytesMax / 64, 256, LogBuffers.PooledBytes);
+    private readonly int _chunkBytes = (int)long.Clamp(bytesMax / 64, 256, LogBuffers.PooledBytes);
 
-    private readonly Queue<Piece> _pieces = new();
-    private readonly Stack<Piece> _spare = new();
-    private Piece? _last;
+    private readonly Queue<Chunk> _chunks = new();
+    private readonly Stack<Chunk> _spare = new();
+    private Chunk? _last;
     private int _captures;
 
     internal long Bytes { get; private set; }
@@ -35,12 +35,12 @@ internal sealed class EditLog(long bytesMax)
     internal void Append(ulong last, ReadOnlySpan<byte> operations)
     {
         int length = Varint.SizeOf(last) + Varint.SizeOf((ulong)operations.Length) + operations.Length;
-        Piece piece = PieceFor(length);
-        Span<byte> target = piece.Bytes.AsSpan(piece.End, length);
+        Chunk chunk = ChunkFor(length);
+        Span<byte> target = chunk.Bytes.AsSpan(chunk.End, length);
         target = target[Varint.Write(target, last)..];
         target = target[Varint.Write(target, (ulong)operations.Length)..];
         operations.CopyTo(target);
-        piece.End += length;
+        chunk.End += length;
         Bytes += length;
         Count++;
         while (Bytes > bytesMax && TryPeek(out ulong lost, out _))
@@ -60,8 +60,8 @@ internal sealed class EditLog(long bytesMax)
             return false;
         }
 
-        Piece piece = _pieces.Peek();
-        var reader = new ByteReader(piece.Bytes.AsSpan(piece.Begin, piece.End - piece.Begin));
+        Chunk chunk = _chunks.Peek();
+        var reader = new ByteReader(chunk.Bytes.AsSpan(chunk.Begin, chunk.End - chunk.Begin));
         bool read = reader.TryVarint(out last) && reader.TryBytes(int.MaxValue, out operations);
         Invariant.Holds(read);
         return true;
@@ -73,15 +73,15 @@ internal sealed class EditLog(long bytesMax)
         bool any = TryPeek(out ulong last, out ReadOnlySpan<byte> operations);
         Invariant.Holds(any);
         int length = Varint.SizeOf(last) + Varint.SizeOf((ulong)operations.Length) + operations.Length;
-        Piece piece = _pieces.Peek();
-        piece.Begin += length;
+        Chunk chunk = _chunks.Peek();
+        chunk.Begin += length;
         Bytes -= length;
         Count--;
-        if (piece.Begin == piece.End)
+        if (chunk.Begin == chunk.End)
         {
-            _ = _pieces.Dequeue();
-            _last = piece == _last ? null : _last;
-            Return(piece);
+            _ = _chunks.Dequeue();
+            _last = chunk == _last ? null : _last;
+            Return(chunk);
         }
     }
 
@@ -92,9 +92,9 @@ internal sealed class EditLog(long bytesMax)
     internal void Capture(List<ReadOnlyMemory<byte>> target)
     {
         _captures++;
-        foreach (Piece piece in _pieces)
+        foreach (Chunk chunk in _chunks)
         {
-            target.Add(piece.Bytes.AsMemory(piece.Begin, piece.End - piece.Begin));
+            target.Add(chunk.Bytes.AsMemory(chunk.Begin, chunk.End - chunk.Begin));
         }
     }
 
@@ -128,34 +128,34 @@ internal sealed class EditLog(long bytesMax)
     private static ulong Named(ulong last, int actor) =>
         last > Dot.SequenceMax ? last : new Dot(actor, last).Value;
 
-    private Piece PieceFor(int length)
+    private Chunk ChunkFor(int length)
     {
         if (_last is null || _last.Bytes.Length - _last.End < length)
         {
-            _last = length <= _pieceBytes && _spare.TryPop(out Piece? spare)
+            _last = length <= _chunkBytes && _spare.TryPop(out Chunk? spare)
                 ? spare
-                : new Piece(int.Max(_pieceBytes, length));
-            _pieces.Enqueue(_last);
+                : new Chunk(int.Max(_chunkBytes, length));
+            _chunks.Enqueue(_last);
         }
 
         return _last;
     }
 
-    private void Return(Piece piece)
+    private void Return(Chunk chunk)
     {
-        if (piece.Bytes.Length == _pieceBytes && _captures == 0 && _spare.Count < 4)
+        if (chunk.Bytes.Length == _chunkBytes && _captures == 0 && _spare.Count < 4)
         {
-            piece.Begin = 0;
-            piece.End = 0;
-            _spare.Push(piece);
+            chunk.Begin = 0;
+            chunk.End = 0;
+            _spare.Push(chunk);
         }
         else if (_captures == 0)
         {
-            LogBuffers.Return(piece.Bytes);
+            LogBuffers.Return(chunk.Bytes);
         }
     }
 
-    private sealed class Piece(int capacity)
+    private sealed class Chunk(int capacity)
     {
         internal byte[] Bytes { get; } = LogBuffers.Rent(capacity);
 

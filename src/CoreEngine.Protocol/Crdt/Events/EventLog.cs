@@ -14,28 +14,28 @@ namespace CoreEngine.Protocol.Crdt;
 internal sealed class EventLog(long bytesMax)
 {
     /// <summary>The chunk size. A longer transaction gets a chunk of its own.</summary>
-    private readonly int _pieceBytes = (int)long.Clamp(bytesMax / 64, 256, LogBuffers.PooledBytes);
+    private readonly int _chunkBytes = (int)long.Clamp(bytesMax / 64, 256, LogBuffers.PooledBytes);
 
-    private readonly Stack<Piece> _spare = new();
-    private Queue<Piece>?[] _actors = [];
-    private Piece?[] _lasts = [];
-    private ulong _pieces;
+    private readonly Stack<Chunk> _spare = new();
+    private Queue<Chunk>?[] _actors = [];
+    private Chunk?[] _lasts = [];
+    private ulong _chunkCount;
     private int _captures;
 
     internal long Bytes { get; private set; }
 
     /// <summary>The oldest retained sequence of an actor; 0 if none is retained.</summary>
     internal ulong OldestOf(int actor) =>
-        actor < _actors.Length && _actors[actor] is { Count: > 0 } pieces ? pieces.Peek().First : 0;
+        actor < _actors.Length && _actors[actor] is { Count: > 0 } chunks ? chunks.Peek().First : 0;
 
     /// <summary>Appends an actor's events. If they do not follow its retained events, those are dropped.</summary>
     /// <param name="events">Whole transactions of length-prefixed events.</param>
     /// <param name="stamp">The highest timestamp in them; 0 if there is none.</param>
     internal void Append(int actor, ulong first, int count, ReadOnlySpan<byte> events, ulong stamp)
     {
-        Queue<Piece> pieces = Of(actor);
-        Piece? last = null;
-        if (pieces.Count > 0)
+        Queue<Chunk> chunks = Of(actor);
+        Chunk? last = null;
+        if (chunks.Count > 0)
         {
             last = _lasts[actor]!;
             if (last.First + (ulong)last.Count != first)
@@ -49,8 +49,8 @@ internal sealed class EventLog(long bytesMax)
         {
             last = Rent(events.Length);
             last.First = first;
-            pieces.Enqueue(last);
-            last.Number = _pieces++;
+            chunks.Enqueue(last);
+            last.Number = _chunkCount++;
             _lasts[actor] = last;
         }
 
@@ -73,16 +73,16 @@ internal sealed class EventLog(long bytesMax)
         Invariant.Holds(first >= OldestOf(actor));
         int start = target.Length;
         int count = 0;
-        foreach (Piece piece in _actors[actor]!)
+        foreach (Chunk chunk in _actors[actor]!)
         {
-            if (first >= piece.First + (ulong)piece.Count)
+            if (first >= chunk.First + (ulong)chunk.Count)
             {
                 continue;
             }
 
-            var reader = new ByteReader(piece.Bytes.AsSpan(0, piece.Length));
-            Skip(ref reader, first + (ulong)count - piece.First);
-            stamp = ulong.Max(stamp, piece.Stamp);
+            var reader = new ByteReader(chunk.Bytes.AsSpan(0, chunk.Length));
+            Skip(ref reader, first + (ulong)count - chunk.First);
+            stamp = ulong.Max(stamp, chunk.Stamp);
             while (!reader.IsAtEnd)
             {
                 ReadOnlySpan<byte> rest = reader.Rest;
@@ -111,12 +111,12 @@ internal sealed class EventLog(long bytesMax)
         _captures++;
         for (int actor = 0; actor < _actors.Length; actor++)
         {
-            if (_actors[actor] is { } pieces)
+            if (_actors[actor] is { } chunks)
             {
-                foreach (Piece piece in pieces)
+                foreach (Chunk chunk in chunks)
                 {
                     target.Add(new KeptEvents(
-                        actor, piece.First, piece.Count, piece.Stamp, piece.Bytes.AsMemory(0, piece.Length)));
+                        actor, chunk.First, chunk.Count, chunk.Stamp, chunk.Bytes.AsMemory(0, chunk.Length)));
                 }
             }
         }
@@ -129,10 +129,10 @@ internal sealed class EventLog(long bytesMax)
     {
         for (int actor = 0; actor < _actors.Length; actor++)
         {
-            while (_actors[actor] is { Count: > 1 } pieces
-                && pieces.Peek() is { } oldest && oldest.First + (ulong)oldest.Count - 1 <= known[actor])
+            while (_actors[actor] is { Count: > 1 } chunks
+                && chunks.Peek() is { } oldest && oldest.First + (ulong)oldest.Count - 1 <= known[actor])
             {
-                Drop(pieces);
+                Drop(chunks);
             }
         }
     }
@@ -140,9 +140,9 @@ internal sealed class EventLog(long bytesMax)
     /// <summary>Drops all events of an actor.</summary>
     internal void Forget(int actor)
     {
-        while (actor < _actors.Length && _actors[actor] is { Count: > 0 } pieces)
+        while (actor < _actors.Length && _actors[actor] is { Count: > 0 } chunks)
         {
-            Drop(pieces);
+            Drop(chunks);
         }
     }
 
@@ -175,12 +175,12 @@ internal sealed class EventLog(long bytesMax)
     {
         while (Bytes > bytesMax)
         {
-            Queue<Piece>? oldest = null;
-            foreach (Queue<Piece>? pieces in _actors)
+            Queue<Chunk>? oldest = null;
+            foreach (Queue<Chunk>? chunks in _actors)
             {
-                if (pieces is { Count: > 1 } && (oldest is null || pieces.Peek().Number < oldest.Peek().Number))
+                if (chunks is { Count: > 1 } && (oldest is null || chunks.Peek().Number < oldest.Peek().Number))
                 {
-                    oldest = pieces;
+                    oldest = chunks;
                 }
             }
 
@@ -193,7 +193,7 @@ internal sealed class EventLog(long bytesMax)
         }
     }
 
-    private Queue<Piece> Of(int actor)
+    private Queue<Chunk> Of(int actor)
     {
         if (actor >= _actors.Length)
         {
@@ -202,27 +202,27 @@ internal sealed class EventLog(long bytesMax)
             Array.Resize(ref _lasts, length);
         }
 
-        return _actors[actor] ??= new Queue<Piece>();
+        return _actors[actor] ??= new Queue<Chunk>();
     }
 
-    private Piece Rent(int length)
+    private Chunk Rent(int length)
     {
-        if (length <= _pieceBytes && _spare.TryPop(out Piece? spare))
+        if (length <= _chunkBytes && _spare.TryPop(out Chunk? spare))
         {
             return spare;
         }
 
-        return new Piece(int.Max(_pieceBytes, length));
+        return new Chunk(int.Max(_chunkBytes, length));
     }
 
-    private void Drop(Queue<Piece> pieces)
+    private void Drop(Queue<Chunk> chunks)
     {
-        Piece dropped = pieces.Dequeue();
+        Chunk dropped = chunks.Dequeue();
         Bytes -= dropped.Length;
         dropped.Length = 0;
         dropped.Count = 0;
         dropped.Stamp = 0;
-        if (dropped.Bytes.Length == _pieceBytes && _captures == 0 && _spare.Count < 16)
+        if (dropped.Bytes.Length == _chunkBytes && _captures == 0 && _spare.Count < 16)
         {
             _spare.Push(dropped);
         }
@@ -232,7 +232,7 @@ internal sealed class EventLog(long bytesMax)
         }
     }
 
-    private sealed class Piece(int capacity)
+    private sealed class Chunk(int capacity)
     {
         internal byte[] Bytes { get; } = LogBuffers.Rent(capacity);
 

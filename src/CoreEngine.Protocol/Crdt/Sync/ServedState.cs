@@ -124,7 +124,7 @@ internal sealed class ServedState
     internal (int Next, ulong Position) Write(ByteBuffer target, int lengthMax)
     {
         Invariant.Holds(!IsDone);
-        int end = StatePiece.WriteHead(target, Transfer, _position);
+        int end = StateChunk.WriteHead(target, Transfer, _position);
         _writer.Begin();
         int next = _next;
         ulong position = _position;
@@ -138,7 +138,7 @@ internal sealed class ServedState
         }
 
         position = next == _count ? ulong.MaxValue : position;
-        StatePiece.WriteEnd(target, end, position);
+        StateChunk.WriteEnd(target, end, position);
         return (next, position);
     }
 

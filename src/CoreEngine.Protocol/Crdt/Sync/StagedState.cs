@@ -296,7 +296,7 @@ internal sealed class StagedState
 
     private bool TryEntries(scoped ref ByteReader reader)
     {
-        if (!StatePiece.TryReadHead(ref reader, out ulong from, out ulong to) || from != Position)
+        if (!StateChunk.TryReadHead(ref reader, out ulong from, out ulong to) || from != Position)
         {
             return false;
         }

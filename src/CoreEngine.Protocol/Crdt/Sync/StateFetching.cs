@@ -122,7 +122,7 @@ internal static class StateFetching
         var reader = new ByteReader(body);
         FetchState fetch = sync.Fetch;
         if (!reader.TryTake(sizeof(ulong), out ReadOnlySpan<byte> transferId)
-            || !StatePiece.TryReadHead(ref reader, out ulong from, out ulong to)
+            || !StateChunk.TryReadHead(ref reader, out ulong from, out ulong to)
             || body.Length > CrdtLimits.IntervalBytesMax)
         {
             sync.Counters.Malformed++;
@@ -135,7 +135,7 @@ internal static class StateFetching
             return;
         }
 
-        if (!StatePiece.AreValid(reader.Rest, from, to, fetch.LatestStamp))
+        if (!StateChunk.AreValid(reader.Rest, from, to, fetch.LatestStamp))
         {
             sync.Counters.Malformed++;
             return;

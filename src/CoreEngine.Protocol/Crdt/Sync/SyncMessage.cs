@@ -24,7 +24,7 @@ internal enum SyncMessage : byte
     /// <summary>The header of the served state.</summary>
     Opened = 7,
 
-    /// <summary>A chunk of its entries: see <see cref="StatePiece"/>.</summary>
+    /// <summary>A chunk of its entries: see <see cref="StateChunk"/>.</summary>
     Entries = 8,
 
     /// <summary>Coded symbols of its covered entries.</summary>

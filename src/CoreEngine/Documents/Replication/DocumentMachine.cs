@@ -169,9 +169,9 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
         {
             read = await reader.ReadAsync(cancellationToken).ConfigureAwait(false);
             ReadOnlySequence<byte> rest = read.Buffer;
-            while (isValid && TryTakePiece(ref rest, out byte[] piece))
+            while (isValid && TryTakeChunk(ref rest, out byte[] chunk))
             {
-                isValid = restore.TryTake(piece);
+                isValid = restore.TryTake(chunk);
             }
 
             isValid &= !read.IsCompleted || rest.IsEmpty;
@@ -251,16 +251,16 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
     }
 
     /// <summary>Reads one snapshot chunk, which has a 4-byte length prefix.</summary>
-    private static bool TryTakePiece(ref ReadOnlySequence<byte> rest, out byte[] piece)
+    private static bool TryTakeChunk(ref ReadOnlySequence<byte> rest, out byte[] chunk)
     {
         var reader = new SequenceReader<byte>(rest);
-        piece = [];
+        chunk = [];
         if (!reader.TryReadLittleEndian(out int length) || length < 0 || reader.Remaining < length)
         {
             return false;
         }
 
-        piece = rest.Slice(sizeof(int), length).ToArray();
+        chunk = rest.Slice(sizeof(int), length).ToArray();
         rest = rest.Slice(sizeof(int) + length);
         return true;
     }
@@ -277,17 +277,17 @@ internal sealed class DocumentMachine : IStateMachine, IOffloadingMachine
 
     private sealed class Image(DocumentMachine machine, DocumentSnapshot snapshot) : ISnapshot, IDisposable
     {
-        private const int PieceBytes = 64 * 1024;
+        private const int ChunkBytes = 64 * 1024;
 
         public async ValueTask WriteAsync(PipeWriter writer, CancellationToken cancellationToken)
         {
-            var piece = new ByteBuffer(PieceBytes);
-            while (snapshot.TryWrite(piece, PieceBytes))
+            var chunk = new ByteBuffer(ChunkBytes);
+            while (snapshot.TryWrite(chunk, ChunkBytes))
             {
-                BinaryPrimitives.WriteInt32LittleEndian(writer.GetSpan(sizeof(int)), piece.Length);
+                BinaryPrimitives.WriteInt32LittleEndian(writer.GetSpan(sizeof(int)), chunk.Length);
                 writer.Advance(sizeof(int));
-                writer.Write(piece.Written);
-                piece.Clear();
+                writer.Write(chunk.Written);
+                chunk.Clear();
                 _ = await writer.FlushAsync(cancellationToken).ConfigureAwait(false);
             }
         }

@@ -10,7 +10,7 @@ namespace CoreEngine.Protocol.Crdt.Sync;
 /// A chunk of a state transfer: <c>u64 transfer | u64 from | u64 to | entries</c>. It holds every requested entry with
 /// a dot in (from, to], in the format of <see cref="StateWriter"/>.
 /// </summary>
-internal static class StatePiece
+internal static class StateChunk
 {
     /// <summary>Writes the header.</summary>
     /// <returns>The offset of <c>to</c>, for <see cref="WriteEnd"/>.</returns>
